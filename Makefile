@@ -1,5 +1,5 @@
-# `make` alone lists the targets. All but test-kafka, test-compose, bench, kafka-up
-# and image need Go and git only; those need a JDK 17 and Maven, or Docker.
+# `make` alone lists the targets. All but test-kafka, test-compose, bench, kafka-up,
+# model and image need Go and git only; those need a JDK 17 and Maven, SPIN, or Docker.
 
 BROKERS ?= 1
 # A bare `make test` is for a machine of any size: packages one per core, and
@@ -35,6 +35,10 @@ demo: ## the main job: nine processes, secrets in and out, nodes killed and heal
 drill: ## an operator's bad days, mended by the book; DRILL=power plays one
 	go run ./tests/drill $(DRILL)
 
+.PHONY: attacks
+attacks: ## the cluster is attacked, once for each row of docs/THREATS.md
+	go run ./tests/attacks
+
 .PHONY: test
 test: ## all tests that need nothing but Go
 	go test $(TESTFLAGS) ./...
@@ -46,6 +50,14 @@ race: ## the same under the race detector
 .PHONY: fuzz
 fuzz: ## every fuzz target for FUZZTIME (10s) each
 	FUZZTIME=$(FUZZTIME) tests/fuzz.sh
+
+.PHONY: model
+model: ## every order of steps of a write and a read, with SPIN (root on Debian installs it); MODEL=small
+	tests/model/run.sh $(MODEL)
+
+.PHONY: growth
+growth: ## what one more record costs after 100,000 of each kind
+	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta -records 100000
 
 .PHONY: test-readers
 test-readers: ## rendered .env files with the programs they are for (node, python3; fish if it is there)

@@ -116,7 +116,7 @@ type Found struct {
 	PaddedSize  int    `json:"padded_size"`
 	State       string `json:"state"`               // VersionCurrent, …
 	NotFinal    bool   `json:"not_final,omitempty"` // the log's time has not passed the instant asked for
-	FromHint    bool   `json:"from_hint,omitempty"` // a local answer that came from gossip
+	FromHint    bool   `json:"from_hint,omitempty"` // a local answer that another node has told of
 
 	Position Position      `json:"-"`
 	Lag      time.Duration `json:"-"` // of the node's reading of the log, for local answers
@@ -127,6 +127,7 @@ type Name struct {
 	Key     string `json:"key"`
 	Version uint64 `json:"version"`
 	Deleted bool   `json:"deleted,omitempty"`
+	Stolen  bool   `json:"stolen,omitempty"` // thieves have at least k-1 shards of it: it needs a new value
 }
 
 // Names is one page of a list, in byte order.
@@ -143,7 +144,6 @@ const (
 	Pending   = "pending"
 	Committed = "committed"
 	Rejected  = "rejected"
-	Aborted   = "aborted"
 	Expired   = "expired"
 )
 
@@ -151,7 +151,7 @@ const (
 type Outcome struct {
 	Operation string    `json:"operation"`
 	State     string    `json:"state"`          // Pending, …
-	Code      Code      `json:"code,omitempty"` // why it was rejected or aborted
+	Code      Code      `json:"code,omitempty"` // why it was rejected
 	Results   []Written `json:"results,omitempty"`
 	Position  Position  `json:"-"`
 }
@@ -166,5 +166,9 @@ type Token struct {
 	Created   Time     `json:"created"`
 	CreatedBy string   `json:"created_by"`
 	Expires   Time     `json:"expires"`
-	Text      Secret   `json:"-"`
+}
+
+// SettingApplied says where a setting does not hold yet.
+type SettingApplied struct {
+	Missing []NodeID `json:"missing"` // members that have not applied it; they do when they are back
 }

@@ -1,8 +1,8 @@
 # A whole cluster on one machine: Kafka, init, three keepers, five nodes.
 #
 #   make image && docker compose up -d
-#   docker compose cp init:/cluster/ca/ca.crt . && docker compose cp init:/cluster/operator.token .
-#   export DSV_ADDR=https://localhost:8441 DSV_CA=ca.crt DSV_TOKEN_FILE=operator.token
+#   docker compose cp init:/cluster/ca/ca.crt . && docker compose cp init:/cluster/token .
+#   export DSV_ADDR=https://localhost:8441 DSV_CA=ca.crt DSV_TOKEN_FILE=token
 #   bin/dsvctl status
 #
 # After a restart of the machine it is up again by itself.
@@ -155,8 +155,8 @@ services:
 configs:
   topology:
     content: |
-      cluster: dsv
-      brokers: ["kafka:9094"]
+      cluster: {name: dsv}
+      log: {brokers: ["kafka:9094"]}
       nodes:
         - {id: n1, host: n1, names: [localhost, 127.0.0.1]}
         - {id: n2, host: n2, names: [localhost, 127.0.0.1]}
@@ -164,9 +164,7 @@ configs:
         - {id: n4, host: n4, names: [localhost, 127.0.0.1]}
         - {id: n5, host: n5, names: [localhost, 127.0.0.1]}
       keepers:
-        - {id: k1, host: k1}
-        - {id: k2, host: k2}
-        - {id: k3, host: k3}
+        targets: [{id: k1, address: "k1:8410"}, {id: k2, address: "k2:8410"}, {id: k3, address: "k3:8410"}]
 
 volumes:
   cluster:

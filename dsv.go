@@ -9,6 +9,7 @@ package dsv
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -18,16 +19,14 @@ import (
 
 // Limits of names and values. Sizes are bytes.
 const (
-	MaxSegments      = 8       // segments of a namespace
-	MaxSegment       = 64      // one segment of a namespace
-	MaxKey           = 128     // a key
-	MaxValue         = 1 << 20 // a value, unless configured lower
-	MaxBatchOps      = 256     // operations of one batch
-	MaxBatchBytes    = 4 << 20 // values of one batch, in all
-	MaxIdempotency   = 128     // an idempotency key
-	MicrosPerSecond  = 1_000_000
-	DefaultTTLMicros = 10 * MicrosPerSecond // life of an undecided transaction
-	MaxTTLMicros     = 60 * MicrosPerSecond
+	MaxSegments     = 8       // segments of a namespace
+	MaxSegment      = 64      // one segment of a namespace
+	MaxKey          = 128     // a key
+	MaxValue        = 1 << 20 // a value, unless configured lower
+	MaxBatchOps     = 256     // operations of one batch
+	MaxBatchBytes   = 4 << 20 // values of one batch, in all
+	MaxIdempotency  = 128     // an idempotency key
+	MicrosPerSecond = 1_000_000
 )
 
 // Namespace is a well-formed namespace: 1 to 8 segments of [A-Za-z0-9._-]{1,64}
@@ -142,8 +141,9 @@ func ParseNodeID(s string) (NodeID, error) {
 }
 
 // StoreID names one life of one store: made with its directory and made anew
-// after any loss. The zero value is no store.
-type StoreID [16]byte
+// after any loss. It is the public key with which that store signs (Ed25519).
+// The zero value is no store.
+type StoreID [32]byte
 
 // Incarnation names one life of one process.
 type Incarnation [16]byte
@@ -151,14 +151,15 @@ type Incarnation [16]byte
 func (s StoreID) String() string     { return hex.EncodeToString(s[:]) }
 func (i Incarnation) String() string { return hex.EncodeToString(i[:]) }
 
-// NewStoreID returns a fresh random id.
-func NewStoreID() (s StoreID) { _, _ = rand.Read(s[:]); return s }
-
 // NewIncarnation returns a fresh random id.
 func NewIncarnation() (i Incarnation) { _, _ = rand.Read(i[:]); return i }
 
 // Partition is a partition of the log.
 type Partition uint16
+
+// LogPlaces is how many places each log has. One that is made anew begins at the next multiple of it,
+// so its places are above those of all logs before.
+const LogPlaces = 1 << 40
 
 // Position is a place in the log. Offset -1 is before the first record.
 type Position struct {
@@ -183,7 +184,7 @@ func ParsePosition(s string) (Position, error) {
 }
 
 // TxID names a transaction: its partition, the log clock it was begun at
-// (T0, microseconds of E) and 128 random bits.
+// (T0, microseconds of E) and 128 bits that nobody else can choose (see TxIDOf).
 type TxID struct {
 	Partition Partition
 	T0        int64
@@ -193,11 +194,21 @@ type TxID struct {
 // TxIDSize is the length of a binary TxID in bytes.
 const TxIDSize = 26
 
-// NewTxID draws a fresh id.
-func NewTxID(p Partition, t0 int64) TxID {
+// TxIDOf returns the id of a coordinator's transaction. Its nonce has two bytes of the SHA-256 of
+// the coordinator's name, and 14 of that of preimage. A coordinator draws 32 random bytes for that
+// and shows them with COMMIT. So nobody else can commit its transaction before, nor stage another
+// one under its id.
+func TxIDOf(p Partition, t0 int64, coordinator NodeID, preimage []byte) TxID {
 	t := TxID{Partition: p, T0: t0}
-	_, _ = rand.Read(t.Nonce[:])
+	name, sum := sha256.Sum256([]byte(coordinator)), sha256.Sum256(preimage)
+	copy(t.Nonce[copy(t.Nonce[:], name[:2]):], sum[:])
 	return t
+}
+
+// Of reports whether t can be the id of a coordinator's transaction.
+func (t TxID) Of(coordinator NodeID) bool {
+	name := sha256.Sum256([]byte(coordinator))
+	return t.Nonce[0] == name[0] && t.Nonce[1] == name[1]
 }
 
 // AppendBinary appends the 26 byte form: partition, T0, nonce, big endian.
@@ -273,12 +284,6 @@ type Quorum struct {
 	K int `json:"k"`
 	N int `json:"n"`
 	W int `json:"w"`
-}
-
-// Answering is how many holders of a secret answer in the worst case, when only
-// some of the cluster's members do: all the others may hold the same secret.
-func (q Quorum) Answering(reachable, members int) int {
-	return max(0, q.N-(members-reachable))
 }
 
 // Validate refuses K < 2, W <= K, W > N, N > 255 and K+W <= N.

@@ -88,6 +88,7 @@ const (
 	CodeInvalid          Code = "invalid"
 	CodeUnauthenticated  Code = "unauthenticated"
 	CodeDenied           Code = "denied"
+	CodeAdministration   Code = "administration" // 403: about a right that is not on secrets; the detail says which
 	CodeNotFound         Code = "not_found"
 	CodeMethodNotAllowed Code = "method_not_allowed"
 	CodeExists           Code = "exists"             // 409: create or undelete of a live secret

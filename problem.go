@@ -33,6 +33,7 @@ var titles = map[Code]string{
 	CodeInvalid:          "The request is not well-formed",
 	CodeUnauthenticated:  "No usable identity",
 	CodeDenied:           "Not allowed",
+	CodeAdministration:   "Needs an administrator, or a right on the cluster",
 	CodeNotFound:         "Not found",
 	CodeExists:           "Exists already",
 	CodeTooManyUndeletes: "Undeleted too often",

@@ -97,22 +97,34 @@ const (
 	MaxList     = 1000
 )
 
-// TokenRequest asks for a new token.
-type TokenRequest struct {
-	Name     string   `json:"name"`               // for people
-	Prefixes []string `json:"prefixes,omitempty"` // namespaces, each with all below it; "" = all
-	Verbs    []string `json:"verbs,omitempty"`
-	Expires  Time     `json:"expires,omitzero"` // zero = never
+// Setting is a change of what holds for the whole cluster, such as a token. An administrator
+// signs it; whoever passes it on cannot change it.
+type Setting struct {
+	Type      string `json:"type"`
+	ID        string `json:"id"`
+	Revision  uint64 `json:"revision"`        // one above the last of this id, so 1 makes it
+	Value     []byte `json:"value,omitempty"` // none: the item is removed for good
+	Author    string `json:"author"`          // the id of the administrator's token
+	Signature []byte `json:"signature"`
 }
 
-// KeeperSet says who keeps the shares of a node's root key.
+// CommandExporter names what the signature of a command takes from its TLS connection (RFC 8446,
+// 7.5). So nobody can send the command again on another one.
+const CommandExporter = "EXPORTER-dsv-command"
+
+// KeeperSet says who keeps the shares of a node's root key. In configuration files it is the
+// block keepers.
 type KeeperSet struct {
-	Threshold int             `json:"threshold"` // shares that make the key: at least 2 and more than half
-	Keepers   []KeeperAddress `json:"keepers"`   // 2 to 9
+	// Shares that rebuild the root key: at least 2 and more than half of the targets.
+	Threshold int `json:"threshold" yaml:"threshold,omitempty"`
+	// The keepers, each with one share: 2 to 9.
+	Keepers []KeeperAddress `json:"keepers" yaml:"targets"`
 }
 
-// KeeperAddress is a keeper and where it listens.
+// KeeperAddress is one keeper.
 type KeeperAddress struct {
-	Keeper NodeID `json:"keeper"`
-	Addr   string `json:"addr"` // host:port
+	// ID of the keeper: 1 to 64 of [a-z0-9-], the name in its certificate.
+	Keeper NodeID `json:"keeper" yaml:"id"`
+	// host:port of the keeper.
+	Addr string `json:"addr" yaml:"address"`
 }

@@ -15,8 +15,10 @@ const (
 // duration are unknown.
 type Status struct {
 	Cluster  string   `json:"cluster"`
-	Node     NodeID   `json:"node"` // that answered
+	Node     NodeID   `json:"node"`  // that answered
+	Store    string   `json:"store"` // the id of its store
 	Software string   `json:"software"`
+	Level    int      `json:"level"` // of records that the nodes may write
 	State    string   `json:"state"` // Healthy, …
 	Why      []string `json:"why"`
 	Quorum
@@ -37,17 +39,23 @@ type MemberStatus struct {
 	State        string `json:"state"` // alive suspect dead left unknown
 	Sealed       bool   `json:"sealed"`
 	Software     string `json:"software"`
+	Level        int    `json:"level"`    // of records that it understands, 0 if it has not told
 	Position     int64  `json:"position"` // sum of the offsets applied
 	Lag          int64  `json:"lag"`      // records behind the log's end
 	RTT          Millis `json:"rtt_ms"`
 	LastSeen     Time   `json:"last_seen"`
+	Owns         int    `json:"owns"`     // partitions whose shards it holds
+	Inherits     int    `json:"inherits"` // partitions whose shards it is to take over from another member
 	Shards       int64  `json:"shards"`
 	Holes        int64  `json:"holes"` // versions without their shard there
+	Whole        bool   `json:"whole"` // it has read the log and checked its disk, and misses no shard
 	Staged       int64  `json:"staged"`
 	KeyAtRisk    bool   `json:"key_at_risk"`   // see the state KeyAtRisk
 	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than those in force
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
+
+	MustRun []string `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 }
 
 // KeeperStatus is one keeper.
@@ -67,16 +75,17 @@ type LogStatus struct {
 	Available  bool     `json:"available"`
 	Good       bool     `json:"good"`
 	OldestWait Millis   `json:"oldest_wait_ms"`
-	Void       uint64   `json:"void"` // records that were no records of this cluster
+	Void       uint64   `json:"void"`    // records that were no records of this cluster
+	Records    int64    `json:"records"` // that are in the log and that this node has applied
 }
 
 // PartitionStatus is one partition of the log on the node that answered.
 type PartitionStatus struct {
 	Partition Partition `json:"partition"`
+	Begin     int64     `json:"begin"`   // offset of the oldest record in the log, as last heard: those before are deleted
 	Applied   int64     `json:"applied"` // offset of the newest record applied
 	End       int64     `json:"end"`     // offset that the next record will have
 	T         Time      `json:"t"`       // log clock
-	Pending   int       `json:"pending"`
 	Digest    string    `json:"digest"`
 	Diverged  string    `json:"diverged,omitempty"` // why it stopped
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +30,7 @@ type Config struct {
 	Endpoints      []string       // "https://host:port" or "host:port"; at least one
 	Token          dsv.Secret     // the text of a token; empty for the calls that need none
 	RootCAs        *x509.CertPool // nil, and neither CAFile nor CAPEM: the system's
-	CAFile         string         // PEM; excludes RootCAs
+	CAFile         string         // PEM, read again when it changes; excludes RootCAs
 	CAPEM          []byte         // the text of such a file; excludes both
 	Timeout        time.Duration  // of a call in all, retries included; 0 = DefaultTimeout
 	AttemptTimeout time.Duration  // of one try at one node; 0 = DefaultAttemptTimeout
@@ -45,6 +47,7 @@ type Client struct {
 	auth      []string
 	agent     []string
 	http      *http.Client
+	trust     trust
 	timeout   time.Duration
 	attempt   time.Duration
 	once      bool
@@ -88,7 +91,8 @@ func New(cfg Config) (*Client, error) {
 	if err := faultsOf(faults); err != nil {
 		return nil, err
 	}
-	c.http = &http.Client{Transport: transport(roots), CheckRedirect: noRedirect}
+	c.trust.file, c.trust.now = cfg.CAFile, transport(roots)
+	c.http = &http.Client{Transport: &c.trust, CheckRedirect: noRedirect}
 	return c, nil
 }
 
@@ -109,6 +113,41 @@ func transport(roots *x509.CertPool) *http.Transport {
 		Proxy:               http.ProxyFromEnvironment,
 	}
 }
+
+// trust is a transport that reads the file of authorities again. So a program that runs for long
+// takes a new authority, and drops one whose key was stolen.
+type trust struct {
+	file string // "" if the authorities never change
+
+	mu     sync.Mutex
+	looked time.Time
+	text   []byte
+	now    *http.Transport
+}
+
+// trustFor is how long the file is not read again.
+const trustFor = time.Second
+
+func (t *trust) transport() *http.Transport {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.file == "" || time.Since(t.looked) < trustFor {
+		return t.now
+	}
+	t.looked = time.Now()
+	text, err := os.ReadFile(t.file)
+	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(text) {
+		t.now.CloseIdleConnections()
+		t.text, t.now = text, transport(roots)
+	}
+	return t.now
+}
+
+func (t *trust) RoundTrip(req *http.Request) (*http.Response, error) {
+	return t.transport().RoundTrip(req)
+}
+
+func (t *trust) CloseIdleConnections() { t.transport().CloseIdleConnections() }
 
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 

@@ -2,9 +2,12 @@ package client_test
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
+	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -50,13 +53,16 @@ func serve(t *testing.T, answer http.HandlerFunc) *fake {
 }
 
 func good(w http.ResponseWriter, _ *http.Request) {
+	w.Header().Set("DSV-Code", "ok")
 	w.Header().Set("DSV-Position", "2:9")
+	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprint(w, `{"namespace":"a","key":"K","version":4,"value":"aGk=","valid_from":"2026-01-31T00:00:00.000001Z","state":"current","token":"dsv.x.y","id":"i"}`)
 }
 
 func problem(status int, code dsv.Code) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", dsv.ProblemType)
+		w.Header().Set("DSV-Code", string(code))
 		w.WriteHeader(status)
 		fmt.Fprintf(w, `{"status":%d,"code":%q,"detail":"x","operation":"op","retry_after":0.5}`, status, code)
 	}
@@ -116,7 +122,7 @@ var calls = map[string]func(c *client.Client) error{
 		return err
 	},
 	"token": func(c *client.Client) error {
-		_, err := c.CreateToken(context.Background(), dsv.TokenRequest{Name: "n"})
+		_, err := c.PutSetting(context.Background(), dsv.Setting{Type: "token"})
 		return err
 	},
 }
@@ -159,7 +165,7 @@ func TestFailover(t *testing.T) {
 		{"504 of a proxy, write", proxy(504), "write", autoKeys, true, 0, ""},
 		{"502 of a proxy, write without a key", proxy(502), "write", noKeys, false, dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown},
 		{"502 of a proxy, token", proxy(502), "token", autoKeys, false, dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown},
-		{"404 of a proxy", proxy(404), "read", autoKeys, false, dsv.KindNotFound, dsv.CodeNotFound},
+		{"404 of a proxy", proxy(404), "read", autoKeys, false, dsv.KindInternal, dsv.CodeInternal},
 		{"no JSON", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "hi") }, "read", autoKeys, false, dsv.KindInternal, dsv.CodeInternal},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -190,6 +196,50 @@ func TestFailover(t *testing.T) {
 				t.Error("it did not stay with the node that answered")
 			}
 		})
+	}
+}
+
+// TestNoNodeAnswers: what a login page or another server answers is never taken for the
+// word of a node: that a token is revoked, say, or that a secret is there, or is not.
+func TestNoNodeAnswers(t *testing.T) {
+	calls := map[string]func(c *client.Client) error{
+		"read": calls["read"], "write": calls["write"],
+		"token":  calls["token"],
+		"head":   func(c *client.Client) error { _, err := c.Head(context.Background(), path, nil); return err },
+		"list":   func(c *client.Client) error { _, err := c.List(context.Background(), path.NS, nil); return err },
+		"tokens": func(c *client.Client) error { _, err := c.ListTokens(context.Background()); return err },
+		"delete": func(c *client.Client) error { _, err := c.Delete(context.Background(), path, nil); return err },
+		"status": func(c *client.Client) error { _, err := c.Status(context.Background()); return err },
+		"batch": func(c *client.Client) error {
+			_, err := c.Batch(context.Background(), path.NS, []dsv.Op{{Kind: dsv.OpCreate, Key: path.Key}}, nil)
+			return err
+		},
+	}
+	for name, answer := range map[string]http.HandlerFunc{
+		"login page": func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>Who are you?") },
+		"redirect":   func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/login", http.StatusFound) },
+		"other API": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"ok":true}`)
+		},
+		"no content": func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },
+		"problem of another API": func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", dsv.ProblemType)
+			w.WriteHeader(404)
+			fmt.Fprint(w, `{"status":404,"code":"not_found"}`)
+		},
+		"404": proxy(404), "403": proxy(403),
+	} {
+		c := newClient(t, nil, serve(t, answer))
+		for call, do := range calls {
+			if err := do(c); err == nil || dsv.KindOf(err) != dsv.KindInternal {
+				t.Errorf("%s, %s: %v", name, call, err)
+			}
+		}
+	}
+	gone := newClient(t, once, serve(t, proxy(504)))
+	if err := calls["read"](gone); dsv.KindOf(err) != dsv.KindInternal || !strings.Contains(err.Error(), "HTTP 504 Gateway Timeout") {
+		t.Errorf("a read cannot have had an effect: %v", err)
 	}
 }
 
@@ -224,6 +274,35 @@ func TestNothingWasSent(t *testing.T) {
 	}
 }
 
+// A client that runs takes a new authority, and drops an old one with all its connections.
+func TestAuthoritiesChange(t *testing.T) {
+	n := serve(t, good)
+	file := filepath.Join(t.TempDir(), "ca.crt")
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true, NotAfter: time.Now().Add(time.Hour)}
+	foreign, err := x509.CreateCertificate(nil, other, other, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trust := func(cert []byte) {
+		if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	trust(foreign)
+	c := newClient(t, func(cfg *client.Config) { cfg.RootCAs, cfg.CAFile, cfg.Once = nil, file, true }, n)
+	for i, cert := range [][]byte{foreign, n.Certificate().Raw, foreign} {
+		trust(cert)
+		time.Sleep(1100 * time.Millisecond)
+		if err := calls["token"](c); (err == nil) != (i == 1) {
+			t.Errorf("step %d: %v", i, err)
+		}
+	}
+}
+
 func TestHungNodeIsLeft(t *testing.T) {
 	leave := make(chan struct{})
 	hung := serve(t, func(_ http.ResponseWriter, r *http.Request) { <-leave })
@@ -243,6 +322,7 @@ func TestHungNodeIsLeft(t *testing.T) {
 func TestErrorsCarryTheWholeProblem(t *testing.T) {
 	f := serve(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", dsv.ProblemType)
+		w.Header().Set("DSV-Code", "not_enough_shards")
 		w.Header().Set("X-Request-Id", "r7")
 		w.WriteHeader(503)
 		fmt.Fprint(w, `{"code":"not_enough_shards","detail":"2 of 3","request_id":"r7","have":2,"need":3,"silent":["n1"],"retry_after":0.25,"index":4,"field":"f","phase":"writing","operation":"op","faults":[{"line":3,"name":"A","code":"exists","detail":"d"}]}`)

@@ -2,8 +2,8 @@ package client
 
 import (
 	"context"
+	"encoding/hex"
 	"net/http"
-	"net/url"
 
 	"github.com/dsvault/dsv"
 )
@@ -32,28 +32,13 @@ func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err
 	return o, err
 }
 
-// CreateToken makes a token; only this answer holds its text. It is not tried
-// anew after a broken connection: the text would be lost with the answer.
-func (c *Client) CreateToken(ctx context.Context, r dsv.TokenRequest) (dsv.Token, error) {
-	q := &call{op: "token create", name: r.Name, method: http.MethodPost, url: "/v1/tokens", header: make(http.Header, 4)}
-	q.json(r)
-	var t struct {
-		dsv.Token
-		Text text `json:"token"`
-	}
-	if _, err := c.fetch(ctx, q, &t); err != nil {
-		return dsv.Token{}, err
-	}
-	t.Token.Text = dsv.SecretOf(t.Text)
-	return t.Token, nil
-}
-
-// text is a JSON string that never becomes a Go string.
-type text []byte
-
-func (t *text) UnmarshalText(b []byte) error {
-	*t = append(text(nil), b...)
-	return nil
+// PutSetting sends a change that an administrator has signed, as dsvctl token does. It can be
+// repeated: what took effect once is KindConflict or KindNotFound then.
+func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {
+	q := &call{op: s.Type, name: s.ID, method: http.MethodPost, url: "/v1/settings", header: make(http.Header, 4)}
+	q.json(s)
+	_, err = c.fetch(ctx, q, &done)
+	return done, err
 }
 
 // ListTokens lists all tokens, without their text.
@@ -63,19 +48,22 @@ func (c *Client) ListTokens(ctx context.Context) ([]dsv.Token, error) {
 	return t.Tokens, err
 }
 
-// RevokeToken ends a token; 404 where there is none (any more). A token's id is
-// no secret.
-func (c *Client) RevokeToken(ctx context.Context, id string) error {
-	_, err := c.do(ctx, &call{op: "token revoke", name: id, method: http.MethodDelete, url: "/v1/tokens/" + url.PathEscape(id), header: make(http.Header, 4)})
-	return err
-}
-
-// ReshareKeepers has the root key of the node that answers split anew for other
-// keepers or another threshold. Give the client the address of that one node. After
-// an error the old keepers are in force.
-func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet) error {
+// ReshareKeepers has the root key of one node split anew for other keepers or another threshold.
+// Give the client the address of that one node, with no proxy in between. sign makes the header
+// DSV-Signature for the command, the node's store and the connection. After an error the old
+// keepers are in force.
+func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign func(store, connection, command []byte) string) error {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	store, err := hex.DecodeString(s.Store)
+	if err != nil {
+		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node does not tell the id of its store")
+	}
 	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4), once: true}
 	q.json(k)
-	_, err := c.do(ctx, q)
-	return err
+	return c.command(ctx, q, func(connection []byte) string {
+		return sign(store, connection, append([]byte(q.method+" "+q.url+"\n"), q.body...))
+	})
 }

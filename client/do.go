@@ -51,15 +51,19 @@ type answer struct {
 	body   []byte
 }
 
-// Answered is the cause inside an error that a node answered with.
+// Answered is the cause inside an error that a node answered with, or a proxy.
 type Answered struct {
 	Status    int
 	RequestID string
-	problem   bool
+	problem   bool // a node's
 }
 
 func (a *Answered) Error() string {
-	return "HTTP " + strconv.Itoa(a.Status) + ", request " + a.RequestID
+	text := "HTTP " + strconv.Itoa(a.Status)
+	if !a.problem {
+		return strings.TrimSpace(text + " " + http.StatusText(a.Status))
+	}
+	return text + ", request " + a.RequestID
 }
 
 // try sends q to one node.
@@ -92,29 +96,32 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	if err != nil {
 		return nil, unreachable(q, endpoint, true, err)
 	}
-	if resp.StatusCode/100 != 2 {
-		return nil, refused(q, resp, b)
+	if resp.StatusCode/100 != 2 || resp.Header.Get("DSV-Code") == "" {
+		return nil, refused(q, endpoint, resp, b)
 	}
 	return &answer{resp.StatusCode, resp.Header, b}, nil
 }
 
-// refused is the error that a node answered with. An answer that is no problem
-// document, such as a proxy's, has its status alone.
-func refused(q *call, resp *http.Response, body []byte) *dsv.Error {
+// refused is the error that a node answered with. An answer without DSV-Code is that of a
+// proxy, a login page or another server, whatever its status: it tells nothing about a secret.
+func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
 	h := resp.Header
-	isProblem := strings.HasPrefix(h.Get("Content-Type"), dsv.ProblemType)
 	e := dsv.ErrorOfStatus(resp.StatusCode)
-	var p dsv.Problem
-	if isProblem && len(body) == 0 { // an answer to HEAD
-		e.Code = dsv.Code(h.Get("DSV-Code"))
-	} else if isProblem && json.Unmarshal(body, &p) == nil && p.Code != "" {
-		e = p.AsError(resp.StatusCode)
-	}
-	if !isProblem && !q.read && resp.StatusCode >= 500 { // a proxy does not know what the node did
-		e.Kind, e.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
+	code := dsv.Code(h.Get("DSV-Code"))
+	if code == "" {
+		e = dsv.E(dsv.KindInternal, dsv.CodeInternal, endpoint+" does not answer as a DSV node does: check the address, and what stands in front of it")
+		if !q.read && resp.StatusCode >= 500 { // a proxy does not know what the node did
+			e.Kind, e.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
+		}
+	} else {
+		var p dsv.Problem
+		if json.Unmarshal(body, &p) == nil { // an answer to HEAD has no body
+			e = p.AsError(resp.StatusCode)
+		}
+		e.Code = code
 	}
 	e.Op, e.Path = q.op, q.name
-	e.Err = &Answered{Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: isProblem}
+	e.Err = &Answered{Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: code != ""}
 	return e
 }
 
@@ -199,9 +206,14 @@ func (c *Client) fetch(ctx context.Context, q *call, v any) (*answer, error) {
 // decode reads a 2xx answer into v.
 func (a *answer) decode(q *call, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: q.op, Path: q.name, Detail: "the answer is not what the API says", Err: err}
+		return q.strange(err)
 	}
 	return nil
+}
+
+// strange is the error of an answer without what a node answers with.
+func (q *call) strange(cause error) error {
+	return &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: q.op, Path: q.name, Detail: "the answer is not what the API says", Err: cause}
 }
 
 func (a *answer) position() dsv.Position {

@@ -102,7 +102,7 @@ func (f *failures) add(err *dsv.Error, again bool) {
 		*f = failures{} // it settles the call, whatever was before
 	}
 	f.last = err
-	if err.Code != CodeUnreachable {
+	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // a sealed node knows of itself alone
 		f.answered = err
 	}
 	if err.Kind == dsv.KindUnknownOutcome {

@@ -79,6 +79,7 @@ func TestWhatIsToldWhenTimeIsOver(t *testing.T) {
 		{"write", []http.HandlerFunc{sealed, hang}, "write", dsv.KindUnknownOutcome, client.CodeUnreachable, "another try was answered: x: HTTP 503"},
 		{"write, the other way round", []http.HandlerFunc{broken, sealed}, "write", dsv.KindUnknownOutcome, client.CodeUnreachable, "HTTP 503"},
 		{"write without effect", []http.HandlerFunc{sealed}, "write", dsv.KindUnavailable, dsv.CodeSealed, "HTTP 503"},
+		{"one node sealed", []http.HandlerFunc{problem(503, dsv.CodeLogUnavailable), sealed}, "write", dsv.KindUnavailable, dsv.CodeLogUnavailable, "HTTP 503"},
 		{"write settled later", []http.HandlerFunc{broken, problem(409, dsv.CodeExists)}, "write", dsv.KindConflict, dsv.CodeExists, "HTTP 409"},
 		{"nothing but silence", []http.HandlerFunc{hang}, "read", dsv.KindUnavailable, client.CodeUnreachable, "no answer from"},
 	} {

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -154,6 +155,9 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	r := dsv.BatchResult{Written: written.Results, Position: a.position()}
 	for _, f := range found.Results {
 		r.Found = append(r.Found, f.found())
+	}
+	if len(r.Written)+len(r.Found) != len(ops) {
+		return dsv.BatchResult{}, q.strange(errors.New("it has another length"))
 	}
 	return r, nil
 }

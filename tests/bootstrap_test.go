@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -45,15 +46,15 @@ func newFirstStart(t *testing.T, keepers, threshold int) *firstStart {
 		return p
 	}
 	f := &firstStart{bin: bin, lay: setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}}
-	topo := setup.Topology{Cluster: "test", Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}, Partitions: 1, BrokerTLS: true,
-		Threshold: threshold, Brokers: []string{fmt.Sprintf("127.0.0.1:%d", port())}}
+	topo := setup.Topology{Cluster: node.ClusterConfig{Name: "test"}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3},
+		Log: node.LogConfig{Brokers: []string{fmt.Sprintf("127.0.0.1:%d", port())}, Partitions: 1, TLS: true}, Keepers: dsv.KeeperSet{Threshold: threshold}}
 	for i := range 3 {
 		topo.Nodes = append(topo.Nodes, setup.Node{ID: dsv.NodeID(fmt.Sprintf("n%d", i+1)), Host: "127.0.0.1", Ports: setup.Ports{API: port(), Peer: port(), Gossip: port()}})
 	}
 	for i := range keepers {
-		k := setup.Keeper{ID: keeperID(i + 1), Host: "127.0.0.1", Port: port()}
-		topo.Keepers = append(topo.Keepers, k)
-		f.addr = append(f.addr, fmt.Sprintf("127.0.0.1:%d", k.Port))
+		k := dsv.KeeperAddress{Keeper: keeperID(i + 1), Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port()))}
+		topo.Keepers.Keepers = append(topo.Keepers.Keepers, k)
+		f.addr = append(f.addr, k.Addr)
 	}
 	if err := setup.Run(t.Context(), setup.Options{Dir: f.lay.Dir, Topology: topo, Offline: true}, io.Discard); err != nil {
 		t.Fatal(err)
@@ -176,7 +177,7 @@ func TestBootstrapGivesUp(t *testing.T) {
 			f := newFirstStart(t, 5, 3)
 			good := f.keeper(t, 1)
 			as := func(i int) *tls.Config { // the identity of keeper i
-				id, err := identity.Load(identity.Files(setup.Identity(f.lay.Keeper(keeperID(i)))))
+				id, err := identity.Load(setup.Identity(f.lay.Keeper(keeperID(i))))
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -93,8 +93,8 @@ func (c composed) testKafka(t *testing.T) {
 			t.Error("a listener called SSL makes the image ask for keystores with passwords")
 		}
 	}
-	if !slices.Equal(c.topology.Brokers, []string{tls}) || !c.topology.BrokerTLS {
-		t.Errorf("kafka speaks TLS at %q, the nodes look at %q", tls, c.topology.Brokers)
+	if !slices.Equal(c.topology.Log.Brokers, []string{tls}) || !c.topology.Log.TLS {
+		t.Errorf("kafka speaks TLS at %q, the nodes look at %q", tls, c.topology.Log.Brokers)
 	}
 	for _, k := range []string{"KAFKA_SSL_KEYSTORE_LOCATION", "KAFKA_SSL_TRUSTSTORE_LOCATION"} {
 		file, ok := strings.CutPrefix(env(k), "/etc/dsv/")

@@ -22,7 +22,7 @@ func documents(t *testing.T) map[string]string {
 		t.Fatal(err)
 	}
 	docs := map[string]string{}
-	for _, f := range slices.Concat(files, more, []string{"../README.md", "README.md", "../docker-compose.yml"}) {
+	for _, f := range slices.Concat(files, more, []string{"../README.md", "README.md", "model/README.md", "../docker-compose.yml"}) {
 		b, err := os.ReadFile(f)
 		if err != nil {
 			t.Fatal(err)
@@ -78,6 +78,54 @@ func TestDocumentedTargetsAndLinks(t *testing.T) {
 			if _, err := os.Stat(filepath.Join(filepath.Dir(file), m[1])); err != nil {
 				t.Errorf("%s: the link to %s leads nowhere", file, m[1])
 			}
+		}
+	}
+}
+
+// TestDocumentedTests: every test that the documents name exists in the package they name.
+func TestDocumentedTests(t *testing.T) {
+	found := 0
+	for file, text := range documents(t) {
+		for _, m := range regexp.MustCompile("`go test -run '?([^` ']+)'? ([.]/[^`]+)`").FindAllStringSubmatch(text, -1) {
+			var source strings.Builder
+			for _, pkg := range strings.Fields(m[2]) {
+				files, err := filepath.Glob(filepath.Join("..", pkg, "*_test.go"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				for _, f := range files {
+					b, err := os.ReadFile(f)
+					if err != nil {
+						t.Fatal(err)
+					}
+					source.Write(b)
+				}
+			}
+			for name := range strings.SplitSeq(strings.ReplaceAll(m[1], `\|`, "|"), "|") {
+				name, _, _ = strings.Cut(strings.TrimSuffix(name, "$"), "/")
+				if found++; !regexp.MustCompile(`\nfunc Test\w*` + strings.TrimPrefix(name, "Test")).MatchString(source.String()) {
+					t.Errorf("%s: %s has no test %s", file, m[2], name)
+				}
+			}
+		}
+	}
+	if found < 50 {
+		t.Errorf("only %d tests found: the test looks in the wrong places", found)
+	}
+}
+
+// TestDocumentedSteps: the functions that the model of writes and reads stands for are there. Who
+// renames one has to look whether the model still says the same.
+func TestDocumentedSteps(t *testing.T) {
+	named := regexp.MustCompile("`(meta|replica|txn|coordinator)\\.(\\w+)`").FindAllStringSubmatch(documents(t)["model/README.md"], -1)
+	if len(named) < 20 {
+		t.Errorf("only %d functions found", len(named))
+	}
+	for _, m := range named {
+		files, _ := filepath.Glob("../internal/" + m[1] + "/*.go")
+		is := regexp.MustCompile(`(?m)^func (\(\w+ \*?\w+\) )?` + m[2] + `\(`)
+		if !slices.ContainsFunc(files, func(f string) bool { b, _ := os.ReadFile(f); return is.Match(b) }) {
+			t.Errorf("tests/model/README.md: there is no %s.%s", m[1], m[2])
 		}
 	}
 }

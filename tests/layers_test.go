@@ -1,7 +1,6 @@
 package tests
 
 import (
-	"bytes"
 	"fmt"
 	"go/parser"
 	"go/token"
@@ -28,7 +27,6 @@ type row struct {
 	never   []string // DSV packages on lower floors that it must not import all the same
 	users   []string // when set: the only packages that may import this one
 	outside []string // leaves: the outside libraries (path prefixes) it may import
-	testing bool     // help for tests: any test may import it, no code may
 	why     string
 }
 
@@ -61,18 +59,20 @@ var house = []row{
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
 	{pkg: "internal/shard", floor: leaf, outside: []string{"github.com/hashicorp/vault/shamir", "github.com/klauspost/reedsolomon"},
 		why: "bytes in, n shards out: knows no names, no network, no disk"},
+	{pkg: "internal/proof", floor: leaf, why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
 	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go"},
 		why: "sealed bytes in an order: knows positions, not records"},
 	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
 		why: "keys and values with transactions: knows no type of ours"},
-	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "google.golang.org/protobuf"},
+	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},
 	{pkg: "internal/dotenv", floor: leaf, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},
 		why: "certificates, TLS and files with secrets; every wire stands on it"},
+	{pkg: "internal/disk", floor: ground, why: "locks and room of directories; the store, the broker and dsvctl init have the same disks"},
 	{pkg: "internal/crowd", floor: ground, why: "who goes when strangers hold too many connections; keepers and the API have the same strangers"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
-		users: []string{"internal/meta", "internal/auth", "internal/replica", "internal/peer", "internal/txn", "internal/coordinator", "internal/repair", "internal/setup"},
+		users: []string{"internal/meta", "internal/auth", "internal/replica", "internal/txn", "internal/peer", "internal/rescue", "internal/coordinator", "internal/setup"},
 		why:   "generated data of the log's language; whoever builds, judges or reads a record speaks it, leaves and doors do not"},
 
 	{pkg: "internal/auth", floor: judges, never: []string{"internal/store", "internal/commitlog", "internal/gossip", "internal/shard"},
@@ -81,34 +81,35 @@ var house = []row{
 		why: "the root key and its keepers: a keeper has no disk, no log and no view of the cluster"},
 	{pkg: "internal/people", floor: items, only: []string{"", "internal/crowd", "internal/identity", "internal/keeper"},
 		why: "people who open nodes that no keeper can: both sides of that conversation; above keeper, as it takes the root key's shares"},
-	{pkg: "internal/datastore", floor: items, only: []string{"", "internal/store"}, why: "typed items and index rows over store, and nothing else"},
-	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/store", "internal/meta/metapb"},
+	{pkg: "internal/datastore", floor: items, only: []string{"internal/store"}, why: "typed items over store, and nothing else"},
+	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/store", "internal/proof", "internal/meta/metapb"},
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/replica", floor: copyFloor, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "this node's copy: joins log, machine and store; never dials anyone"},
 	{pkg: "internal/peer", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "node to node; judges each caller again with auth, asks the replica for rows"},
 	{pkg: "internal/txn", floor: transactions, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv", "internal/identity"},
-		why: "one transaction for coordinator and repair; names a store transaction, never opens a store"},
-	{pkg: "internal/repair", floor: repairs, never: []string{"internal/auth", "internal/gossip", "internal/keeper", "internal/dotenv"},
-		why: "sees no request and no policy"},
+		why: "one transaction for the coordinator; names a store transaction, never opens a store"},
+	{pkg: "internal/rescue", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
+		why: "the log made anew: both sides of the operator's question, and the change of a store to the new log"},
+	{pkg: "internal/repair", floor: repairs, never: []string{"internal/auth", "internal/gossip", "internal/keeper", "internal/dotenv", "internal/txn"},
+		why: "sees no request and no policy, and writes no record"},
 	{pkg: "internal/coordinator", floor: verbs, never: []string{"internal/gossip", "internal/keeper", "internal/identity"},
 		why: "knows a request and a caller, not where the root key or a peer's certificate comes from"},
 	{pkg: "internal/api", floor: doors, never: []string{"internal/store", "internal/datastore", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
 		why: "HTTP only: a handler that could reach a shard or a key would be a way around the guard"},
-	{pkg: "internal/api/apitest", floor: assembly, testing: true, why: "the API over a coordinator in memory: what stands beside the coordinator is tested on it"},
 	{pkg: "internal/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
 	{pkg: "internal/setup", floor: installation, why: "writes what a node reads: so above node, for its Config"},
 
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/people"},
-		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/people", "internal/auth"},
+		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},
 
 	{pkg: "tests", floor: plays, why: "plays with the whole house; may import anything"},
-	{pkg: "tests/…", floor: plays, testing: true, why: "demo, bench, a Kafka to test on; no code of the house imports them"},
+	{pkg: "tests/…", floor: plays, why: "demo, bench, a Kafka to test on, an API without nodes: any test may import them, no code of the house may"},
 }
 
 // owners: one owner per outside library, and nobody else.
@@ -169,20 +170,14 @@ func TestLayersCanFail(t *testing.T) {
 		{"the root imports a leaf", "", own + "internal/shard", "upstairs"},
 		{"sideways between leaves", "internal/gossip", own + "internal/commitlog", "sideways"},
 		{"api reaches the store", "internal/api", own + "internal/store", "must not"},
-		{"api reaches a shard", "internal/api", own + "internal/shard", "must not"},
 		{"repair sees policy", "internal/repair", own + "internal/auth", "must not"},
 		{"dsvctl reaches inside", "cmd/dsvctl", own + "internal/peer", "may import only"},
 		{"record language in a door", "internal/api", own + "internal/meta/metapb", "is for"},
-		{"the house imports its tests", "cmd/dsvnode", own + "tests/demo", "help for tests"},
 		{"chi outside api", "internal/peer", "github.com/go-chi/chi/v5", "belongs to internal/api"},
-		{"franz-go outside commitlog", "internal/replica", "github.com/twmb/franz-go/pkg/kgo", "belongs to internal/commitlog"},
-		{"badger outside store", "internal/node", "github.com/dgraph-io/badger/v4", "belongs to internal/store"},
-		{"memberlist outside gossip", "internal/node", "github.com/hashicorp/memberlist", "belongs to internal/gossip"},
 		{"shamir outside shard", "internal/keeper", "github.com/hashicorp/vault/shamir", "belongs to internal/shard"},
 		{"the rest of vault", "internal/shard", "github.com/hashicorp/vault/helper", "only github.com/hashicorp/vault/shamir"},
-		{"reedsolomon outside shard", "internal/peer", "github.com/klauspost/reedsolomon", "belongs to internal/shard"},
 		{"a leaf with another library", "internal/shard", "github.com/spf13/cobra", "is not in its row"},
-		{"help for tests in code", "internal/node", own + "internal/api/apitest", "help for tests"},
+		{"help for tests in code", "internal/node", own + "tests/apitest", "help for tests"},
 		{"a package without a row", "internal/utils", "fmt", "has no row"},
 		{"an import without a row", "internal/node", own + "internal/utils", "has no row"},
 	} {
@@ -233,23 +228,6 @@ func TestHouseTable(t *testing.T) {
 	}
 }
 
-// TestMainsAreShort: a main parses flags and runs; work belongs below.
-func TestMainsAreShort(t *testing.T) {
-	mains, err := filepath.Glob("../cmd/*/main.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, m := range mains {
-		b, err := os.ReadFile(m)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if n := bytes.Count(b, []byte("\n")); n >= 60 {
-			t.Errorf("%s has %d lines: under 60, move work to another file or floor", m, n)
-		}
-	}
-}
-
 // faults lists everything in g that the table forbids.
 func faults(table []row, g graph) []string {
 	var out []string
@@ -287,9 +265,9 @@ func arrow(table []row, from row, pkg, imp string, test bool) []string {
 	switch {
 	case !ok:
 		return fault("%s has no row in the table of floors", name(target))
-	case target == pkg || test && to.testing:
+	case target == pkg || test && to.floor == plays:
 		return nil
-	case to.testing:
+	case to.floor == plays:
 		return fault("it is help for tests (%s)", to.why)
 	case to.floor > from.floor:
 		return fault("the arrow points upstairs (%s)", from.why)

@@ -99,5 +99,5 @@ func (w *want) trouble() string {
 	if w.err == nil {
 		return "exists already: dsvctl env encrypt takes it only with the same value"
 	}
-	return trouble(w.err)
+	return trouble(w.err, w.path.NS)
 }

@@ -1,9 +1,8 @@
 package main
 
 import (
-	"cmp"
+	"bytes"
 	"context"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -26,9 +25,10 @@ file into its template: enc(NAME) becomes secret(NAME). The template goes where 
 or --template-out say, else to standard output, if that is no terminal.
 One that is there with the same value is done: a run that was cut off can be repeated.
 With --all or --names, plain values NAME=value are taken for NAME=enc(NAME) first.
-Nothing is stored or changed if a name or pattern of --names finds no value, or if
-programs read one of the values in two ways. What stays readable in the file is listed,
-and what looks like a credential is named, in comments too.`,
+Nothing is stored or changed if a name or pattern of --names finds no value, if programs
+read one of the values in two ways, or if run would refuse the new file. Each value that
+stays and has text of its own, beside secret() and variables like ${NAME}, is named in a
+warning, and so are comments: check that none of it is secret.`,
 		Example: "  dsvctl env encrypt -n team-a/app .env --all --in-place",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if cmd.Flags().Changed("names") {
@@ -105,7 +105,7 @@ func trimNames(flag string, names []string) ([]string, error) {
 	for _, n := range names {
 		out = append(out, strings.TrimSpace(n))
 	}
-	if len(out) == 0 || slices.Contains(out, "") {
+	if slices.Contains(out, "") {
 		return nil, usage(flag + " has an empty name: write " + flag + " A,B")
 	}
 	return out, nil
@@ -154,28 +154,37 @@ func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault
 	return faults
 }
 
+// unfit has a fault for each line that run would refuse with the values that are to be stored.
+func (e *envFile) unfit(template []byte, stored []dotenv.Store) []dsv.Fault {
+	file, faults := dotenv.Parse(template)
+	was, _ := dotenv.Parse(e.was)
+	if len(faults) > 0 || was == nil {
+		return faults
+	}
+	known := e.lookup(e.storedBy(stored))
+	full, all := file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+		if v, ok := known(r); ok {
+			return v, true
+		}
+		return dsv.SecretOf([]byte("x")), true
+	}, func(string) (string, bool) { return "", false })
+	_, faults = full.Variables(all)
+	for i, f := range faults {
+		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
+		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
+		faults[i].Detail += "; if only a part of that is secret, write it on a line of its own, NAME=value, and in its place urlencode(NAME), or secret(NAME) outside of URLs; if nothing is, name only the others with --names"
+	}
+	return faults
+}
+
 // tellRest lists what can still be read in a template.
 func (a *app) tellRest(name string, template []byte) {
 	file, faults := dotenv.Parse(template)
 	if len(faults) > 0 {
 		return
 	}
-	var plain, credentials []string
-	for _, p := range file.Plain() {
-		switch {
-		case p.Comment:
-			credentials = append(credentials, fmt.Sprintf("%s (line %d, a comment)", cmp.Or(p.Name, "text"), p.Line))
-		case p.Credential:
-			credentials = append(credentials, fmt.Sprintf("%s (line %d)", cmp.Or(p.Name, "text"), p.Line))
-		default:
-			plain = append(plain, p.Name)
-		}
-	}
-	if len(plain) > 0 {
-		a.note("still in %s: %s", name, strings.Join(plain, ", "))
-	}
-	if len(credentials) > 0 {
-		a.note("WARNING: still in %s, and it looks like a credential: %s. Store it with --names NAME, or remove it", name, strings.Join(credentials, ", "))
+	if plain := file.Plain(); len(plain) > 0 {
+		a.note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store a whole value with --names NAME, and a part of one with enc(NAME) in its place; remove secrets from comments", name, strings.Join(plain, ", "))
 	}
 }
 
@@ -188,7 +197,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	switch {
 	case len(plan.Stores) > 0:
 	case len(e.file.References()) == 0 && cmd.Flags().Changed("all"):
-		a.note("nothing is stored: %s has no value", e.name)
+		a.note("nothing is stored: %s has no value to store", e.name)
 	case cmd.Flags().Changed("all") || cmd.Flags().Changed("names"):
 		a.note("nothing is left to store: what was asked for is secret() already")
 	default:
@@ -199,8 +208,8 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 		return err
 	}
 	defer c.Close()
-	stored := e.storedBy(plan)
-	list := e.wants(stored)
+	stored := plan.Stores
+	list := e.wants(e.storedBy(stored))
 	if err := look(cmd.Context(), c, list); err != nil {
 		return err
 	}
@@ -208,7 +217,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	if err != nil {
 		return err
 	}
-	if faults := append(e.faultsOf(list), taken...); len(faults) > 0 {
+	if faults := slices.Concat(e.faultsOf(list), taken, e.unfit(plan.Template, stored)); len(faults) > 0 {
 		return faulty(e.name, faults)
 	}
 	file, err := t.prepare(cmd.Context(), e, plan.Template)
@@ -219,17 +228,24 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	if err := a.store(cmd.Context(), c, e, plan); err != nil {
 		return err
 	}
-	a.tellRest(e.name, plan.Template)
+	name := "the template"
+	if file != nil {
+		name = file.name
+	}
+	a.tellRest(name, plan.Template)
+	if e.name != "-" && !sameFile(name, e.name) && !bytes.Equal(plan.Template, e.was) {
+		a.note("%s was not changed, and the values in it can still be read: --in-place changes it", e.name)
+	}
 	if file == nil {
 		return a.data(plan.Template)
 	}
 	return t.commit(a, file, plan.Template)
 }
 
-// storedBy are the values that the file's own secret()s will find after plan.
-func (e *envFile) storedBy(plan dotenv.Plan) map[string]dsv.Secret {
+// storedBy are the values that the file's own secret()s will find after these are stored.
+func (e *envFile) storedBy(stores []dotenv.Store) map[string]dsv.Secret {
 	out := map[string]dsv.Secret{}
-	for _, st := range plan.Stores {
+	for _, st := range stores {
 		out[wantID(dsv.Path{NS: e.ns, Key: st.Key}, dotenv.Ref{Key: st.Key})] = st.Value
 	}
 	return out

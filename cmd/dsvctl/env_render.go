@@ -32,7 +32,9 @@ Dialects: smart, for most programs; node (--env-file), dotenv and dotenvx (npm),
 (EnvironmentFile=), sh, fish, powershell, json, yaml, k8s (a Secret; k8s:NAME names it),
 github (for $GITHUB_ENV).
 For programs that fill in no variables, "${APP_NAME}" becomes its value.
-What is written is read again by the rules of that program and compared. PowerShell and
+Beside other text a secret has only letters, digits and . _ - and begins with no . or -.
+In a URL, urlencode(NAME) takes any other, with %40 for @ and the like.
+A .env file is read again by the rules of that program and compared. PowerShell and
 GitHub are known by their documentation only. In a step of GitHub Actions the values are
 hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 		Example: "  dsvctl env render -n team-a/app .env.template --out .env",
@@ -40,6 +42,9 @@ hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 			to, err := dotenv.ParseDialect(dialect)
 			if err != nil {
 				return err
+			}
+			if a.flags.output != "" {
+				return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
 			}
 			if err := out.check(list[0], t.templateOut); err != nil {
 				return err
@@ -76,7 +81,8 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	defer c.Close()
-	known := e.storedBy(plan)
+	stored := plan.Stores
+	known := e.storedBy(stored)
 	list := e.wants(known)
 	defer wipe(list)
 	if err := fetch(cmd.Context(), c, list, s.how); err != nil {
@@ -112,19 +118,18 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	if template != nil {
+		a.tellRest(template.name, plan.Template)
 		if err := t.commit(a, template, plan.Template); err != nil {
 			return err
 		}
 	}
+	full, _ := e.file.WithVariables(e.lookup(known), func(string) (string, bool) { return "", false })
 	if to == (dotenv.Dialect{}) {
 		a.tellUnlike(rendered)
-	} else if list := e.file.Replaced(to); len(list) > 0 {
-		a.note("WARNING: %s has a $ or back-tick, in the place of which that program puts something else: if it belongs to the value, write that in single quotes", strings.Join(list, ", "))
+	} else {
+		a.tellTwoWays(full, to)
 	}
-	if left := e.file.Unfilled(e.lookup(known), to); len(left) > 0 {
-		a.note("note: %s has a variable that no line above sets, and stays as it is written: write its value there", strings.Join(left, ", "))
-	}
-	a.tellFilled(e.file.WithVariables(e.lookup(known), func(string) (string, bool) { return "", false }))
+	a.tellGlued(full)
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
 		a.mask(known)
 	}
@@ -145,11 +150,15 @@ func (a *app) tellUnlike(rendered []byte) {
 	}
 }
 
-// tellFilled names secrets that break the URL they are filled into, and what looks filled in and is not.
-func (a *app) tellFilled(f *dotenv.File, lookup func(dotenv.Ref) (dsv.Secret, bool)) {
-	for _, u := range f.InURL(lookup) {
-		a.note("WARNING: the URL in %s is broken: %s has a character that a URL has only as %%40 and the like. Store it in that form too, or the whole URL", u.Name, u.Detail)
+// tellTwoWays names the lines that the writer of the file may have meant in another way.
+func (a *app) tellTwoWays(f *dotenv.File, to dotenv.Dialect) {
+	for _, w := range f.TwoWays(to) {
+		a.note("note: line %d: %s %s", w.Line, w.Name, w.Detail)
 	}
+}
+
+// tellGlued names what looks filled in and is not.
+func (a *app) tellGlued(f *dotenv.File) {
 	for _, g := range f.Glued() {
 		a.note("WARNING: line %d: %s is not filled in: %s stands behind a letter or digit, where it is text. Write X=%s in a line above, and ${X} here", g.Line, g.Name, g.Detail, g.Detail)
 	}

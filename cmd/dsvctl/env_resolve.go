@@ -2,8 +2,9 @@ package main
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -16,34 +17,17 @@ const parallel = 8
 // each runs f for 0 to n-1, a few at a time, waits for all of them and returns
 // the first error; after an error no more are begun.
 func each(n int, f func(i int) error) error {
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var failed error
-	next := 0
-	take := func() int {
-		mu.Lock()
-		defer mu.Unlock()
-		if failed != nil || next >= n {
-			return -1
-		}
-		next++
-		return next - 1
-	}
-	for range min(n, parallel) {
-		wg.Go(func() {
-			for i := take(); i >= 0; i = take() {
-				if err := f(i); err != nil {
-					mu.Lock()
-					if failed == nil {
-						failed = err
-					}
-					mu.Unlock()
-				}
+	g, failed := errgroup.WithContext(context.Background())
+	g.SetLimit(parallel)
+	for i := range n {
+		g.Go(func() error {
+			if failed.Err() != nil {
+				return nil
 			}
+			return f(i)
 		})
 	}
-	wg.Wait()
-	return failed
+	return g.Wait()
 }
 
 // want is one secret that references name, once per version or instant.
@@ -120,12 +104,10 @@ func fetch(ctx context.Context, c *client.Client, list []*want, how dsv.Consiste
 		}
 		r, err := readBatch(ctx, c, b[0].path.NS, ops)
 		switch {
-		case err == nil && len(r.Found) == len(b):
+		case err == nil:
 			for i, w := range b {
 				w.found = r.Found[i]
 			}
-		case err == nil:
-			return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the answer to a batch has another length")
 		case settled(err), // it names the first fault only: ask for each
 			dsv.CodeOf(err) == dsv.CodeLogUnavailable:
 			single = append(single, b...)
@@ -202,16 +184,16 @@ func (e *envFile) faultsOf(list []*want) []dsv.Fault {
 	var out []dsv.Fault
 	for _, r := range e.file.References() {
 		if err := bad[wantID(e.path(r), r)]; err != nil && r.Kind == dotenv.Secret {
-			out = append(out, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeOf(err), Detail: trouble(err)})
+			out = append(out, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeOf(err), Detail: trouble(err, e.path(r).NS)})
 		}
 	}
 	return out
 }
 
-func trouble(err error) string {
+func trouble(err error, ns dsv.Namespace) string {
 	switch dsv.KindOf(err) {
 	case dsv.KindNotFound:
-		return "does not exist"
+		return "does not exist in " + ns.String()
 	case dsv.KindGone:
 		return "was destroyed"
 	}

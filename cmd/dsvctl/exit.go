@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -100,20 +101,29 @@ func hint(e *dsv.Error) string {
 		return "it may have been done: look before you run it again"
 	case e.Code == dsv.CodeTooManyUndeletes:
 		return "its values can still be read: dsvctl secret get KEY --version N, then dsvctl secret create KEY --exact with what that gave"
-	case e.Code == dsv.CodeExists && len(e.Faults) == 0:
+	case e.Code == dsv.CodeExists && len(e.Faults) == 0 && strings.Contains(e.Path, ":"):
 		return "to change it: dsvctl secret update"
 	case e.Code == dsv.CodeNotFound && strings.Contains(e.Path, ":"):
 		ns, key, _ := strings.Cut(e.Path, ":")
 		if e.Op == "update" {
 			return "to make it: dsvctl secret create -n " + ns + " " + key
 		}
-		return "what is there: dsvctl secret list -n " + ns + "; versions of a secret: dsvctl secret history"
+		return "what is there: dsvctl secret list -n " + ns + " --deleted; versions of a secret: dsvctl secret history"
 	case strings.HasPrefix(e.Detail, "unknown command "):
 		return "get, create, update and list are below dsvctl secret; all commands: dsvctl --help"
-	case len(e.Silent) > 0:
+	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
+	case e.Code == dsv.CodeDenied:
+		return "who has the right admin can make a token that may: dsvctl token create"
 	case e.Kind == dsv.KindUnauthenticated:
 		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file"
+	}
+	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
+	switch {
+	case stranger && e.Op == "init":
+		return "a Kafka that others run has an authority of its own: name its certificate in the topology, as log.kafka.ca"
+	case stranger:
+		return "set DSV_CA to the ca.crt of this cluster, or give --ca"
 	}
 	return ""
 }

@@ -2,8 +2,8 @@ package main
 
 import (
 	"errors"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,13 +13,9 @@ import (
 
 // initFlags are what `dsvctl init` is told.
 type initFlags struct {
-	dir, file                       string
-	cluster, nodes, keepers, quorum string
-	brokers                         []string
-	people                          string
-	partitions                      int
-	plaintext, offline              bool
-	life                            time.Duration
+	setup.Options
+	file, nodes, keepers, quorum string
+	plaintext                    bool
 }
 
 func initCommand(a *app) *cobra.Command {
@@ -35,51 +31,54 @@ func initCommand(a *app) *cobra.Command {
       --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
 		Args: args(0, 0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			t, err := f.topology()
-			if err != nil {
-				return faultsOnce(err)
+			err := f.topology(slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+			if f.Timeout = a.set.timeout; err == nil {
+				err = setup.Run(cmd.Context(), f.Options, a.stdout)
 			}
-			return faultsOnce(setup.Run(cmd.Context(), setup.Options{Dir: f.dir, Topology: t, People: f.people, Offline: f.offline, CertificateLife: f.life, Timeout: a.set.timeout}, a.stdout))
+			return faultsOnce(err)
 		},
 	}
 	fs := c.Flags()
-	fs.StringVar(&f.dir, "dir", "", "directory of the cluster; made if it is missing")
+	fs.StringVar(&f.Dir, "dir", "", "directory of the cluster; made if it is missing")
 	fs.StringVar(&f.file, "file", "", "topology of the cluster (YAML), instead of the flags below")
-	fs.StringVar(&f.cluster, "cluster", "", "name of the cluster: topics are NAME.log and NAME.control")
+	fs.StringVar(&f.Topology.Cluster.Name, "cluster", "", "name of the cluster: topics are NAME.log and NAME.control")
 	fs.StringVar(&f.nodes, "nodes", "", "nodes: ID=HOST[:PORT],…; PORT is the API's (8400), the next two are peer and gossip")
 	fs.StringVar(&f.keepers, "keepers", "", "keepers: ID=HOST[:PORT],…; PORT is 8410")
 	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the number of nodes)")
-	fs.StringSliceVar(&f.brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
-	fs.IntVar(&f.partitions, "partitions", 0, "partitions of the log (12)")
-	fs.StringVar(&f.people, "people", "", "who can open the nodes after everything was off: N/M, of M people N are needed, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
-	lifeFlag(fs, &f.life)
+	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
+	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (12)")
+	fs.StringVar(&f.People, "people", "", "who can open the nodes after everything was off: N/M, of M people N are needed, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
+	lifeFlag(fs, &f.CertificateLife)
+	fs.StringSliceVar(&f.Restore, "restore", nil, "backups of at least k nodes (dsvctl backup): make their cluster again on other machines, with new keys")
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
-	fs.BoolVar(&f.offline, "offline", false, "make files only and leave Kafka alone")
+	fs.BoolVar(&f.Offline, "offline", false, "make files only and leave Kafka alone")
 	return c
 }
 
-// topology is the one asked for, from the file or from flags; the zero one
-// where only a directory is named.
-func (f *initFlags) topology() (setup.Topology, error) {
-	byFlags := f.cluster != "" || f.nodes != "" || f.keepers != "" || f.quorum != "" || len(f.brokers) > 0 || f.partitions != 0 || f.plaintext
+// topology completes the one asked for, from the file or from flags. It stays the zero one where
+// only a directory is named.
+func (f *initFlags) topology(byFlags bool) (err error) {
+	t := &f.Topology
 	switch {
-	case f.dir == "":
-		return setup.Topology{}, usage("--dir is missing: it names the directory of the cluster")
+	case f.Dir == "":
+		return usage("--dir is missing: it names the directory of the cluster")
 	case f.file != "" && byFlags:
-		return setup.Topology{}, usage("--file stands for the flags that describe the cluster: give one or the other")
+		return usage("--file stands for the flags that describe the cluster: give one or the other")
 	case f.file != "":
-		return setup.LoadTopology(f.file)
+		*t, err = setup.LoadTopology(f.file)
+		return err
 	case !byFlags:
-		return setup.Topology{}, nil
+		return nil
 	}
-	nodes, err1 := setup.ParseNodes(f.nodes)
-	keepers, err2 := setup.ParseKeepers(f.keepers)
-	quorum, err3 := setup.ParseQuorum(f.quorum)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return setup.Topology{}, usage(err.Error())
+	var errs [3]error
+	t.Nodes, errs[0] = setup.ParseNodes(f.nodes)
+	t.Keepers.Keepers, errs[1] = setup.ParseKeepers(f.keepers)
+	t.Quorum, errs[2] = setup.ParseQuorum(f.quorum)
+	t.Log.TLS = !f.plaintext
+	if err := errors.Join(errs[:]...); err != nil {
+		return usage(err.Error())
 	}
-	return setup.Topology{Cluster: f.cluster, Quorum: quorum, Partitions: f.partitions, Brokers: f.brokers,
-		BrokerTLS: !f.plaintext, Nodes: nodes, Keepers: keepers}, nil
+	return nil
 }
 
 // faultsOnce leaves the list of faults to report, which tells them one by one.

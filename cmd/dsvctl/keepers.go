@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -29,20 +28,22 @@ func keepersReshare(a *app) *cobra.Command {
 			"reach every new keeper stays with the old ones; then run the command again.",
 		Example: "  dsvctl keepers reshare --threshold 2 --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		targets, err := setup.ParseKeepers(list)
-		if err != nil {
+		var err error
+		if k.Keepers, err = setup.ParseKeepers(list); err != nil {
 			return err
-		}
-		for _, t := range targets {
-			port := strconv.Itoa(cmp.Or(t.Port, setup.DefaultKeeperPort))
-			k.Keepers = append(k.Keepers, dsv.KeeperAddress{Keeper: t.ID, Addr: net.JoinHostPort(t.Host, port)})
 		}
 		s, err := c.Status(cmd.Context())
 		if err != nil {
 			return err
 		}
-		return a.reshareAll(cmd, s.Members, k)
+		admin, err := a.adminToken()
+		if err != nil {
+			return err
+		}
+		defer admin.Secret.Wipe()
+		return a.reshareAll(cmd, s, k, admin)
 	})
+	a.adminFlag(cmd)
 	cmd.Flags().StringVar(&list, "keepers", "", "all keepers from now on: ID=HOST or ID=HOST:PORT, separated by commas")
 	cmd.Flags().IntVar(&k.Threshold, "threshold", 0, "keepers that are needed to open a node: at least 2 and more than half")
 	_ = cmd.MarkFlagRequired("keepers")
@@ -52,14 +53,16 @@ func keepersReshare(a *app) *cobra.Command {
 
 // reshareAll changes the keepers of one member after the other, and goes on after one that
 // fails.
-func (a *app) reshareAll(cmd *cobra.Command, members []dsv.MemberStatus, k dsv.KeeperSet) error {
+func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
 	var done, left []dsv.NodeID
 	var first error
-	for _, m := range members {
+	for _, m := range s.Members {
 		a.set.addr = []string{m.Addr}
 		c, err := a.client()
 		if err == nil {
-			err = c.ReshareKeepers(cmd.Context(), k)
+			err = c.ReshareKeepers(cmd.Context(), k, func(store, connection, command []byte) string {
+				return admin.SignCommand(s.Cluster, store, connection, command)
+			})
 			c.Close()
 		}
 		switch dsv.KindOf(err) {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -106,17 +107,21 @@ func secretHistory(a *app) *cobra.Command {
 
 func secretList(a *app) *cobra.Command {
 	var o dsv.ListOptions
+	var stolen bool
 	cmd := a.remote(&cobra.Command{Use: "list", Short: "List the names in a namespace", Args: args(0, 0)},
 		func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			ns, err := a.namespace()
 			if err != nil {
 				return err
 			}
+			o.Deleted = o.Deleted || stolen
 			names, err := allNames(cmd.Context(), c, ns, o)
 			if err != nil {
 				return err
 			}
-			if len(names.Names) == 0 {
+			if stolen {
+				names.Names = slices.DeleteFunc(names.Names, func(n dsv.Name) bool { return !n.Stolen })
+			} else if len(names.Names) == 0 {
 				a.note("nothing is found in %s: check how it is written", ns)
 			}
 			return a.print(names, func(w io.Writer) {
@@ -132,6 +137,7 @@ func secretList(a *app) *cobra.Command {
 		})
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "of the keys")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted secrets")
+	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value after thefts of machines, also deleted ones")
 	consistencyFlag(cmd, &o.Consistency)
 	return cmd
 }

@@ -195,14 +195,9 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, how
 	if len(faults) > 0 {
 		return nil, e.refuse(faults)
 	}
-	for _, w := range file.TwoWays() {
-		other := ""
-		if strings.Contains(w.Detail, "$") {
-			other = "; to fill a variable in, write ${NAME}, and set NAME in a line above"
-		}
-		a.note("note: line %d: %s %s. It is passed in the first way, which single quotes make clear%s", w.Line, w.Name, w.Detail, other)
-	}
-	a.tellFilled(file, lookup)
+	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
+	a.tellTwoWays(file, plain)
+	a.tellGlued(file)
 	if names := spoiltByNext(e.name, variables); len(names) > 0 {
 		a.note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.name, strings.Join(names, ", "))
 	}

@@ -18,8 +18,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 func TestMain(m *testing.M) {
@@ -35,7 +35,7 @@ type served struct {
 }
 
 // TestScripts runs testdata/*.txtar: each has a node of its own, real TLS, and
-// the token files operator.token (everything), reader.token (read and list
+// the token files admin.token, operator.token (everything else), reader.token (read and list
 // under team-a) and unknown.token.
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
@@ -47,7 +47,7 @@ func TestScripts(t *testing.T) {
 			env.Values[nodeKey{}] = served{v, n}
 			v.SetState(dsv.Status{Members: []dsv.MemberStatus{{Node: "n1", Addr: strings.TrimPrefix(n.URL, "https://")}}})
 			for name, token := range map[string]string{
-				"operator": v.Token(auth.AllVerbs, ""), "reader": v.Token(auth.Read|auth.List, "team-a"), "creator": v.Token(auth.Create, "team-a"),
+				"admin": v.Token(auth.Admin, ""), "operator": v.Token(auth.AllVerbs, ""), "reader": v.Token(auth.Read|auth.List, "team-a"), "creator": v.Token(auth.Create, "team-a"),
 				"unknown": string(auth.NewToken().Text().Reveal()),
 			} {
 				if err := os.WriteFile(filepath.Join(env.WorkDir, name+".token"), []byte(token+"\n"), 0o600); err != nil {
@@ -61,6 +61,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("HOME", env.WorkDir)
 			env.Setenv("DSV_ADDR", n.URL)
 			env.Setenv("DSV_CA", n.CAFile)
+			env.Setenv("DSV_ADMIN_TOKEN_FILE", filepath.Join(env.WorkDir, "admin.token"))
 			env.Setenv("DSV_TOKEN_FILE", filepath.Join(env.WorkDir, "operator.token"))
 			return nil
 		},
@@ -146,12 +147,12 @@ func state(ts *testscript.TestScript, _ bool, args []string) {
 		Cluster: "test", Node: "n1", Software: "0.1", State: args[0], Why: []string{"n2 does not answer"},
 		Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
 		Members: []dsv.MemberStatus{
-			{Node: "n1", Addr: "h1:1", State: "alive", Position: 42, Shards: 7, DiskFree: 600 << 20, RTT: 0.4, LastSeen: at},
+			{Node: "n1", Addr: "h1:1", State: "alive", Position: 42, Shards: 7, DiskFree: 600 << 20, RTT: 0.4, LastSeen: at, MustRun: []string{"n2 does not answer", "n3 does not have all its shards yet"}},
 			{Node: "n2", Addr: "h2:1", State: "dead", Sealed: true, Position: 40, Lag: 2, Shards: -1, Holes: -1, Staged: -1, DiskFree: -1},
 		},
 		Keepers:    []dsv.KeeperStatus{{Keeper: "k1", Reachable: true, Holds: true, Generation: 1, LastSeen: at}, {Keeper: "k2", Problem: "connection refused"}},
-		Log:        dsv.LogStatus{Brokers: []string{"b1:9092"}, Available: true, Good: true},
-		Partitions: []dsv.PartitionStatus{{Partition: 0, Applied: 10, End: 13, T: at, Pending: 1}, {Partition: 1, End: 0, Diverged: "gap at 7"}},
+		Log:        dsv.LogStatus{Brokers: []string{"b1:9092"}, Available: true, Good: true, Records: 42},
+		Partitions: []dsv.PartitionStatus{{Partition: 0, Applied: 10, End: 13, T: at}, {Partition: 1, End: 0, Diverged: "gap at 7"}},
 	})
 }
 

@@ -71,6 +71,9 @@ type settings struct {
 
 // load works the settings out. It opens no connection.
 func (a *app) load(cmd *cobra.Command) error {
+	if err := notBlank(cmd.Flags()); err != nil {
+		return err
+	}
 	file, err := readSettings(a.configFile())
 	if err != nil {
 		return err
@@ -94,6 +97,9 @@ func (a *app) load(cmd *cobra.Command) error {
 	s.tokenFile = a.flags.tokenFile
 	if t := a.getenv("DSV_TOKEN"); s.tokenFile == "" && t != "" {
 		s.token = dsv.SecretOf([]byte(strings.TrimSpace(t)))
+		if file := a.getenv("DSV_TOKEN_FILE"); file != "" {
+			a.note("note: the token is that of DSV_TOKEN, which goes before %s of DSV_TOKEN_FILE", file)
+		}
 	} else {
 		s.tokenFile = cmp.Or(s.tokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
 	}
@@ -108,6 +114,18 @@ func (a *app) load(cmd *cobra.Command) error {
 		return usage("output must be table, json or yaml")
 	}
 	return nil
+}
+
+// notBlank refuses a flag that is given with an empty value, as by --out "$FILE" where FILE
+// is not set. It would count as not given: another namespace, another token, or a secret
+// on standard output.
+func notBlank(fs *pflag.FlagSet) (err error) {
+	fs.Visit(func(f *pflag.Flag) {
+		if v := f.Value.String(); v == "" || v == "[]" && f.Value.Type() != "stringArray" { // whose commands look at each
+			err = usage("--" + f.Name + " is empty: is a variable not set? Leave it out if nothing is meant")
+		}
+	})
+	return err
 }
 
 func (a *app) configFile() string {
@@ -172,7 +190,10 @@ func (a *app) readToken(path string) (dsv.Secret, error) {
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
 		a.note("warning: %s may be read by others than its owner: chmod 600", path)
 	}
-	return dsv.SecretOf(bytes.TrimSpace(b)), nil
+	if b = bytes.TrimSpace(b); len(b) == 0 {
+		return dsv.Secret{}, usage("token file: " + path + " is empty")
+	}
+	return dsv.SecretOf(b), nil
 }
 
 // namespace is the one the settings name.

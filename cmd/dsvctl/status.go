@@ -60,7 +60,7 @@ func statusTable(w io.Writer, s dsv.Status) {
 		if m.Node == s.Node {
 			name += "*"
 		}
-		row(w, name, m.State, yesNo(m.Sealed), count(m.Position), count(m.Lag), count(m.Shards), count(m.Holes), count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), when(m.LastSeen), m.Software, m.Addr)
+		row(w, name, m.State, yesNo(m.Sealed), count(m.Position%dsv.LogPlaces), count(m.Lag), count(m.Shards), count(m.Holes), count(m.Staged), mebibytes(m.DiskFree), rtt(m.RTT), when(m.LastSeen), m.Software, m.Addr)
 	}
 	row(w)
 	row(w, "KEEPER", "REACHABLE", "HOLDS", "GENERATION", "LAST SEEN", "PROBLEM", "ADDR")
@@ -90,17 +90,15 @@ func logLine(w io.Writer, s dsv.Status) {
 		state = "available"
 	}
 	var behind int64
-	pending := 0
 	for _, p := range s.Partitions {
-		pending += p.Pending
 		if p.End < 0 {
 			behind = -1
 		} else if behind >= 0 {
 			behind += max(0, p.End-1-p.Applied)
 		}
 	}
-	row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  behind %s  pending %d  oldest wait %s  void %d",
-		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), count(behind), pending, rtt(s.Log.OldestWait), s.Log.Void))
+	row(w, fmt.Sprintf("log %s  brokers %s  partitions %d  records %s  behind %s  oldest wait %s  void %d  level %d",
+		state, strings.Join(s.Log.Brokers, ","), len(s.Partitions), count(s.Log.Records), count(behind), rtt(s.Log.OldestWait), s.Log.Void, s.Level))
 	for _, p := range s.Partitions {
 		if p.Diverged != "" {
 			row(w, fmt.Sprintf("  partition %d stopped: %s", p.Partition, p.Diverged))

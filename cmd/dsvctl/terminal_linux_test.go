@@ -15,8 +15,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // TestKeysAtAPrompt: Ctrl-C ends every wait for input at once, and leaves a

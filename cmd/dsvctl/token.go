@@ -1,16 +1,19 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	"context"
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/setup"
 )
 
 func tokenCommand(a *app) *cobra.Command {
@@ -18,18 +21,22 @@ func tokenCommand(a *app) *cobra.Command {
 }
 
 func tokenCreate(a *app) *cobra.Command {
-	var r dsv.TokenRequest
-	var ttl time.Duration
+	var r auth.Request
 	var out string
 	cmd := a.remote(&cobra.Command{
 		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Make a token; its text is shown this once", Args: args(0, 0),
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 720h --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
-		if ttl < 0 {
-			return usage("ttl is negative")
+		if len(r.Prefixes) == 0 {
+			return usage("--prefix is missing: name a namespace, or / for all of them")
 		}
-		if ttl > 0 {
-			r.Expires = dsv.Time{Time: time.Now().Add(ttl)}
+		for i, p := range r.Prefixes {
+			switch p {
+			case "": // all, for a node; here it is a variable that is not set
+				return usage("--prefix is empty: name a namespace, or / for all of them")
+			case "/":
+				r.Prefixes[i] = ""
+			}
 		}
 		var file *target
 		if out != "" {
@@ -45,39 +52,107 @@ func tokenCreate(a *app) *cobra.Command {
 			}
 			defer file.drop()
 		}
-		t, err := c.CreateToken(cmd.Context(), r)
+		t := auth.NewToken()
+		defer t.Secret.Wipe()
+		s, err := auth.Issue(t, r)
+		if err == nil {
+			err = a.administer(cmd.Context(), c, s)
+		}
 		if err != nil {
 			return err
 		}
-		defer t.Text.Wipe()
+		text := t.Text()
+		defer text.Wipe()
 		if file != nil {
-			if err := file.commit(append(t.Text.Reveal(), '\n')); err != nil {
+			if err := file.commit(append(bytes.Clone(text.Reveal()), '\n')); err != nil {
 				a.note("the token was made but not written; revoke it: dsvctl token revoke %s", t.ID)
 				return err
 			}
 		}
-		return a.printNewToken(t, out)
+		return a.printNewToken(t.ID, r, text, out)
 	})
 	f := cmd.Flags()
 	f.StringVar(&r.Name, "name", "", "for people")
-	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; "" for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, "create, update, read, list, history, delete, undelete, destroy, watch, admin")
-	f.DurationVar(&ttl, "ttl", 0, "life of the token, like 720h (default: no end)")
+	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
+	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes")
+	f.DurationVar(&r.Life, "ttl", 0, "life of the token, like 720h (default: no end)")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
+	a.adminFlag(cmd)
 	return cmd
 }
 
-func (a *app) printNewToken(t dsv.Token, file string) error {
+// adminFlag adds the flag of commands that an administrator signs.
+func (a *app) adminFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.adminFile, "admin-token-file", "", "file with an administrator's token, which signs the change and is never sent (DSV_ADMIN_TOKEN_FILE)")
+}
+
+func (a *app) adminPath() string { return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE")) }
+
+// adminToken reads the administrator's token. The caller wipes it.
+func (a *app) adminToken() (auth.Token, error) {
+	path := a.adminPath()
+	if path == "" {
+		return auth.Token{}, usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
+	}
+	text, err := a.readToken(path)
+	if err != nil {
+		return auth.Token{}, err
+	}
+	defer text.Wipe()
+	t, err := auth.ParseToken(text.Reveal())
+	if err != nil {
+		return t, usage(path + " does not hold a token")
+	}
+	return t, nil
+}
+
+// sign signs a setting with the administrator's token, or with a key of the operator: that is for
+// a cluster whose administrators have lost their tokens.
+func (a *app) sign(cluster string, s *auth.Setting) error {
+	if key, err := setup.OperatorKey(a.adminPath()); err == nil {
+		auth.SignAs(auth.Operator, key, cluster, s)
+		clear(key)
+		return nil
+	}
+	admin, err := a.adminToken()
+	if err != nil {
+		return err
+	}
+	defer admin.Secret.Wipe()
+	admin.Sign(cluster, s)
+	return nil
+}
+
+// administer signs a setting and sends it.
+func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting) error {
+	st, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := a.sign(st.Cluster, s); err != nil {
+		return err
+	}
+	done, err := c.PutSetting(ctx, auth.ToSend(s))
+	if len(done.Missing) > 0 {
+		a.note("these nodes have not applied it, and until they do a revoked token may still count there; dsvctl status says why: %v", done.Missing)
+	}
+	return err
+}
+
+func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file string) error {
 	v := struct {
-		dsv.Token
-		Text string `json:"token,omitempty"`
-		File string `json:"file,omitempty"`
-	}{Token: t, File: file}
+		ID       string   `json:"id"`
+		Name     string   `json:"name"`
+		Prefixes []string `json:"prefixes"`
+		Verbs    []string `json:"verbs"`
+		Text     string   `json:"token,omitempty"`
+		File     string   `json:"file,omitempty"`
+	}{ID: id, Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, File: file}
 	if file == "" {
-		v.Text = string(t.Text.Reveal())
+		v.Text = string(text.Reveal())
 	}
 	if a.set.output == "table" {
-		a.note("token %s (%s)", t.ID, t.Name)
+		a.note("token %s (%s)", id, r.Name)
 	}
 	return a.print(v, func(w io.Writer) {
 		if file == "" {
@@ -111,11 +186,17 @@ func prefixText(list []string) string {
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	return a.remote(&cobra.Command{Use: "revoke ID", Short: "Revoke a token", Args: args(1, 1)},
+	cmd := a.remote(&cobra.Command{Use: "revoke ID", Short: "Revoke a token", Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
-			if err := c.RevokeToken(cmd.Context(), list[0]); err != nil {
+			id, err := auth.ParseID(list[0])
+			if err == nil {
+				err = a.administer(cmd.Context(), c, auth.Revocation(id))
+			}
+			if err != nil {
 				return err
 			}
-			return a.print(map[string]string{"revoked": list[0]}, func(w io.Writer) { row(w, "revoked "+list[0]) })
+			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})
+	a.adminFlag(cmd)
+	return cmd
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -17,7 +18,7 @@ func brokerCommand(h hangups) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if plain {
-				cfg.TLS = node.Files{}
+				cfg.TLS = identity.Files{}
 			}
 			return node.RunBroker(cmd.Context(), cfg, h)
 		},

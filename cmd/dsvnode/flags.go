@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -16,10 +17,12 @@ func envOr(name, otherwise string) string {
 	return otherwise
 }
 
-func identityFlags(c *cobra.Command, f *node.Files) {
-	c.Flags().StringVar(&f.CA, "ca", envOr("DSV_CA", f.CA), "certificate of the CA (PEM)")
-	c.Flags().StringVar(&f.Cert, "cert", envOr("DSV_CERT", f.Cert), "certificate (PEM)")
-	c.Flags().StringVar(&f.Key, "key", envOr("DSV_KEY", f.Key), "private key (PEM, mode 0600)")
+// identityFlags reads no variables: DSV_CA is that of dsvctl, and is often set in the shell
+// that starts a keeper.
+func identityFlags(c *cobra.Command, f *identity.Files) {
+	c.Flags().StringVar(&f.CA, "ca", f.CA, "certificate of the CA (PEM)")
+	c.Flags().StringVar(&f.Cert, "cert", f.Cert, "certificate (PEM)")
+	c.Flags().StringVar(&f.Key, "key", f.Key, "private key (PEM, mode 0600)")
 }
 
 func telemetryFlags(c *cobra.Command, t *node.TelemetryConfig) {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -29,12 +30,12 @@ func TestMain(m *testing.M) {
 func TestHangup(t *testing.T) {
 	port := freePorts(t, 3*5+3+1)
 	take := func() int { p := port[0]; port = port[1:]; return p }
-	top := setup.Topology{Cluster: "prod", Brokers: []string{loopback(take())}}
+	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: []string{loopback(take())}}}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
-		top.Keepers = append(top.Keepers, setup.Keeper{ID: id, Host: "127.0.0.1", Port: take()})
+		top.Keepers.Keepers = append(top.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(take()))})
 	}
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "prod")}
 	if err := setup.Run(t.Context(), setup.Options{Dir: l.Dir, Topology: top, Offline: true}, io.Discard); err != nil {
@@ -49,8 +50,8 @@ func TestHangup(t *testing.T) {
 		args []string
 	}{
 		{`"listening"`, []string{"serve", "--config", l.NodeConfig("n1")}},
-		{"keeper listening", []string{"keeper", "--listen", loopback(top.Keepers[0].Port), "--ca", keeper.CA, "--cert", keeper.Cert, "--key", keeper.Key}},
-		{"broker listening", []string{"broker", "--listen", top.Brokers[0], "--plaintext", "--data-dir", t.TempDir()}},
+		{"keeper listening", []string{"keeper", "--listen", top.Keepers.Keepers[0].Addr, "--ca", keeper.CA, "--cert", keeper.Cert, "--key", keeper.Key}},
+		{"broker listening", []string{"broker", "--listen", top.Log.Brokers[0], "--plaintext", "--data-dir", t.TempDir()}},
 		{"Ctrl-C ends", []string{"dev", "--memory", "--port", "0", "--log-level", "info"}},
 	} {
 		t.Run(c.args[0], func(t *testing.T) { hangUp(t, c.up, c.args) })

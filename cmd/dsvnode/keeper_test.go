@@ -38,6 +38,7 @@ func TestKeeperUnderAFlood(t *testing.T) {
 	addr := loopback(freePorts(t, 1)[0])
 	cmd := exec.CommandContext(t.Context(), "dsvnode", "keeper", "--listen", addr)
 	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "DSV_CA=of-dsvctl.crt")
 	out, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -28,6 +29,7 @@ func serveCommand(h hangups) *cobra.Command {
 				return nil
 			}
 			world.Hangups = h
+			world.Config = func() (node.Config, error) { return node.LoadConfig(file, os.LookupEnv) }
 			return node.Serve(cmd.Context(), cfg, world)
 		},
 	}

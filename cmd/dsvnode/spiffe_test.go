@@ -3,15 +3,18 @@ package main
 import (
 	"bufio"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/workload"
 )
@@ -21,12 +24,12 @@ import (
 func TestWorkloadAPI(t *testing.T) {
 	port := freePorts(t, 3*5+3)
 	take := func() int { p := port[0]; port = port[1:]; return p }
-	top := setup.Topology{Cluster: "prod", Brokers: []string{"127.0.0.1:1"}}
+	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: []string{"127.0.0.1:1"}}}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
-		top.Keepers = append(top.Keepers, setup.Keeper{ID: id, Host: "127.0.0.1", Port: take()})
+		top.Keepers.Keepers = append(top.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(take()))})
 	}
 	l := setup.Layout{Dir: filepath.Join(t.TempDir(), "prod")}
 	if err := setup.Run(t.Context(), setup.Options{Dir: l.Dir, Topology: top, Offline: true}, io.Discard); err != nil {
@@ -61,8 +64,8 @@ func TestWorkloadAPI(t *testing.T) {
 		})
 		return bufio.NewScanner(r)
 	}
-	for _, k := range top.Keepers {
-		until(t, run(identity.RoleKeeper, string(k.ID), "keeper", "--listen", loopback(k.Port)), "keeper listening")
+	for _, k := range top.Keepers.Keepers {
+		until(t, run(identity.RoleKeeper, string(k.Keeper), "keeper", "--listen", k.Addr), "keeper listening")
 	}
 	until(t, run(identity.RoleNode, "n1", "serve", "--config", l.NodeConfig("n1")), "root key collected")
 }

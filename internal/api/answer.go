@@ -40,6 +40,7 @@ func (c *call) begin(status int) http.Header {
 	c.status = status
 	h := c.w.Header()
 	h["Cache-Control"] = noStore
+	h["Dsv-Code"] = codeOK // no login page has it
 	h["X-Request-Id"] = []string{c.id}
 	return h
 }

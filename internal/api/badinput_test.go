@@ -2,19 +2,17 @@ package api_test
 
 import (
 	"bytes"
-	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"io"
 	"net/http"
-	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // bad is one request that must be refused before the vault is asked.
@@ -65,9 +63,7 @@ func badNames() []bad {
 		inv("/v1/ns/a/secrets/"+long(129), "key"),
 		inv("/v1/ns/a/secrets/%E2%82%AC/versions", "key"),
 		inv("/v1/operations/x", "operation"),
-		inv("/v1/operations/"+dsv.NewTxID(1, 1).String()+"A", "operation"),
-		{"DELETE", "/v1/tokens/XYZ", "", nil, 400, dsv.CodeInvalid, "token", 0},
-		{"DELETE", "/v1/tokens/0123456789ABCDEF", "", nil, 400, dsv.CodeInvalid, "token", 0},
+		inv("/v1/operations/"+dsv.TxIDOf(1, 1, "n1", nil).String()+"A", "operation"),
 	}
 }
 
@@ -98,8 +94,9 @@ func badParameters() []bad {
 		{"GET", secretPath + "/shards?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
 		{"GET", "/v1/cluster?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
 		{"GET", "/v1/tokens?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
-		{"DELETE", "/v1/tokens/0123456789abcdef?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
-		{"GET", "/v1/operations/" + dsv.NewTxID(1, 1).String() + "?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
+		{"POST", "/v1/settings?x=1", "{}", nil, 400, dsv.CodeInvalid, "x", 0},
+		{"PUT", "/v1/keepers", "{}", nil, 400, dsv.CodeInvalid, "DSV-Signature", 0},
+		{"GET", "/v1/operations/" + dsv.TxIDOf(1, 1, "n1", nil).String() + "?x=1", "", nil, 400, dsv.CodeInvalid, "x", 0},
 		list("?limit=0", "limit"), list("?limit=1001", "limit"), list("?limit=ten", "limit"), list("?limit=", "limit"), list("?limit=-1", "limit"),
 		list("?prefix=a/b", "prefix"), list("?prefix=.a", "prefix"), list("?prefix="+long(129), "prefix"), list("?after=%FF", "after"),
 		list("?deleted=1", "deleted"), list("?deleted=", "deleted"), list("?consistency=no", "consistency"), list("?cursor=x", "cursor"),
@@ -167,12 +164,10 @@ func badOthers() []bad {
 	b := func(body, field string, index int) bad {
 		return bad{"POST", "/v1/ns/a/batch", `{"operations":[` + body + `]}`, nil, 400, dsv.CodeInvalid, field, index}
 	}
-	tk := func(body, field string) bad {
-		return bad{"POST", "/v1/tokens", body, nil, 400, dsv.CodeInvalid, field, 0}
+	set := func(body, field string) bad {
+		return bad{"POST", "/v1/settings", body, nil, 400, dsv.CodeInvalid, field, 0}
 	}
 	const good = `{"op":"create","key":"A","text":"x"}`
-	const name, ns, verbs = `"name":"n"`, `"prefixes":["a"]`, `"verbs":["read"]`
-	many := func(n int, item string) string { return strings.TrimSuffix(strings.Repeat(item+",", n), ",") }
 	var ops strings.Builder
 	for i := range 257 {
 		fmt.Fprintf(&ops, `{"op":"delete","key":"K%d"},`, i)
@@ -201,15 +196,9 @@ func badOthers() []bad {
 		b(`{"op":"get","key":"A","version":0}`, "version", 1), b(`{"op":"create","key":"A","text":"x","version":1}`, "version", 1), b(`{"op":"destroy","key":"A"}`, "versions", 1),
 		b(`{"op":"destroy","key":"A","versions":[2,1]}`, "versions", 1), b(`{"op":"delete","key":"A","all":true}`, "all", 1), b(`{"op":"create","key":"A","text":"x","secret":"y"}`, "secret", 1),
 		b(`{"op":"create","key":"A","key":"A","text":"x"}`, "key", 1), b(`{"op":"put","key":"A","value":"!"}`, "value", 1), b(`{"op":"put","key":"A","text":"x","if_version":-1}`, "if_version", 1),
-		tk(`{`+ns+`,`+verbs+`}`, "name"), tk(`{"name":"",`+ns+`,`+verbs+`}`, "name"), tk(`{"name":"`+long(129)+`",`+ns+`,`+verbs+`}`, "name"), tk(`{"name":"a\nb",`+ns+`,`+verbs+`}`, "name"),
-		tk(`{"name":1,`+ns+`,`+verbs+`}`, "name"), tk(`{`+name+`,`+verbs+`}`, "prefixes"), tk(`{`+name+`,"prefixes":[],`+verbs+`}`, "prefixes"), tk(`{`+name+`,"prefixes":"a",`+verbs+`}`, "prefixes"),
-		tk(`{`+name+`,"prefixes":["a/"],`+verbs+`}`, "prefixes"), tk(`{`+name+`,"prefixes":["*"],`+verbs+`}`, "prefixes"), tk(`{`+name+`,"prefixes":[1],`+verbs+`}`, "prefixes"),
-		tk(`{`+name+`,`+ns+`}`, "verbs"), tk(`{`+name+`,`+ns+`,"verbs":[]}`, "verbs"), tk(`{`+name+`,`+ns+`,"verbs":["write"]}`, "verbs"), tk(`{`+name+`,`+ns+`,"verbs":["READ"]}`, "verbs"),
-		tk(`{`+name+`,`+ns+`,"verbs":["admin"]}`, "verbs"), tk(`{`+name+`,`+ns+`,`+verbs+`,"expires":"soon"}`, "expires"), tk(`{`+name+`,`+ns+`,`+verbs+`,"expires":1}`, "expires"),
-		tk(`{`+name+`,`+ns+`,`+verbs+`,"expires":"2020-01-01T00:00:00Z"}`, "expires"), tk(`{`+name+`,`+ns+`,`+verbs+`,"ttl":1}`, "ttl"),
-		{"POST", "/v1/tokens", `{` + name + `,"prefixes":[` + many(65, `"a"`) + `],` + verbs + `}`, nil, 413, dsv.CodeTooLarge, "prefixes", 0},
-		{"POST", "/v1/tokens", `{` + name + `,` + ns + `,"verbs":[` + many(17, `"read"`) + `]}`, nil, 413, dsv.CodeTooLarge, "verbs", 0},
-		{"POST", "/v1/tokens", `{}`, []string{"Content-Type: text/plain"}, 415, dsv.CodeUnsupportedMedia, "", 0},
+		set(`{"type":1}`, "type"), set(`{"id":1}`, "id"), set(`{"revision":0}`, "revision"), set(`{"revision":"1"}`, "revision"), set(`{"value":"!"}`, "value"),
+		set(`{"author":1}`, "author"), set(`{"signature":"!"}`, "signature"), set(`{"x":1}`, "x"),
+		{"POST", "/v1/settings", `{}`, []string{"Content-Type: text/plain"}, 415, dsv.CodeUnsupportedMedia, "", 0},
 	}
 }
 
@@ -279,31 +268,5 @@ func TestGoodAtTheBounds(t *testing.T) {
 	r.Header.Set("Authorization", "Bearer "+token)
 	if p := mustProblem(t, do(t, n, r), 413, dsv.CodeTooLarge); p.Field != "value" {
 		t.Errorf("%+v", p)
-	}
-}
-
-// TestRefusedBodiesOverHTTP2: the problem arrives although most of the body
-// was never read. A "Connection: close" there would cut it off.
-func TestRefusedBodiesOverHTTP2(t *testing.T) {
-	v := apitest.New()
-	n := apitest.Serve(t, v, nil)
-	c := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}, ForceAttemptHTTP2: true}}
-	defer c.CloseIdleConnections()
-	for token, status := range map[string]int{v.Token(auth.AllVerbs, ""): 413, "none": 401} {
-		r, err := http.NewRequest("PUT", n.URL+secretPath, bytes.NewReader(make([]byte, 8<<20)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.Header.Set("Content-Type", "application/octet-stream")
-		r.Header.Set("Authorization", "Bearer "+token)
-		resp, err := c.Do(r)
-		if err != nil {
-			t.Fatal(err)
-		}
-		b, err := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		if err != nil || resp.ProtoMajor != 2 || resp.StatusCode != status || !bytes.Contains(b, []byte(`"status":`+strconv.Itoa(status))) {
-			t.Errorf("HTTP/%d %d %s, %v", resp.ProtoMajor, resp.StatusCode, b, err)
-		}
 	}
 }

@@ -40,6 +40,9 @@ func (c *call) batch() error {
 	}
 	b = append(b, "]}"...)
 	defer clear(b)
+	if err := c.hold(len(b)); err != nil {
+		return err
+	}
 	return c.bytes(http.StatusOK, jsonType, b)
 }
 

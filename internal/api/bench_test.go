@@ -3,15 +3,21 @@ package api_test
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // instant answers reads and writes at once.
@@ -27,7 +33,7 @@ func (v instant) Get(context.Context, *coordinator.Session, dsv.Path, dsv.ReadOp
 }
 
 func (v instant) Write(context.Context, *coordinator.Session, dsv.Namespace, dsv.Op, coordinator.Meta) (dsv.Written, error) {
-	return dsv.Written{Namespace: "team-a/app", Key: "DB_PASSWORD", Version: 1, ValidFrom: dsv.Time{Time: apitest.Epoch}, Operation: dsv.NewTxID(1, 1).String()}, nil
+	return dsv.Written{Namespace: "team-a/app", Key: "DB_PASSWORD", Version: 1, ValidFrom: dsv.Time{Time: apitest.Epoch}, Operation: dsv.TxIDOf(1, 1, "n1", nil).String()}, nil
 }
 
 func newInstant() instant {
@@ -93,4 +99,47 @@ func BenchmarkTLS(b *testing.B) {
 			}
 		})
 	})
+}
+
+// BenchmarkBesideSlowRequests is what a caller waits for a read, alone and while another one has
+// 1,100 requests under way of which a byte comes now and then.
+func BenchmarkBesideSlowRequests(b *testing.B) {
+	v := newInstant()
+	n := apitest.Serve(b, v, nil)
+	c, slow := newClient(b, v.Token(auth.AllVerbs, ""), n), v.Token(auth.Read, "other")
+	read := func(b *testing.B) {
+		took := make([]time.Duration, b.N)
+		for i := range took {
+			start := time.Now()
+			if _, err := c.Get(b.Context(), mustPath(b, "team-a/app", "DB_PASSWORD"), nil); err != nil {
+				b.Fatal(err)
+			}
+			took[i] = time.Since(start)
+		}
+		slices.Sort(took)
+		b.ReportMetric(float64(took[b.N/2].Microseconds()), "p50-us")
+		b.ReportMetric(float64(took[b.N*99/100].Microseconds()), "p99-us")
+	}
+	b.Run("quiet", read)
+	var conns []net.Conn
+	for range 1100 {
+		conn, err := tls.Dial("tcp", strings.TrimPrefix(n.URL, "https://"), &tls.Config{RootCAs: n.Roots})
+		if err != nil {
+			b.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", slow)
+		conns = append(conns, conn)
+	}
+	ctx, stop := context.WithCancel(b.Context())
+	var drip sync.WaitGroup
+	defer drip.Wait()
+	defer stop()
+	drip.Go(func() {
+		for i := 0; ctx.Err() == nil; i++ {
+			_, _ = conns[i%len(conns)].Write([]byte(" "))
+			time.Sleep(time.Millisecond)
+		}
+	})
+	b.Run("beside", read)
 }

@@ -54,7 +54,8 @@ func unsupported(detail string) error {
 }
 
 // readBody reads the whole body, at most limit bytes: what is longer is
-// refused, and no more of it is kept. Then the request has its whole time again.
+// refused, and no more of it is kept. Then the request has its whole time again, and its caller
+// is judged again: the body may have come slowly, and the token may be revoked by now.
 func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	most := limit + 1
 	if n := c.r.ContentLength; n > int64(limit) {
@@ -63,7 +64,10 @@ func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	} else if n >= 0 {
 		most = int(n)
 	}
-	b, err := dsv.ReadSecret(c.r.Body, most)
+	b, err := dsv.ReadSecret(arriving{c}, most)
+	if dsv.KindOf(err) == dsv.KindTooMany {
+		return dsv.Secret{}, err
+	}
 	if err != nil {
 		return dsv.Secret{}, dsv.Invalid("body", "did not arrive whole")
 	}
@@ -73,18 +77,27 @@ func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 		return dsv.Secret{}, tooLarge(what, limit)
 	}
 	c.restart()
+	if c.route.Guard != Signed {
+		if err = c.authenticate(); err == nil {
+			err = c.allow()
+		}
+	}
+	if err != nil {
+		b.Wipe()
+		return dsv.Secret{}, err
+	}
 	return b, nil
 }
 
 // maxDropped bounds what is read and dropped of a body that is too large.
 const maxDropped = 16 << 20
 
-// dropBody reads the rest of a body that is too large. Over HTTP/1.1 the
+// dropBody reads the rest of a body that is too large. Else the
 // connection would be closed on it, and clients that send their whole body before
 // they read would lose the answer. A client that waits for "100 Continue" sends none.
 func (c *call) dropBody() {
 	waits := c.r.Header["Expect"] != nil && c.r.ContentLength >= 0
-	if c.r.ProtoMajor == 1 && !waits {
+	if !waits {
 		_, _ = io.CopyN(io.Discard, c.r.Body, maxDropped)
 	}
 }

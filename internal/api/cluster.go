@@ -35,8 +35,16 @@ func (c *call) operation() error {
 
 // reshare is PUT /v1/keepers.
 func (c *call) reshare() error {
+	body, err := c.readBody(jsonSlack, "body")
+	if err != nil {
+		return err
+	}
+	command, err := c.command(body.Reveal())
+	if err != nil {
+		return err
+	}
 	var k dsv.KeeperSet
-	err := c.jsonBody(0, func(d *decoder, name string) error {
+	err = decodeObject(body.Reveal(), func(d *decoder, name string) error {
 		switch name {
 		case "threshold":
 			n, err := d.uint(name, 2)
@@ -67,7 +75,7 @@ func (c *call) reshare() error {
 	if err != nil {
 		return err
 	}
-	if err := c.coord.Reshare(c.ctx, c.session, k); err != nil {
+	if err := c.coord.Reshare(c.ctx, command, k); err != nil {
 		return err
 	}
 	return c.empty(http.StatusNoContent)

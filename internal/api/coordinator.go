@@ -11,8 +11,8 @@ import (
 // judges the session again by itself, ends by the context's deadline, and
 // returns *dsv.Error where a caller can do something about it.
 //
-// Values handed over belong to the coordinator; values it returns (Found.Value,
-// Token.Text) belong to the API, which wipes them.
+// Values handed over belong to the coordinator; values it returns (Found.Value)
+// belong to the API, which wipes them.
 type Coordinator interface {
 	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
 
@@ -27,9 +27,8 @@ type Coordinator interface {
 	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
 
-	Reshare(ctx context.Context, s *coordinator.Session, k dsv.KeeperSet) error
+	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
 
-	CreateToken(ctx context.Context, s *coordinator.Session, r dsv.TokenRequest) (dsv.Token, error)
+	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 	ListTokens(ctx context.Context, s *coordinator.Session) ([]dsv.Token, error)
-	RevokeToken(ctx context.Context, s *coordinator.Session, id string) error
 }

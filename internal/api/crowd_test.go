@@ -11,10 +11,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv/internal/api/apitest"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
-// Whoever opens connections without end loses his own oldest ones, and nobody else does.
+// A connection carries one request at a time, also for a client that would rather have HTTP/2.
+func TestOneRequestAConnection(t *testing.T) {
+	n := apitest.Serve(t, apitest.New(), nil)
+	conn, err := tls.Dial("tcp", strings.TrimPrefix(n.URL, "https://"), &tls.Config{RootCAs: n.Roots, NextProtos: []string{"h2", "http/1.1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if got := conn.ConnectionState().NegotiatedProtocol; got != "http/1.1" {
+		t.Errorf("the server speaks %q", got)
+	}
+}
+
+// Whoever opens connections without end loses his own oldest ones, and nobody else does. They take
+// no more memory than the first of them.
 func TestStrangersConnectionsAreBounded(t *testing.T) {
 	n := apitest.Serve(t, apitest.New(), nil)
 	reused := false
@@ -36,15 +50,22 @@ func TestStrangersConnectionsAreBounded(t *testing.T) {
 	ask()
 	flood := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
 	var first net.Conn
-	for i := range 2048 {
+	var few int64
+	for i := range 10_000 {
 		c, err := flood.DialContext(context.Background(), "tcp", strings.TrimPrefix(n.URL, "https://"))
 		if err != nil {
 			t.Skip("there is no second address, or too few files:", err)
 		}
 		defer c.Close()
-		if i == 0 {
+		switch i {
+		case 0:
 			first = c
+		case 3000:
+			few = heap()
 		}
+	}
+	if more := heap() - few; more > 16<<20 {
+		t.Errorf("7,000 connections more take %d MiB", more>>20)
 	}
 	_ = first.SetReadDeadline(time.Now().Add(3 * time.Second)) // before the handshake takes too long
 	if _, err := first.Read(make([]byte, 1)); err == nil || strings.Contains(err.Error(), "timeout") {

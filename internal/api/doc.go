@@ -5,13 +5,18 @@
 // # The way of a request
 //
 // Every route stands in one table with its guard (table.go); nothing else
-// registers a handler. A request passes, in this order: the bound on requests in
-// flight (429), the seal (503 `sealed`), authentication (401), the names in its
-// path (400), the caller's rights for the route's verbs (403), its query and
+// registers a handler. A request passes, in this order: the seal (503 `sealed`),
+// authentication (401), the caller's share of the requests in flight (429), the
+// names in its path (400), the caller's rights for the route's verbs (403), its query and
 // headers (400), its body (400, 413, 415), and only then the coordinator. So
 // nothing is read of a body, and nothing looked up, for a caller who may not
 // have it, and a refusal says the same whatever exists. Probes, metrics and the
 // OpenAPI document skip all of it: they name no secret.
+//
+// What a request costs falls on its sender (share.go, guest.go): a caller can have
+// at most as many requests, and bytes of bodies and values, as it leaves to all
+// others. Connections without a request of a known caller are bounded, and the
+// host that has the most of them loses its oldest.
 //
 // The API judges what is about HTTP and JSON: names, headers, types and sizes.
 // Whether the operations make sense is for the coordinator to say.

@@ -23,3 +23,6 @@ func WalkRoutes(t *testing.T, s *Server) []string {
 	}
 	return list
 }
+
+// HoldAtMost sets how many bytes the requests under way may hold.
+func HoldAtMost(s *Server, n int64) { s.memory = newShare(n) }

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // untouchable is a body that must not be read.
@@ -24,7 +24,7 @@ func (u *untouchable) Close() error             { return nil }
 func pathOf(rt api.Route, ns, key string) string {
 	id := "0123456789abcdef"
 	if strings.Contains(rt.Pattern, "operations") {
-		id = dsv.NewTxID(1, 0).String()
+		id = dsv.TxIDOf(1, 0, "n1", nil).String()
 	}
 	return strings.NewReplacer("{ns}", ns, "{key}", key, "{id}", id).Replace(rt.Pattern)
 }
@@ -88,16 +88,19 @@ func TestRoutesTimesRoles(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	h := n.Server.Handler()
-	everything := auth.AllVerbs &^ auth.Admin
+	everything := auth.AllVerbs
 	owner := v.Token(everything, "team-a")
 	mustStatus(t, call(t, n, "POST", "/v1/ns/team-a/secrets/THERE", owner, `{"text":"x"}`), 201)
 
 	right := map[api.Guard]string{
-		api.Known: v.Token(auth.List, "elsewhere"), api.Admin: v.Token(auth.Admin, ""),
+		api.Known: v.Token(auth.List, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
 		api.Namespace: owner, api.Secret: owner,
 	}
 	for _, rt := range n.Server.Routes() {
 		name := rt.Method + " " + rt.Pattern
+		if rt.Guard == api.Signed {
+			continue // see TestSignedRoutes
+		}
 		if rt.Guard == api.Public {
 			if got := send(h, rt, rt.Pattern, "", nil); got.status/100 != 2 || got.read {
 				t.Errorf("%s: public answers %d, body read %v", name, got.status, got.read)
@@ -115,18 +118,16 @@ func TestRoutesTimesRoles(t *testing.T) {
 			}
 		}
 		denied := map[string]string{}
-		if rt.Guard != api.Known {
+		if rt.Guard != api.Known && rt.Guard != api.Observe {
 			denied["other namespace"] = v.Token(everything, "team-ab", "team-b", "team-a/sub")
 		}
 		switch rt.Guard {
-		case api.Admin:
-			denied["no admin"] = v.Token(everything, "")
+		case api.Observe:
+			denied["no observe"] = v.Token(everything&^auth.Observe, "")
 		case api.Secret:
 			denied["verb missing"] = v.Token(everything&^rt.Verbs, "team-a")
-			denied["admin alone"] = v.Token(auth.Admin, "")
 		case api.Namespace:
 			denied["verbs missing"] = v.Token(everything&^rt.Verbs, "team-a")
-			denied["admin alone"] = v.Token(auth.Admin, "")
 		}
 		for role, token := range denied {
 			a, b := send(h, rt, there, token, nil), send(h, rt, absent, token, nil)

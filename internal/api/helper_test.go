@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/api/apitest"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // reply is an answer read whole.

@@ -188,16 +188,6 @@ func (d *decoder) text(field string) (string, error) {
 	return string(raw), err
 }
 
-// texts reads an array of strings.
-func (d *decoder) texts(field string, limit int) (list []string, err error) {
-	err = d.array(field, limit, func() error {
-		s, err := d.text(field)
-		list = append(list, s)
-		return err
-	})
-	return list, err
-}
-
 // secretText reads a string as a secret of its own bytes.
 func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 	raw, err := d.str(field)

@@ -41,7 +41,11 @@ func decodeForTest(b []byte) (decoded, error) {
 				return err
 			})
 		case "words":
-			out.Words, err = d.texts(name, 1000)
+			err = d.array(name, 1000, func() error {
+				s, err := d.text(name)
+				out.Words = append(out.Words, s)
+				return err
+			})
 		default:
 			return errUnknown
 		}

@@ -3,7 +3,6 @@ package api
 import (
 	"net/http"
 	"strconv"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -17,7 +16,7 @@ type metrics struct {
 	handler  http.Handler
 }
 
-func newMetrics(inFlight *atomic.Int64, gauges []Gauge) *metrics {
+func newMetrics(inFlight *share, gauges []Gauge) *metrics {
 	reg := prometheus.NewRegistry()
 	m := &metrics{
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -32,7 +31,7 @@ func newMetrics(inFlight *atomic.Int64, gauges []Gauge) *metrics {
 		handler: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}),
 	}
 	reg.MustRegister(m.duration, m.refused)
-	gauges = append(gauges, Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(inFlight.Load()) }})
+	gauges = append(gauges, Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(inFlight.inUse()) }})
 	for _, g := range gauges {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help}, g.Value))
 	}

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // fetchDoc reads the document the way a user does.
@@ -130,12 +130,12 @@ func TestDocumentedRequestsAreTaken(t *testing.T) {
 	d := fetchDoc(t, n)
 	token := v.Token(auth.AllVerbs, "")
 	d.operations(func(method, path string, op map[string]any) {
-		url := strings.NewReplacer("{ns}", "a", "{key}", "K", "/tokens/{id}", "/tokens/0123456789abcdef", "{id}", dsv.NewTxID(1, 0).String()).Replace(path)
+		url := strings.NewReplacer("{ns}", "a", "{key}", "K", "{id}", dsv.TxIDOf(1, 0, "n1", nil).String()).Replace(path)
 		if body, ok := op["requestBody"].(map[string]any); ok {
 			d.contents(body, func(mt string, _ any, examples []any) {
 				for _, e := range examples {
 					b, _ := json.Marshal(e)
-					r := call(t, n, method, url, token, string(b))
+					r := call(t, n, method, url, token, string(b), "DSV-Signature: 0123456789abcdef.AAAA")
 					if r.StatusCode == 400 || r.StatusCode == 415 || r.StatusCode == 413 {
 						t.Errorf("%s %s %s: %d %s", method, path, b, r.StatusCode, r.body)
 					}
@@ -248,20 +248,16 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", secretPattern, "?version=1", "", 410, nil},
 		{"PUT", secretPattern, "", `x`, 415, []string{"Content-Type: text/plain"}},
 		{"GET", "/v1/operations/{id}", "", "", 200, nil},
-		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, nil},
-		{"POST", "/v1/tokens", "", `{"name":"ci","prefixes":["a"],"verbs":["read"]}`, 201, nil},
+		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
+		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},
-		{"DELETE", "/v1/tokens/{id}", "", "", 404, nil},
 		{"GET", "/v1/cluster", "", "", 200, nil},
 		{"GET", "/livez", "", "", 200, nil},
 		{"GET", "/readyz", "?verbose", "", 200, nil},
 		{"GET", "/metrics", "", "", 200, nil},
 		{"GET", "/v1/openapi.json", "", "", 200, nil},
 	} {
-		id := dsv.NewTxID(1, 0).String()
-		if strings.Contains(s.pattern, "tokens") {
-			id = "0123456789abcdef"
-		}
+		id := dsv.TxIDOf(1, 0, "n1", nil).String()
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K", "{id}", id).Replace(s.pattern) + s.suffix
 		r := call(t, n, s.method, url, token, s.body, s.headers...)
 		mustStatus(t, r, s.status)
@@ -269,7 +265,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		got[s.method+" "+s.pattern] = true
 	}
 	for _, rt := range n.Server.Routes() {
-		if name := rt.Method + " " + rt.Pattern; !got[name] && rt.Pattern != "/v1/tokens/{id}" {
+		if name := rt.Method + " " + rt.Pattern; !got[name] {
 			t.Errorf("no answer of %s was held against the document", name)
 		}
 	}
@@ -290,7 +286,7 @@ func fullStatus() dsv.Status {
 	at := dsv.Time{Time: apitest.Epoch}
 	return dsv.Status{
 		Cluster: "c1", Node: "n1", Software: "0.1", State: "degraded", Why: []string{"n2 is down"}, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Reachable: 4, Margin: 1,
-		Members:    []dsv.MemberStatus{{Node: "n1", Addr: "h:1", State: "alive", Lag: -1, RTT: 1.5, LastSeen: at, Shards: 7, Holes: -1}, {Node: "n2", State: "dead"}},
+		Members:    []dsv.MemberStatus{{Node: "n1", Addr: "h:1", State: "alive", Lag: -1, RTT: 1.5, LastSeen: at, Shards: 7, Holes: -1, MustRun: []string{}}, {Node: "n2", State: "dead", MustRun: []string{"n1 does not answer"}}},
 		Keepers:    []dsv.KeeperStatus{{Keeper: "k1", Addr: "h:2", Reachable: true, Holds: true, Generation: 2, LastSeen: at}, {Keeper: "k2", Problem: "refused"}},
 		Log:        dsv.LogStatus{Brokers: []string{"b:9092"}, Available: true, Good: true, OldestWait: 1},
 		Partitions: []dsv.PartitionStatus{{Partition: 1, Applied: 9, End: -1, T: at, Digest: "ab"}, {Partition: 2, Diverged: "gap"}},

@@ -25,11 +25,14 @@ func (c *call) readyz() error {
 	status := http.StatusOK
 	var out bytes.Buffer
 	for _, k := range checks {
-		if k.OK {
-			fmt.Fprintf(&out, "[+]%s ok\n", k.Name)
-		} else {
+		switch {
+		case !k.OK:
 			fmt.Fprintf(&out, "[-]%s failed: %s\n", k.Name, k.Reason)
 			status = http.StatusServiceUnavailable
+		case k.Reason != "":
+			fmt.Fprintf(&out, "[+]%s ok, but %s\n", k.Name, k.Reason)
+		default:
+			fmt.Fprintf(&out, "[+]%s ok\n", k.Name)
 		}
 	}
 	if _, verbose := c.r.URL.Query()["verbose"]; !verbose && status == http.StatusOK {

@@ -29,6 +29,8 @@ func shown(err error, write bool) *dsv.Error {
 	switch {
 	case e.Kind == dsv.KindUnauthenticated:
 		return errNoIdentity
+	case e.Code == dsv.CodeAdministration: // it tells nothing about secrets
+		return e
 	case e.Kind == dsv.KindDenied && e.Index == 0:
 		return auth.ErrDenied
 	case e.Kind == dsv.KindDenied:
@@ -74,5 +76,6 @@ var (
 	bytesType   = []string{"application/octet-stream"}
 	textType    = []string{"text/plain; charset=utf-8"}
 	noStore     = []string{"no-store"}
+	codeOK      = []string{"ok"}
 	bearer      = []string{`Bearer realm="dsv"`}
 )

@@ -19,6 +19,9 @@ func (c *call) get() error {
 		return err
 	}
 	defer f.Value.Wipe()
+	if err := c.hold(f.Value.Len()); err != nil {
+		return err
+	}
 	c.setPosition(f.Position, f.Lag, isLocal(o))
 	if wantsBytes(c.r.Header["Accept"]) {
 		setFound(c.w.Header(), f)

@@ -23,9 +23,10 @@ type Guard uint8
 // The guards. The zero Guard lets nobody in.
 const (
 	Closed    Guard = iota
-	Public          // anyone, also on a sealed node: probes, metrics, the document
+	Public          // anyone, also on a sealed node: probes, the document
 	Known           // any caller with an identity; the coordinator judges the rest
-	Admin           // callers with the verb admin
+	Observe         // callers with the verb observe
+	Signed          // requests that an administrator has signed; the coordinator judges that
 	Namespace       // callers with one of the verbs in the namespace of the path
 	Secret          // callers with all of the verbs on the secret of the path
 )
@@ -53,7 +54,9 @@ type call struct {
 	cancel  context.CancelFunc
 	id      string
 	coord   Coordinator
-	session *coordinator.Session
+	session *coordinator.Session // nil with the guard Signed
+	caller  string
+	held    int64    // bytes that this request has of Server.memory
 	path    dsv.Path // Key is zero with the guard Namespace
 	query   url.Values
 	status  int
@@ -121,20 +124,28 @@ func (c *call) run() error {
 		return c.route.handle(c)
 	}
 	s := c.s
-	defer s.inFlight.Add(-1)
-	if s.inFlight.Add(1) > int64(s.cfg.MaxInFlight) {
-		s.metrics.refused.WithLabelValues("in_flight").Inc()
-		return &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "too many requests in flight on this node", RetryAfter: time.Second}
-	}
 	if err := c.open(); err != nil {
 		s.metrics.refused.WithLabelValues("sealed").Inc()
 		return err
 	}
 	c.restart()
 	defer func() { c.cancel() }()
-	if err := c.authenticate(); err != nil {
-		s.metrics.refused.WithLabelValues("unauthenticated").Inc()
-		return err
+	defer func() { s.memory.give(c.caller, c.held) }()
+	if c.route.Guard != Signed { // who signs is a stranger until the coordinator has judged that
+		if err := c.authenticate(); err != nil {
+			s.metrics.refused.WithLabelValues("unauthenticated").Inc()
+			return err
+		}
+		c.caller = c.session.Caller.ID
+		if !s.inFlight.take(c.caller, 1) {
+			s.metrics.refused.WithLabelValues("in_flight").Inc()
+			return errShare("this token has too many requests in flight on this node")
+		}
+		defer s.inFlight.give(c.caller, 1)
+		if g := guestOf(c.r); g != nil {
+			g.enter()
+			defer g.leave()
+		}
 	}
 	if err := c.names(); err != nil {
 		return err
@@ -240,6 +251,9 @@ func (c *call) param(name string) (string, error) {
 // allow asks the caller's rights. It looks at nothing but the request's path,
 // query and headers.
 func (c *call) allow() error {
+	if c.route.Guard == Signed {
+		return nil
+	}
 	caller := c.session.Caller
 	verbs := c.route.Verbs
 	if c.route.verbs != nil {
@@ -248,8 +262,8 @@ func (c *call) allow() error {
 	switch c.route.Guard {
 	case Known:
 		return nil
-	case Admin:
-		return caller.AllowAdmin()
+	case Observe:
+		return caller.AllowObserve()
 	case Secret:
 		return caller.Allow(verbs, c.path.NS, c.path.Key)
 	case Namespace:

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -10,9 +11,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // TestLifeOfASecret takes every verb through the client and the real routes.
@@ -132,7 +134,7 @@ func TestLifeOfASecret(t *testing.T) {
 			t.Errorf("operation: %+v, %v", o, err)
 		}
 	}
-	if _, err := c.Operation(ctx, dsv.NewTxID(0, 1<<40)); dsv.CodeOf(err) != dsv.CodeForgotten || dsv.KindOf(err) != dsv.KindGone {
+	if _, err := c.Operation(ctx, dsv.TxIDOf(0, 1<<40, "n1", nil)); dsv.CodeOf(err) != dsv.CodeForgotten || dsv.KindOf(err) != dsv.KindGone {
 		t.Errorf("old operation: %v", err)
 	}
 }
@@ -206,12 +208,24 @@ func TestTokensThroughClient(t *testing.T) {
 	n := apitest.Serve(t, v, nil)
 	c := newClient(t, v.Token(auth.AllVerbs, ""), n)
 	ctx := context.Background()
-	end := time.Now().Add(time.Hour).UTC().Truncate(time.Second)
-	made, err := c.CreateToken(ctx, dsv.TokenRequest{Name: "ci \"β\"", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list"}, Expires: dsv.Time{Time: end}})
-	if err != nil || made.Text.Len() != 64 || !made.Expires.Equal(end) || made.Name != "ci \"β\"" {
-		t.Fatalf("%+v, %v", made, err)
+	admin, err := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
+	if err != nil {
+		t.Fatal(err)
 	}
-	limited := newClient(t, string(made.Text.Reveal()), n)
+	put := func(s *metapb.Setting) error {
+		admin.Sign("", s)
+		_, err := c.PutSetting(ctx, auth.ToSend(s))
+		return err
+	}
+	made := auth.NewToken()
+	s, err := auth.Issue(made, auth.Request{Name: "ci \"β\"", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list"}})
+	if err == nil {
+		err = put(s)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	limited := newClient(t, string(made.Text().Reveal()), n)
 	if _, err := limited.Get(ctx, mustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindNotFound {
 		t.Errorf("read inside: %v", err)
 	}
@@ -219,25 +233,17 @@ func TestTokensThroughClient(t *testing.T) {
 		t.Errorf("read outside: %v", err)
 	}
 	list, err := c.ListTokens(ctx)
-	if err != nil || len(list) != 2 {
+	if err != nil || len(list) != 3 || !slices.ContainsFunc(list, func(t dsv.Token) bool { return t.ID == made.ID && t.Name == "ci \"β\"" }) {
 		t.Fatalf("%+v, %v", list, err)
 	}
-	for _, x := range list {
-		if x.Text.Len() != 0 {
-			t.Error("a list holds a token's text")
-		}
-	}
-	if err := c.RevokeToken(ctx, made.ID); err != nil {
+	if err := put(auth.Revocation(made.ID)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := limited.Get(ctx, mustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
 		t.Errorf("revoked: %v", err)
 	}
-	if err := c.RevokeToken(ctx, made.ID); dsv.KindOf(err) != dsv.KindNotFound {
+	if err := put(auth.Revocation(made.ID)); dsv.KindOf(err) != dsv.KindNotFound {
 		t.Errorf("revoked twice: %v", err)
-	}
-	if err := c.RevokeToken(ctx, "../cluster"); dsv.KindOf(err) != dsv.KindInvalid {
-		t.Errorf("no id: %v", err)
 	}
 }
 

@@ -12,14 +12,7 @@ import (
 
 	"github.com/go-chi/chi/v5"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crowd"
-)
-
-// Defaults of Config.
-const (
-	DefaultRequestTimeout = 4 * time.Second
-	DefaultMaxInFlight    = 1024
 )
 
 const (
@@ -29,10 +22,10 @@ const (
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 16 << 10
 
-	maxIdle = 2048 // connections without a request, which take 30 KB each
+	maxHeld = 512 << 20 // bytes of bodies and of values in answers, of all requests under way
 )
 
-// Config of a Server. State and Log are required.
+// Config of a Server. It has no defaults: package node has checked it.
 type Config struct {
 	// State reports whether the node is sealed and why; it is asked on every
 	// request and must not block.
@@ -43,12 +36,13 @@ type Config struct {
 	Log    *slog.Logger // access at debug, internal errors at error
 
 	// Other protocols on the same port, by their name in ALPN. Each function owns its
-	// connection; the TLS settings of Serve must offer them.
-	Other map[string]func(net.Conn)
+	// connection, which is one of the strangers' until it calls known; the TLS settings of Serve
+	// must offer them.
+	Other map[string]func(c *tls.Conn, known func())
 
-	MaxValue       int           // bytes; 0 = dsv.MaxValue
-	MaxInFlight    int           // requests at a time; 0 = DefaultMaxInFlight
-	RequestTimeout time.Duration // until the coordinator must have answered; 0 = DefaultRequestTimeout
+	MaxValue       int           // bytes
+	MaxInFlight    int           // requests at a time; see share
+	RequestTimeout time.Duration // until the coordinator must have answered
 }
 
 // Check is one named check of /readyz. Reason is shown to anyone who asks: it
@@ -56,7 +50,7 @@ type Config struct {
 type Check struct {
 	Name   string
 	OK     bool
-	Reason string // why not
+	Reason string // why not; if OK, what is wrong all the same
 }
 
 // Gauge is a figure of the node in /metrics. Value is called for each request and must not
@@ -72,40 +66,20 @@ type Server struct {
 	cfg      Config
 	log      *slog.Logger
 	coord    atomic.Pointer[Coordinator]
-	inFlight atomic.Int64
+	inFlight *share // requests
+	memory   *share // bytes
 	draining atomic.Bool
 	metrics  *metrics
 	router   chi.Router
 	routes   []Route
 	http     *http.Server
-	idle     crowd.Crowd
+	guests   crowd.Crowd
 }
 
-// New validates cfg; nothing listens yet.
-func New(cfg Config) (*Server, error) {
-	switch {
-	case cfg.State == nil:
-		return nil, dsv.Invalid("state", "is missing")
-	case cfg.Log == nil:
-		return nil, dsv.Invalid("log", "is missing")
-	case cfg.MaxValue < 0 || cfg.MaxValue > dsv.MaxValue:
-		return nil, dsv.Invalid("max_value", "must be 1 to 1048576 bytes")
-	case cfg.MaxInFlight < 0:
-		return nil, dsv.Invalid("max_in_flight", "is negative")
-	case cfg.RequestTimeout < 0:
-		return nil, dsv.Invalid("request_timeout", "is negative")
-	}
-	if cfg.MaxValue == 0 {
-		cfg.MaxValue = dsv.MaxValue
-	}
-	if cfg.MaxInFlight == 0 {
-		cfg.MaxInFlight = DefaultMaxInFlight
-	}
-	if cfg.RequestTimeout == 0 {
-		cfg.RequestTimeout = DefaultRequestTimeout
-	}
-	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter()}
-	s.metrics = newMetrics(&s.inFlight, cfg.Gauges)
+// New makes a Server; nothing listens yet.
+func New(cfg Config) *Server {
+	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), inFlight: newShare(int64(cfg.MaxInFlight)), memory: newShare(maxHeld)}
+	s.metrics = newMetrics(s.inFlight, cfg.Gauges)
 	s.register()
 	s.http = &http.Server{
 		Handler:           s.router,
@@ -114,33 +88,22 @@ func New(cfg Config) (*Server, error) {
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnState:         s.watch,
+		ConnContext:       withGuest,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
-	s.http.Protocols = new(http.Protocols) // as TLSNextProto alone would turn HTTP/2 off
-	s.http.Protocols.SetHTTP1(true)
-	s.http.Protocols.SetHTTP2(true)
+	// That this is set turns HTTP/2 off. Its connections carry hundreds of requests each, and
+	// the limits on strangers count connections.
 	s.http.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 	for name, serve := range cfg.Other {
 		s.http.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
-			s.idle.Leave(c.NetConn())
-			serve(c)
+			known := func() {}
+			if g, ok := c.NetConn().(*guest); ok {
+				known = g.enter
+			}
+			serve(c, known)
 		}
 	}
-	return s, nil
-}
-
-// watch bounds the connections that have no request under way: nobody had to say who he is.
-func (s *Server) watch(conn net.Conn, state http.ConnState) {
-	c, ok := conn.(*tls.Conn)
-	if !ok {
-		return // Handler, on a server of somebody else
-	}
-	s.idle.Leave(c.NetConn())
-	if state == http.StateNew || state == http.StateIdle {
-		host, _, _ := net.SplitHostPort(c.RemoteAddr().String())
-		s.idle.Enter(c.NetConn(), host, maxIdle)
-	}
+	return s
 }
 
 // SetCoordinator gives the server the coordinator of an opened node, or nil when
@@ -159,7 +122,7 @@ func (s *Server) Handler() http.Handler { return s.router }
 // Serve answers on l until Shutdown, then returns nil. It owns l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
-	if err := s.http.ServeTLS(l, "", ""); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.ServeTLS(door{l, &s.guests}, "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

@@ -3,6 +3,8 @@ package api_test
 import (
 	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -11,9 +13,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // TestErrorsOfTheVault maps every kind through the one table and hides causes.
@@ -71,25 +73,25 @@ func TestInFlightIsBounded(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxInFlight = 1 })
 	token := v.Token(auth.AllVerbs, "")
-	inside, leave := make(chan struct{}), make(chan struct{})
-	v.FailWith(func(op string) error {
-		if op == "status" {
-			close(inside)
-			<-leave
-		}
-		return nil
-	})
-	first := make(chan reply)
-	go func() { first <- call(t, n, "GET", "/v1/cluster", token, "") }()
+	inside, end, first := make(chan struct{}), make(chan struct{}), make(chan refusal)
+	go func() {
+		r := httptest.NewRequest("POST", "/v1/ns/a/batch", silent{func() { close(inside) }, end})
+		r.Header = http.Header{"Authorization": {"Bearer " + token}, "Content-Type": {"application/json"}}
+		w := httptest.NewRecorder()
+		n.Server.Handler().ServeHTTP(w, r)
+		first <- refusal{status: w.Code}
+	}()
 	<-inside
-	r := call(t, n, "GET", "/v1/cluster", "", "") // refused before it is asked who it is
+	r := call(t, n, "GET", "/v1/cluster", token, "")
 	mustProblem(t, r, 429, "too_many_requests")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("Retry-After %q", r.Header.Get("Retry-After"))
 	}
 	mustStatus(t, call(t, n, "GET", "/livez", "", ""), 200)
-	close(leave)
-	mustStatus(t, <-first, 200)
+	close(end)
+	if got := <-first; got.status != 400 {
+		t.Errorf("the first: %d", got.status)
+	}
 	mustStatus(t, call(t, n, "GET", "/v1/tokens", token, ""), 200)
 }
 
@@ -97,7 +99,7 @@ func TestVaultGetsADeadline(t *testing.T) {
 	v := apitest.New()
 	var left time.Duration
 	n := apitest.Serve(t, deadlines{v, &left}, func(c *api.Config) { c.RequestTimeout = time.Minute })
-	mustStatus(t, call(t, n, "GET", "/v1/cluster", v.Token(auth.List, ""), ""), 200)
+	mustStatus(t, call(t, n, "GET", "/v1/cluster", v.Token(auth.Observe, ""), ""), 200)
 	if left <= 50*time.Second || left > time.Minute {
 		t.Errorf("the vault has %v", left)
 	}
@@ -130,7 +132,7 @@ func TestMetricsNameNoSecrets(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	mustStatus(t, call(t, n, "POST", "/v1/ns/hidden-ns/secrets/HIDDEN_KEY", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), 201)
-	r := call(t, n, "GET", "/metrics", "", "")
+	r := call(t, n, "GET", "/metrics", v.Token(auth.Observe, ""), "")
 	mustStatus(t, r, 200)
 	if !strings.Contains(r.body, `dsv_http_request_duration_seconds_count{code="201",method="POST",route="/v1/ns/{ns}/secrets/{key}"} 1`) {
 		t.Errorf("no duration in %s", r.body)
@@ -154,7 +156,7 @@ func TestReadyz(t *testing.T) {
 		status     int
 	}{
 		{"/readyz", "ok\n", true, 200},
-		{"/readyz?verbose", "[+]seal ok\n[+]log ok\n[+]store ok\nok\n", true, 200},
+		{"/readyz?verbose", "[+]seal ok\n[+]log ok, but silent for 3 s\n[+]store ok\nok\n", true, 200},
 		{"/readyz", "[+]seal ok\n[-]log failed: silent for 3 s\n[+]store ok\nnot ready\n", false, 503},
 	} {
 		good = tt.good
@@ -162,11 +164,5 @@ func TestReadyz(t *testing.T) {
 		if r.StatusCode != tt.status || r.body != tt.body {
 			t.Errorf("%s: %d %q", tt.path, r.StatusCode, r.body)
 		}
-	}
-}
-
-func TestNewRefuses(t *testing.T) {
-	if _, err := api.New(api.Config{}); dsv.AsError(err).Field != "state" {
-		t.Errorf("%v", err)
 	}
 }

@@ -19,17 +19,16 @@ func (s *Server) table() []Route {
 	return []Route{
 		{Method: get, Pattern: "/livez", Guard: Public, handle: (*call).livez},
 		{Method: get, Pattern: "/readyz", Guard: Public, handle: (*call).readyz},
-		{Method: get, Pattern: "/metrics", Guard: Public, handle: (*call).showMetrics},
 		{Method: get, Pattern: "/v1/openapi.json", Guard: Public, handle: (*call).document},
 
-		{Method: get, Pattern: "/v1/cluster", Guard: Known, handle: (*call).cluster},
+		{Method: get, Pattern: "/metrics", Guard: Observe, handle: (*call).showMetrics},
+		{Method: get, Pattern: "/v1/cluster", Guard: Observe, handle: (*call).cluster},
 		{Method: get, Pattern: "/v1/operations/{id}", Guard: Known, handle: (*call).operation},
 
-		{Method: put, Pattern: "/v1/keepers", Guard: Admin, Write: true, handle: (*call).reshare},
+		{Method: get, Pattern: "/v1/tokens", Guard: Observe, handle: (*call).listTokens},
 
-		{Method: post, Pattern: "/v1/tokens", Guard: Admin, Write: true, handle: (*call).createToken},
-		{Method: get, Pattern: "/v1/tokens", Guard: Admin, handle: (*call).listTokens},
-		{Method: del, Pattern: "/v1/tokens/{id}", Guard: Admin, Write: true, handle: (*call).revokeToken},
+		{Method: post, Pattern: "/v1/settings", Guard: Signed, Write: true, handle: (*call).putSetting},
+		{Method: put, Pattern: "/v1/keepers", Guard: Signed, Write: true, handle: (*call).reshare},
 
 		{Method: get, Pattern: space + "/secrets", Guard: Namespace, Verbs: auth.List, params: []string{"prefix", "after", "limit", "deleted", "consistency"}, handle: (*call).list},
 		{Method: post, Pattern: space + "/batch", Guard: Namespace, Verbs: secretVerbs, Write: true, handle: (*call).batch},

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/api/apitest"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/tests/apitest"
 )
 
 // witness notes the values that it is given, not copies of them.

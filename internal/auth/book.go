@@ -2,31 +2,55 @@ package auth
 
 import (
 	"crypto/subtle"
+	"maps"
 	"slices"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
 )
 
 // Book is an immutable snapshot of all grants at one revision of the
 // settings. It is safe for concurrent use; a zero or nil Book knows nobody.
 type Book struct {
 	revision uint64
-	grants   map[string]*Grant
+	grants   map[string]*entry
+}
+
+// entry is a grant with the statement of its token that was found to be good. A token has
+// one statement for a store, since Ed25519 signs the same bytes in the same way.
+type entry struct {
+	Grant
+	judged atomic.Pointer[string]
 }
 
 // NewBook takes a snapshot of grants. Of two with one id the later counts; one
 // that [Grant.Validate] refuses is left out.
 func NewBook(revision uint64, grants []Grant) *Book {
-	b := &Book{revision: revision, grants: make(map[string]*Grant, len(grants))}
+	b := &Book{revision: revision, grants: make(map[string]*entry, len(grants))}
+	b.add(grants)
+	return b
+}
+
+func (b *Book) add(grants []Grant) {
 	for _, g := range grants {
 		delete(b.grants, g.ID)
 		if g.Validate() != nil {
 			continue
 		}
 		g.Prefixes = slices.Clone(g.Prefixes)
-		b.grants[g.ID] = &g
+		b.grants[g.ID] = &entry{Grant: g}
 	}
-	return b
+}
+
+// With returns the snapshot of a later revision, which has other grants besides and some no more.
+func (b *Book) With(revision uint64, granted []Grant, revoked []string) *Book {
+	later := &Book{revision: revision, grants: maps.Clone(b.grants)}
+	later.add(granted)
+	for _, id := range revoked {
+		delete(later.grants, id)
+	}
+	return later
 }
 
 // Revision is the revision of the settings the book was made of.
@@ -37,26 +61,69 @@ func (b *Book) Revision() uint64 {
 	return b.revision
 }
 
+// Has reports whether there is a grant for a token id, expired or not.
+func (b *Book) Has(id string) bool { return b.grants[id] != nil }
+
 // Len is the number of grants that count, expired ones included.
 func (b *Book) Len() int { return len(b.grants) }
 
-// Authenticate returns the caller that t proves at nowMicros (microseconds of
+// Authenticate returns the caller whose token s was made of, at nowMicros (microseconds of
 // Unix time). An unknown id, a wrong secret and an expired token get the same
-// KindUnauthenticated error after the same work.
-func (b *Book) Authenticate(t Token, nowMicros int64) (*Caller, error) {
-	var nobody Grant
-	g := &nobody
-	if b != nil {
-		if found := b.grants[t.ID]; found != nil {
-			g = found
-		}
-	}
-	hash := t.Hash()
-	match := subtle.ConstantTimeCompare(hash[:], g.Hash[:]) == 1
-	if g == &nobody || !match || g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
+// KindUnauthenticated error. That of an administrator is KindDenied: it must not be sent.
+func (b *Book) Authenticate(s *Signer, nowMicros int64) (*Caller, error) {
+	g, err := b.inForce(s.ID, nowMicros)
+	if err != nil || subtle.ConstantTimeCompare(s.public[:], g.Key[:]) != 1 {
 		return nil, refused()
 	}
+	if g.Verbs == Admin {
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "this is the token of an administrator: it signs changes and is never sent. "+
+			"Others may have seen it now: make a new one, then dsvctl token revoke "+g.ID)
+	}
 	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
+}
+
+// Judge returns the caller that a statement of Signer proves to one of the given stores.
+// Errors are those of Authenticate.
+func (b *Book) Judge(cluster, id string, statement []byte, nowMicros int64, stores ...dsv.StoreID) (*Caller, error) {
+	g, err := b.inForce(id, nowMicros)
+	if err != nil {
+		return nil, err
+	}
+	if seen := g.judged.Load(); seen == nil || *seen != string(statement) {
+		good := slices.ContainsFunc(stores, func(store dsv.StoreID) bool {
+			return proof.Verify(g.Key[:], statement, proof.Caller, cluster, []byte(id), store[:])
+		})
+		if !good {
+			return nil, refused()
+		}
+		text := string(statement)
+		g.judged.Store(&text)
+	}
+	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
+}
+
+// JudgeAdmin returns nil if an administrator's token is in force and its key has signed, which
+// signed reports.
+func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bool) error {
+	g, err := b.inForce(id, nowMicros)
+	switch {
+	case err != nil || !signed(g.Key[:]):
+		return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the administrator's token that signed this is not in force")
+	case g.Verbs != Admin:
+		return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the token that signed this lacks the right admin")
+	}
+	return nil
+}
+
+func (b *Book) inForce(id string, nowMicros int64) (*entry, error) {
+	if b == nil || b.grants[id] == nil {
+		return nil, refused()
+	}
+	g := b.grants[id]
+	if g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
+		return nil, refused()
+	}
+	return g, nil
 }
 
 // Caller is an authenticated caller with what it may do at one revision. A
@@ -65,7 +132,7 @@ type Caller struct {
 	ID       string // "token:<id>", what records carry
 	Revision uint64 // of the settings that judged it
 
-	grant *Grant
+	grant *entry
 }
 
 // Allow returns nil if the caller may do every verb of v on the secret key in
@@ -81,7 +148,7 @@ func (c *Caller) Allow(v Verb, ns dsv.Namespace, key dsv.Key) error {
 // AllowNamespace is Allow for what concerns the namespace ns itself and all
 // its secrets: list and watch. It never allows [Admin].
 func (c *Caller) AllowNamespace(v Verb, ns dsv.Namespace) error {
-	if c == nil || c.grant == nil || v&Admin != 0 || !c.grant.Verbs.Has(v) {
+	if c == nil || c.grant == nil || v&^AllVerbs != 0 || !c.grant.Verbs.Has(v) {
 		return ErrDenied
 	}
 	for _, p := range c.grant.Prefixes {
@@ -92,14 +159,16 @@ func (c *Caller) AllowNamespace(v Verb, ns dsv.Namespace) error {
 	return ErrDenied
 }
 
-// AllowAdmin returns nil if the caller may change and see what is above all
-// namespaces: tokens, policies, the cluster.
-func (c *Caller) AllowAdmin() error {
-	if c == nil || c.grant == nil || !c.grant.Verbs.Has(Admin) || !c.grant.coversAll() {
-		return ErrDenied
+// AllowObserve returns nil if the caller may see the state of the cluster, which is above
+// all namespaces.
+func (c *Caller) AllowObserve() error {
+	if c == nil || c.grant == nil || !c.grant.Verbs.Has(Observe) {
+		return errNoObserve
 	}
 	return nil
 }
+
+var errNoObserve = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "this token lacks the right observe, which is needed to look at the cluster; an administrator can make one that has it: dsvctl token create")
 
 // ErrDenied refuses a caller who lacks a right. It is the same whether a secret exists
 // or not, and names nothing.

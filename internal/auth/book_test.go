@@ -7,8 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -31,11 +32,13 @@ func key(t testing.TB, s string) dsv.Key {
 	return k
 }
 
+func signer(t Token) *Signer { return NewSigner("test", t) }
+
 // grant makes a token and what it may do.
 func grant(t testing.TB, verbs Verb, prefixes ...string) (Token, Grant) {
 	t.Helper()
 	tok := NewToken()
-	g := Grant{ID: tok.ID, Name: "ci", Hash: tok.Hash(), Verbs: verbs, CreatedMicros: 1, CreatedBy: "token:root"}
+	g := Grant{ID: tok.ID, Name: "ci", Key: tok.Public(), Verbs: verbs, CreatedMicros: 1, CreatedBy: "token:root"}
 	for _, s := range prefixes {
 		p, err := ParsePrefix(s)
 		if err != nil {
@@ -48,7 +51,7 @@ func grant(t testing.TB, verbs Verb, prefixes ...string) (Token, Grant) {
 
 func login(t testing.TB, tok Token, g Grant) *Caller {
 	t.Helper()
-	c, err := NewBook(7, []Grant{g}).Authenticate(tok, 100)
+	c, err := NewBook(7, []Grant{g}).Authenticate(signer(tok), 100)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +63,7 @@ func TestAuthenticateGivesOneAnswerToAllWhoFail(t *testing.T) {
 	g.ExpiresMicros = 1000
 	b := NewBook(7, []Grant{g})
 
-	c, err := b.Authenticate(tok, 999)
+	c, err := b.Authenticate(signer(tok), 999)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -72,13 +75,13 @@ func TestAuthenticateGivesOneAnswerToAllWhoFail(t *testing.T) {
 	wrong := Token{ID: tok.ID, Secret: stranger.Secret}
 	var texts []string
 	for name, try := range map[string]func() (*Caller, error){
-		"unknown id":   func() (*Caller, error) { return b.Authenticate(stranger, 1) },
-		"wrong secret": func() (*Caller, error) { return b.Authenticate(wrong, 1) },
-		"expired":      func() (*Caller, error) { return b.Authenticate(tok, 1000) },
-		"zero token":   func() (*Caller, error) { return b.Authenticate(Token{}, 1) },
-		"no secret":    func() (*Caller, error) { return b.Authenticate(Token{ID: tok.ID}, 1) },
-		"zero book":    func() (*Caller, error) { return new(Book).Authenticate(tok, 1) },
-		"nil book":     func() (*Caller, error) { return (*Book)(nil).Authenticate(tok, 1) },
+		"unknown id":   func() (*Caller, error) { return b.Authenticate(signer(stranger), 1) },
+		"wrong secret": func() (*Caller, error) { return b.Authenticate(signer(wrong), 1) },
+		"expired":      func() (*Caller, error) { return b.Authenticate(signer(tok), 1000) },
+		"zero token":   func() (*Caller, error) { return b.Authenticate(signer(Token{}), 1) },
+		"no secret":    func() (*Caller, error) { return b.Authenticate(signer(Token{ID: tok.ID}), 1) },
+		"zero book":    func() (*Caller, error) { return new(Book).Authenticate(signer(tok), 1) },
+		"nil book":     func() (*Caller, error) { return (*Book)(nil).Authenticate(signer(tok), 1) },
 		"malformed":    func() (*Caller, error) { _, err := ParseToken([]byte("x")); return nil, err },
 	} {
 		c, err := try()
@@ -133,6 +136,12 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 	n, k := ns(t, "a"), key(t, "K")
 	for i := range verbNames {
 		tok, g := grant(t, 1<<i, "")
+		if 1<<i == Admin {
+			if _, err := NewBook(7, []Grant{g}).Authenticate(signer(tok), 1); dsv.CodeOf(err) != dsv.CodeAdministration || !strings.Contains(err.Error(), tok.ID) {
+				t.Errorf("an administrator's token is shown: %v", err)
+			}
+			continue
+		}
 		c := login(t, tok, g)
 		for j := range verbNames {
 			v := Verb(1) << j
@@ -144,16 +153,17 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 				t.Errorf("with %v, %v on the namespace: %v", g.Verbs, v, got)
 			}
 		}
-		if got, want := c.AllowAdmin() == nil, Verb(1)<<i == Admin; got != want {
-			t.Errorf("with %v, admin: %v", g.Verbs, got)
+		if got, want := c.AllowObserve() == nil, Verb(1)<<i == Observe; got != want {
+			t.Errorf("with %v, observe: %v", g.Verbs, got)
 		}
+
 	}
 	tok, g := grant(t, AllVerbs, "")
 	c := login(t, tok, g)
 	if err := c.Allow(Read|Update, n, k); err != nil {
 		t.Error(err)
 	}
-	for _, v := range []Verb{0, Admin, Read | Admin, AllVerbs + 1, Read | (AllVerbs + 1)} {
+	for _, v := range []Verb{0, Admin, Read | Admin, Admin << 1, Read | Admin<<1} {
 		if c.Allow(v, n, k) == nil {
 			t.Errorf("verb set %b allowed", v)
 		}
@@ -163,25 +173,20 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 	}
 }
 
-func TestAdminNeverComesFromAPattern(t *testing.T) {
-	_, g := grant(t, Admin|Read, "a")
-	if g.Validate() == nil {
-		t.Error("admin under a prefix is valid")
-	}
-	if NewBook(1, []Grant{g}).Len() != 0 {
-		t.Error("the book keeps a faulty grant")
-	}
-	// Even a caller that should not exist is refused.
-	c := &Caller{grant: &g}
-	if c.AllowAdmin() == nil {
-		t.Error("admin through a namespace prefix")
+func TestAdminStandsAlone(t *testing.T) {
+	for _, g := range []Grant{second2(grant(t, Admin|Read, "")), second2(grant(t, Admin, "a"))} {
+		if g.Validate() == nil || NewBook(1, []Grant{g}).Len() != 0 {
+			t.Errorf("%v under %v is valid", g.Verbs, g.Prefixes)
+		}
 	}
 }
 
+func second2(_ Token, g Grant) Grant { return g }
+
 func TestZeroValuesDeny(t *testing.T) {
 	n, k := ns(t, "a"), key(t, "K")
-	for _, c := range []*Caller{nil, {}, {grant: &Grant{}}, {grant: &Grant{Verbs: AllVerbs}}, {grant: &Grant{Verbs: AllVerbs, Prefixes: []Prefix{{}}}}} {
-		for _, err := range []error{c.Allow(Read, n, k), c.AllowNamespace(List, n), c.AllowAdmin()} {
+	for _, c := range []*Caller{nil, {}, {grant: &entry{}}, {grant: &entry{Grant: Grant{Verbs: AllVerbs}}}, {grant: &entry{Grant: Grant{Verbs: AllVerbs, Prefixes: []Prefix{{}}}}}} {
+		for _, err := range []error{c.Allow(Read, n, k), c.AllowNamespace(List, n)} {
 			if dsv.KindOf(err) != dsv.KindDenied || err == nil || err.Error() != ErrDenied.Error() {
 				t.Errorf("%+v: %v", c, err)
 			}
@@ -198,7 +203,7 @@ func TestBookIsASnapshot(t *testing.T) {
 	b := NewBook(1, grants)
 	grants[0].Prefixes[0], _ = ParsePrefix("")
 	grants[0].Verbs = AllVerbs
-	c, err := b.Authenticate(tok, 0)
+	c, err := b.Authenticate(signer(tok), 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,32 +213,50 @@ func TestBookIsASnapshot(t *testing.T) {
 	// A later faulty grant of the same id takes the earlier away.
 	bad := g
 	bad.Verbs = 0
-	if _, err := NewBook(1, []Grant{g, bad}).Authenticate(tok, 0); err == nil {
+	if _, err := NewBook(1, []Grant{g, bad}).Authenticate(signer(tok), 0); err == nil {
 		t.Fatal("a replaced grant still counts")
 	}
 }
 
-func TestProtoRoundTrip(t *testing.T) {
-	_, g := grant(t, Read|Admin|Watch, "", "a/b")
-	g.ExpiresMicros = 5
-	got, err := FromProto(g.ToProto())
+func TestIssue(t *testing.T) {
+	tok := NewToken()
+	s, err := Issue(tok, Request{Name: "ci", Verbs: []string{"read", "watch"}, Prefixes: []string{"", "a/b"}, Life: time.Hour})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff(g, got, cmp.AllowUnexported(Prefix{}, dsv.Namespace{})); d != "" {
-		t.Fatal(d)
+	m := new(metapb.Token)
+	if err := proto.Unmarshal(s.Value, m); err != nil {
+		t.Fatal(err)
+	}
+	g, err := FromProto(m)
+	if err != nil || g.ID != tok.ID || g.Name != "ci" || g.Verbs != Read|Watch || len(g.Prefixes) != 2 || m.LifeUs != time.Hour.Microseconds() {
+		t.Fatalf("%+v, %v", g, err)
+	}
+	if _, err := NewBook(1, []Grant{g}).Authenticate(signer(tok), 1); err != nil {
+		t.Error(err)
+	}
+	for field, r := range map[string]Request{
+		"name": {Verbs: []string{"read"}, Prefixes: []string{""}}, "prefixes": {Name: "n", Verbs: []string{"read"}}, "verbs": {Name: "n", Prefixes: []string{""}},
+		"life": {Name: "n", Verbs: []string{"read"}, Prefixes: []string{""}, Life: time.Millisecond},
+	} {
+		if _, err := Issue(tok, r); dsv.KindOf(err) != dsv.KindInvalid || dsv.AsError(err).Field != field {
+			t.Errorf("%s: %v", field, err)
+		}
+	}
+	if _, err := Issue(tok, Request{Name: "n", Verbs: []string{"admin", "read"}, Prefixes: []string{""}}); err == nil || !strings.Contains(err.Error(), "second token") {
+		t.Errorf("admin and read: %v", err)
 	}
 }
 
 func TestFromProtoReportsEveryFault(t *testing.T) {
-	m := &metapb.Token{Id: "x", Hash: []byte{1}, Name: "a\nb", Prefixes: []string{"a/", "ok", "b*"},
+	m := &metapb.Token{Id: "x", Key: []byte{1}, Name: "a\nb", Prefixes: []string{"a/", "ok", "b*"},
 		Verbs: []string{"read", "fly", "swim"}, ExpiresUs: -1, CreatedUs: -2, CreatedBy: strings.Repeat("x", 129)}
 	_, err := FromProto(m)
 	e := dsv.AsError(err)
 	if e == nil || e.Kind != dsv.KindInvalid {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"id ", "hash ", "name ", "created_by ", "empty segment", "outside", "fly", "swim", "expires_us", "created_us"} {
+	for _, want := range []string{"id ", "key ", "name ", "created_by ", "empty segment", "outside", "fly", "swim", "expires_us", "created_us"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not reported in %v", want, err)
 		}
@@ -257,13 +280,14 @@ func TestDecisionIsFast(t *testing.T) {
 		t.Skip("the race detector makes it ten times slower")
 	}
 	b, tok := thousand(t)
+	caller := signer(tok)
 	n, k := ns(t, "team-63/x"), key(t, "K")
 	const rounds = 1000
 	best := time.Hour
 	for range 10 {
 		start := time.Now()
 		for range rounds {
-			c, err := b.Authenticate(tok, 1)
+			c, err := b.Authenticate(caller, 1)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -280,10 +304,11 @@ func TestDecisionIsFast(t *testing.T) {
 
 func BenchmarkDecide(b *testing.B) {
 	book, tok := thousand(b)
+	caller := signer(tok)
 	n, k := ns(b, "team-63/x"), key(b, "K")
 	b.ReportAllocs()
 	for b.Loop() {
-		c, _ := book.Authenticate(tok, 1)
+		c, _ := book.Authenticate(caller, 1)
 		if c.Allow(Read, n, k) != nil {
 			b.Fatal("denied")
 		}
@@ -304,3 +329,38 @@ func thousand(t testing.TB) (*Book, Token) {
 	}
 	return NewBook(1, grants), tok
 }
+
+// A holder can show the statement that it was sent to any other store. It counts there no
+// more than a statement of somebody else, or one for another cluster.
+func TestStatementCountsAtOneStore(t *testing.T) {
+	tok, g := grant(t, Read, "")
+	other, h := grant(t, Read, "")
+	g.ExpiresMicros = 1000
+	here, there := dsv.StoreID{1}, dsv.StoreID{2}
+	statement := signer(tok).Statement(here)
+	for range 2 { // also once the book remembers it
+		b := NewBook(7, []Grant{g, h})
+		for range 2 {
+			if c, err := b.Judge("test", tok.ID, statement, 999, here); err != nil || c.ID != "token:"+tok.ID || c.Revision != 7 {
+				t.Fatalf("%+v, %v", c, err)
+			}
+		}
+		for name, err := range map[string]error{
+			"another store":   second(b.Judge("test", tok.ID, signer(tok).Statement(there), 1, here)),
+			"another token":   second(b.Judge("test", other.ID, statement, 1, here)),
+			"another cluster": second(b.Judge("test", tok.ID, NewSigner("else", tok).Statement(here), 1, here)),
+			"unknown":         second(b.Judge("test", "0123456789abcdef", statement, 1, here)),
+			"expired":         second(b.Judge("test", tok.ID, statement, 1000, here)),
+			"none":            second(b.Judge("test", tok.ID, nil, 1, here)),
+		} {
+			if dsv.KindOf(err) != dsv.KindUnauthenticated {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+	if _, err := NewBook(8, []Grant{g}).Judge("test", tok.ID, statement, 1, there); err == nil {
+		t.Error("a statement counts at another store")
+	}
+}
+
+func second(_ *Caller, err error) error { return err }

@@ -13,17 +13,21 @@
 // is no secret) and secret is the unpadded base64url form of 32 random bytes:
 // 64 characters in all. Exactly one text stands for a token; any other
 // spelling (upper case, padding, loose trailing bits, white space) is refused.
-// Only SHA-256 of the 32 bytes is ever stored: they are uniformly random, so
-// the hash helps no one guess.
+// An Ed25519 key follows from the 32 bytes, and only its public half is ever
+// stored. The node that a caller shows the token to is the gateway. It proves to
+// the other nodes who is calling with a [Signer], so they never see the token.
 //
 // # Grants
 //
 // What a token may do is a grant: verbs on namespace prefixes, with an end.
 // A prefix counts in whole segments: "team-a" covers team-a and team-a/x, not
-// team-ab; "" covers every namespace. The verb admin (tokens, policies, the
-// cluster itself) counts only together with the prefix "" and is asked by
-// [Caller.AllowAdmin] alone; no pattern over namespaces ever reaches it. It
-// brings no other verb with it.
+// team-ab; "" covers every namespace.
+//
+// # Administration
+//
+// Whoever has the verb admin signs settings ([Token.Sign]), and every node judges the
+// signature where the setting stands in the log. The token itself is never sent. So it has no
+// other verb, and a node that is shown it refuses it.
 //
 // # Refusals
 //

@@ -1,9 +1,9 @@
 package auth
 
 import (
+	"crypto/ed25519"
 	"slices"
 	"strings"
-	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -56,9 +56,9 @@ func (p Prefix) String() string { return p.ns.String() }
 
 // Grant is what one token may do. Times are microseconds of Unix time.
 type Grant struct {
-	ID            string // the token's id
-	Name          string // for people; at most MaxName bytes
-	Hash          [32]byte
+	ID            string                      // the token's id
+	Name          string                      // for people; at most MaxName bytes
+	Key           [ed25519.PublicKeySize]byte // the public half of Token.Key
 	Prefixes      []Prefix
 	Verbs         Verb
 	ExpiresMicros int64 // first microsecond in which it no longer counts; 0 = never
@@ -75,8 +75,8 @@ func (g Grant) Validate() error {
 	if !wellFormedID(g.ID) {
 		bad("id", "is not 16 characters of [0-9a-f]")
 	}
-	if g.Hash == [32]byte{} {
-		bad("hash", "is missing")
+	if g.Key == [ed25519.PublicKeySize]byte{} {
+		bad("key", "is missing")
 	}
 	if !printable(g.Name) {
 		bad("name", "is longer than 128 bytes or not printable text")
@@ -92,11 +92,13 @@ func (g Grant) Validate() error {
 			bad("prefixes", "has a prefix that covers nothing")
 		}
 	}
-	if g.Verbs == 0 || g.Verbs&^AllVerbs != 0 {
+	switch {
+	case g.Verbs&Admin != 0 && g.Verbs != Admin:
+		bad("verbs", "has admin with others: an administrator's token does nothing else, so make a second token for them")
+	case g.Verbs == Admin && !slices.Contains(g.Prefixes, Prefix{all: true}):
+		bad("verbs", "has admin, which is for all namespaces: it goes with no other prefix")
+	case g.Verbs == 0 || g.Verbs&^(AllVerbs|Admin) != 0:
 		bad("verbs", "must be one or more of "+AllVerbs.String())
-	}
-	if g.Verbs&Admin != 0 && !g.coversAll() {
-		bad("verbs", `has admin, which needs the prefix ""`)
 	}
 	if g.ExpiresMicros < 0 {
 		bad("expires_us", "is negative")
@@ -106,43 +108,6 @@ func (g Grant) Validate() error {
 	}
 	return faultsOf(faults)
 }
-
-// Issue makes the token that r asks for, with its grant. by is who made it. The
-// error is KindInvalid and names the field of r.
-func Issue(r dsv.TokenRequest, by string, now time.Time) (Token, Grant, error) {
-	t := NewToken()
-	g := Grant{ID: t.ID, Name: r.Name, Hash: t.Hash(), CreatedMicros: now.UnixMicro(), CreatedBy: by}
-	switch {
-	case r.Name == "":
-		return Token{}, Grant{}, dsv.Invalid("name", "is missing: say what the token is for")
-	case len(r.Prefixes) == 0:
-		return Token{}, Grant{}, dsv.Invalid("prefixes", `is missing: name the namespaces, or "" for all`)
-	case len(r.Verbs) == 0:
-		return Token{}, Grant{}, dsv.Invalid("verbs", "is missing: name one or more of "+AllVerbs.String())
-	case !r.Expires.IsZero() && !r.Expires.After(now):
-		return Token{}, Grant{}, dsv.Invalid("expires", "lies in the past")
-	case !r.Expires.IsZero():
-		g.ExpiresMicros = r.Expires.UnixMicro()
-	}
-	for _, s := range r.Prefixes {
-		p, err := ParsePrefix(s)
-		if err != nil {
-			return Token{}, Grant{}, err
-		}
-		g.Prefixes = append(g.Prefixes, p)
-	}
-	var err error
-	if g.Verbs, err = ParseVerbs(r.Verbs); err != nil {
-		return Token{}, Grant{}, err
-	}
-	if err := g.Validate(); err != nil {
-		first := dsv.AsError(err).Faults[0]
-		return Token{}, Grant{}, dsv.Invalid(first.Name, first.Detail)
-	}
-	return t, g, nil
-}
-
-func (g Grant) coversAll() bool { return slices.Contains(g.Prefixes, Prefix{all: true}) }
 
 // FromProto reads a token setting. Every fault is reported, in one KindInvalid
 // error (field "token"); a setting that is not wholly understood grants
@@ -156,8 +121,8 @@ func FromProto(m *metapb.Token) (Grant, error) {
 		CreatedBy:     m.GetCreatedBy(),
 	}
 	var faults []dsv.Fault
-	if len(m.GetHash()) == len(g.Hash) {
-		copy(g.Hash[:], m.GetHash())
+	if len(m.GetKey()) == len(g.Key) {
+		copy(g.Key[:], m.GetKey())
 	}
 	for _, s := range m.GetPrefixes() {
 		p, err := ParsePrefix(s)
@@ -184,23 +149,6 @@ func FromProto(m *metapb.Token) (Grant, error) {
 func Describe(m *metapb.Token) dsv.Token {
 	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: m.GetPrefixes(), Verbs: m.GetVerbs(),
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
-}
-
-// ToProto is the setting that FromProto reads.
-func (g Grant) ToProto() *metapb.Token {
-	m := &metapb.Token{
-		Id:        g.ID,
-		Hash:      g.Hash[:],
-		Name:      g.Name,
-		Verbs:     g.Verbs.Names(),
-		ExpiresUs: g.ExpiresMicros,
-		CreatedUs: g.CreatedMicros,
-		CreatedBy: g.CreatedBy,
-	}
-	for _, p := range g.Prefixes {
-		m.Prefixes = append(m.Prefixes, p.String())
-	}
-	return m
 }
 
 func faultsOf(faults []dsv.Fault) error {

@@ -3,7 +3,6 @@ package auth
 import (
 	"bytes"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
 
@@ -75,9 +74,6 @@ func wellFormedID(s string) bool {
 	}
 	return true
 }
-
-// Hash is SHA-256 of the secret bytes, the only form that is ever stored.
-func (t Token) Hash() [32]byte { return sha256.Sum256(t.Secret.Reveal()) }
 
 // Text is the form ParseToken reads. The caller wipes it.
 func (t Token) Text() dsv.Secret {

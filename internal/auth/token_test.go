@@ -19,7 +19,7 @@ func TestTokenText(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back.ID != tok.ID || !back.Secret.Equal(tok.Secret) || back.Hash() != tok.Hash() {
+	if back.ID != tok.ID || !back.Secret.Equal(tok.Secret) || back.Public() != tok.Public() {
 		t.Fatal("another token came back")
 	}
 	clear(text)

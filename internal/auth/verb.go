@@ -22,25 +22,26 @@ const (
 	Undelete
 	Destroy
 	Watch
-	Admin
+	Observe // the state of the cluster: members, keepers, the log, the list of tokens
 
-	// AllVerbs is every verb there is.
+	// AllVerbs is every verb that a token for requests can have.
 	AllVerbs Verb = 1<<iota - 1
+	// Admin is the right to sign settings. It stands alone: a token that has it is never sent.
+	Admin = AllVerbs + 1
 )
 
 // verbNames is in the order of the bits.
 var verbNames = [...]string{
-	"create", "update", "read", "list", "history", "delete", "undelete", "destroy", "watch", "admin",
+	"create", "update", "read", "list", "history", "delete", "undelete", "destroy", "watch", "observe", "admin",
 }
 
 // VerbsOf returns the verbs that an operation of the log needs, all of them;
-// false for one that is not known. A repair needs none: it is judged by the
-// node that asks for it.
+// false for one that is not known.
 func VerbsOf(k metapb.OpKind) (Verb, bool) {
 	switch k {
 	case metapb.OpKind_CREATE:
 		return Create, true
-	case metapb.OpKind_UPDATE:
+	case metapb.OpKind_UPDATE, metapb.OpKind_KEEP:
 		return Update, true
 	case metapb.OpKind_PUT:
 		return Create | Update, true
@@ -50,8 +51,6 @@ func VerbsOf(k metapb.OpKind) (Verb, bool) {
 		return Undelete, true
 	case metapb.OpKind_DESTROY:
 		return Destroy, true
-	case metapb.OpKind_REPAIR:
-		return 0, true
 	}
 	return 0, false
 }
@@ -90,7 +89,7 @@ func parseVerb(name string) Verb {
 // Names lists the verbs of the set in their fixed order; bits that are no
 // verb are left out.
 func (v Verb) Names() []string {
-	v &= AllVerbs
+	v &= AllVerbs | Admin
 	out := make([]string, 0, bits.OnesCount16(uint16(v)))
 	for i, n := range verbNames {
 		if v&(1<<i) != 0 {
@@ -103,9 +102,8 @@ func (v Verb) Names() []string {
 // String joins Names with ", ".
 func (v Verb) String() string { return strings.Join(v.Names(), ", ") }
 
-// Has reports whether every verb of w is in v; false for the empty w and for
-// a w with bits that are no verb.
-func (v Verb) Has(w Verb) bool { return w != 0 && w&^AllVerbs == 0 && v&w == w }
+// Has reports whether every verb of w is in v; false for the empty w.
+func (v Verb) Has(w Verb) bool { return w != 0 && v&w == w }
 
 // shown is a word for an error message. A long one may be a secret that was put
 // into the wrong place.

@@ -18,6 +18,8 @@ const (
 	goodAck  = 250 * time.Millisecond // the log is good if an ack came within this
 	goodWait = 100 * time.Millisecond // and nothing waits longer than this
 	company  = 2                      // up to so many records on their way, none lingers
+
+	blockedAfter = 5 * time.Second // the log is blocked if something waits longer than a request lasts
 )
 
 // producer counts what is on its way to the brokers and decides how long it may
@@ -25,15 +27,14 @@ const (
 //
 // The client library lingers every record for up to maxLinger. A kick ends all
 // lingering at once: everything handed over goes out in one request to each
-// broker. Append kicks while hardly anything is on its way (a lone write has
-// its PREPARE and its COMMIT there), and the last ack of what was kicked kicks
+// broker. Append kicks while hardly anything is on its way, and the last ack of what was kicked kicks
 // the rest. So a lone record never waits, and under load the records of one
 // millisecond, or of one round trip if that is shorter, share a request and in
 // each partition one batch, which is one sync of the broker's disk.
 type producer struct {
-	cl      *kgo.Client
-	refused func()          // called when an ACL keeps a record out
-	gone    context.Context // ended: makes Flush only kick
+	cl    *kgo.Client
+	doubt func()          // called when a record was not taken
+	gone  context.Context // ended: makes Flush only kick
 
 	mu              sync.Mutex
 	waiting         list.List // of *waiting, in the order of Append
@@ -47,6 +48,7 @@ type producer struct {
 
 // waiting is one record handed over and not settled.
 type waiting struct {
+	to     dsv.Partition
 	since  time.Time
 	size   int
 	kicked bool
@@ -73,23 +75,11 @@ func (p *producer) init(cl *kgo.Client) {
 // Errors at once, with done never called: ErrSilent (and ErrBusy, which is
 // one), ErrTooLarge, ErrClosed, ErrDiverged, ErrPartition.
 func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err error)) error {
-	return l.AppendAll(p, Entry{body, done})
-}
-
-// Entry is a record to append: see Append.
-type Entry struct {
-	Body []byte
-	Done func(offset int64, err error)
-}
-
-// AppendAll is Append of some records at once, which then are on their way
-// together, and mostly in one batch: all are taken, or none.
-func (l *Log) AppendAll(p dsv.Partition, entries ...Entry) error {
 	topic, part, ok := l.cfg.topic(p)
 	switch {
 	case !ok:
 		return ErrPartition
-	case slices.ContainsFunc(entries, func(e Entry) bool { return len(e.Body) > MaxBody }):
+	case len(body) > MaxBody:
 		return ErrTooLarge
 	case l.closed.Load():
 		return ErrClosed
@@ -98,37 +88,31 @@ func (l *Log) AppendAll(p dsv.Partition, entries ...Entry) error {
 	case l.Silent(p):
 		return ErrSilent
 	}
-	records := make([]*kgo.Record, len(entries))
-	for i, e := range entries {
-		records[i] = &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, e.Body)}
+	at := done
+	if done != nil {
+		at = func(offset int64, err error) { done(l.First()+offset, err) }
 	}
-	return l.producer.add(records, entries)
+	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, at)
 }
 
-func (p *producer) add(records []*kgo.Record, entries []Entry) error {
-	size := 0
-	for _, r := range records {
-		size += len(r.Value)
-	}
+func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
+	w := &waiting{to: to, since: now(), size: len(r.Value), done: done}
 	p.mu.Lock()
-	if err := p.admit(len(records), size); err != nil {
+	if err := p.admit(w.size); err != nil {
 		p.mu.Unlock()
 		return err
 	}
-	for i, r := range records {
-		w := &waiting{since: now(), size: len(r.Value), done: entries[i].Done}
-		p.size += w.size
-		p.undone.Add(1)
-		p.appended++
-		at := p.waiting.PushBack(w)
-		// Under the lock, so that the order of Append is the order of the client.
-		p.cl.TryProduce(context.Background(), r, func(r *kgo.Record, err error) {
-			if errors.Is(err, kerr.TopicAuthorizationFailed) {
-				p.refused()
-			}
-			p.settle(at, r.Offset, err)
-		})
-	}
+	p.size += w.size
+	p.undone.Add(1)
+	p.appended++
+	at := p.waiting.PushBack(w)
+	// Under the lock, so that the order of Append is the order of the client.
+	p.cl.TryProduce(context.Background(), r, func(r *kgo.Record, err error) {
+		if err != nil {
+			p.doubt()
+		}
+		p.settle(at, r.Offset, err)
+	})
 	kick := p.sent < company
 	if kick {
 		p.markSent()
@@ -141,11 +125,11 @@ func (p *producer) add(records []*kgo.Record, entries []Entry) error {
 }
 
 // admit refuses what must not be handed over. Called locked.
-func (p *producer) admit(n, size int) error {
+func (p *producer) admit(size int) error {
 	switch {
 	case p.closed:
 		return ErrClosed
-	case p.waiting.Len()+n > maxWaiting || p.size+size > maxWaitingSize:
+	case p.waiting.Len() >= maxWaiting || p.size+size > maxWaitingSize:
 		return ErrBusy
 	}
 	return nil
@@ -218,6 +202,28 @@ func (p *producer) oldest() time.Duration {
 		return now().Sub(at.Value.(*waiting).since)
 	}
 	return 0
+}
+
+// Down reports whether writes to some partition cannot succeed now.
+func (l *Log) Down() bool {
+	return slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
+}
+
+// Blocked reports whether the leader of p takes no records, though it may answer: too few brokers
+// are in sync, or their disks are full. It shows once a record has waited for blockedAfter, and
+// ends when that one is taken.
+func (l *Log) Blocked(p dsv.Partition) bool {
+	l.producer.mu.Lock()
+	defer l.producer.mu.Unlock()
+	for at := l.producer.waiting.Front(); at != nil; at = at.Next() {
+		switch w := at.Value.(*waiting); {
+		case now().Sub(w.since) < blockedAfter:
+			return false // so are all behind it
+		case w.to == p:
+			return true
+		}
+	}
+	return false
 }
 
 // Good reports whether the log is known to be doing well: an append was

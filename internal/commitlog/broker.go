@@ -7,11 +7,21 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
+	"os"
+	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // BrokerConfig is what an embedded broker needs. Exactly one of DataDir and
@@ -23,6 +33,8 @@ type BrokerConfig struct {
 	DataDir   string                                           // made if missing, locked while open
 	Memory    bool                                             // keep nothing
 	TLS       *tls.Config                                      // nil is plain text
+	Manages   func(*tls.ConnectionState) bool                  // who may make, change and delete topics; nil is everybody
+	Room      func() bool                                      // while it says no, no record and no topic is taken; nil is yes
 	Brokers   int                                              // more than 1 is for tests of leader moves; 0 is 1
 	Logger    *slog.Logger
 }
@@ -32,23 +44,24 @@ type BrokerConfig struct {
 // offsets, append times and topic ids. It forgets producers in a kill, so a
 // record that was under way may then appear twice.
 //
-// It knows no authorisation: whoever can connect, which with TLS is whoever its
-// tls.Config lets in, can do anything.
+// Whoever can connect, which with TLS is whoever its tls.Config lets in, can read and write all
+// topics.
 type Broker struct {
 	cluster *kfake.Cluster
 	addrs   []string
-	unlock  func()
+	unlock  func() error
 	once    sync.Once
 
-	produces, batches atomic.Int64
+	strangers crowd.Crowd
+	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
+	odd       atomic.Bool  // serve append times as create times; for tests
 
 	mu    sync.Mutex
 	conns map[*brokerConn]struct{}
-	odd   bool // serve append times as create times
 }
 
 // StartBroker starts an embedded broker and returns when it takes connections.
-// Errors: those of listening and of the directory, ErrLocked.
+// Errors: those of listening and of the directory, disk.ErrInUse.
 func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if (cfg.DataDir == "") != cfg.Memory {
 		return nil, errors.New("commitlog: a broker needs either a data directory or to be told to keep nothing")
@@ -57,25 +70,30 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if n > 1 && (cfg.Listen != "" || cfg.Advertise != "") {
 		return nil, errors.New("commitlog: several brokers in one choose their addresses themselves")
 	}
-	b := &Broker{unlock: func() {}, conns: map[*brokerConn]struct{}{}}
+	b := &Broker{unlock: func() error { return nil }, conns: map[*brokerConn]struct{}{}}
 	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger})}
 	if cfg.DataDir != "" {
-		unlock, err := lockDir(cfg.DataDir)
-		if err != nil {
-			return nil, err
+		err := os.MkdirAll(cfg.DataDir, 0o700)
+		if err == nil {
+			b.unlock, err = disk.Lock(filepath.Join(cfg.DataDir, "LOCK"))
 		}
-		b.unlock = unlock
+		if err != nil {
+			return nil, fmt.Errorf("commitlog: data directory %s: %w", cfg.DataDir, err)
+		}
 		opts = append(opts, kfake.DataDir(cfg.DataDir), kfake.SyncWrites())
 	}
 	opts = append(opts, kfake.ListenFn(b.listen(cfg)))
 	cluster, err := kfake.NewCluster(opts...)
 	if err != nil {
-		b.unlock()
-		return nil, fmt.Errorf("commitlog: embedded broker: %w", err)
+		return nil, fmt.Errorf("commitlog: embedded broker: %w", errors.Join(err, b.unlock()))
 	}
 	b.cluster = cluster
 	b.addrs = cluster.ListenAddrs()
 	b.stamp()
+	if cfg.Room != nil {
+		cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce, kmsg.CreateTopics}, Err: kerr.KafkaStorageError, Count: -1,
+			When: func(kmsg.Request) bool { return !cfg.Room() }})
+	}
 	return b, nil
 }
 
@@ -92,25 +110,35 @@ func (b *Broker) listen(cfg BrokerConfig) func(network, addr string) (net.Listen
 		if cfg.TLS != nil {
 			ln = tls.NewListener(ln, cfg.TLS)
 		}
-		return &brokerListener{Listener: ln, broker: b, tls: cfg.TLS, advertise: cfg.Advertise}, nil
+		return &brokerListener{Listener: ln, broker: b, tls: cfg.TLS, manages: cfg.Manages, advertise: cfg.Advertise}, nil
 	}
 }
 
 // Addrs are the addresses to connect to, host:port.
 func (b *Broker) Addrs() []string { return b.addrs }
 
-// Produced is how many produce requests the broker has taken, and how many
-// batches were in them. With a data directory each batch costs a sync.
-func (b *Broker) Produced() (requests, batches int64) { return b.produces.Load(), b.batches.Load() }
+// Fake is what the broker is made of, and Jump puts its clock forward; for tests.
+func (b *Broker) Fake() *kfake.Cluster { return b.cluster }
+func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
+
+// CutConnections closes every connection; answers under way are lost.
+func (b *Broker) CutConnections() {
+	b.mu.Lock()
+	conns := slices.Collect(maps.Keys(b.conns))
+	b.mu.Unlock()
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
 
 // Close ends the broker. It can be repeated.
-func (b *Broker) Close() error {
+func (b *Broker) Close() (err error) {
 	b.once.Do(func() {
 		b.cluster.Close()
 		b.CutConnections()
-		b.unlock()
+		err = b.unlock()
 	})
-	return nil
+	return err
 }
 
 // advertised is an address that clients are told.

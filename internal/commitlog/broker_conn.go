@@ -7,6 +7,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,6 +30,9 @@ const (
 const (
 	maxRequest    = 32 << 20 // bytes of one request
 	requestHeader = 4 + 2 + 2 + 4
+
+	maxStrangers = 256 // connections without a request yet
+	acceptPause  = 100 * time.Millisecond
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -40,18 +44,15 @@ func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
-			b.batches.Add(stampBatches(req.(*kmsg.ProduceRequest), now()))
-			b.produces.Add(1)
+			stampBatches(req.(*kmsg.ProduceRequest), now().Add(time.Duration(b.ahead.Load())))
 			return false
 		},
 	})
 }
 
-// stampBatches returns how many batches there were.
-func stampBatches(req *kmsg.ProduceRequest, t time.Time) (n int64) {
+func stampBatches(req *kmsg.ProduceRequest, t time.Time) {
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
-			n++
 			if r := p.Records; len(r) >= batchHeader && batchOK(r) {
 				binary.BigEndian.PutUint64(r[batchFirstTS:], uint64(t.UnixMilli()))
 				binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
@@ -60,7 +61,6 @@ func stampBatches(req *kmsg.ProduceRequest, t time.Time) (n int64) {
 			}
 		}
 	}
-	return n
 }
 
 // batchOK reports whether a batch is as its producer made it; kfake refuses it
@@ -91,18 +91,30 @@ type brokerListener struct {
 	net.Listener
 	broker    *Broker
 	tls       *tls.Config
+	manages   func(*tls.ConnectionState) bool
 	advertise string
 }
 
+// Accept returns an error only when the listener is closed: kfake never listens again then.
 func (l *brokerListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
+	for err != nil {
+		if errors.Is(err, net.ErrClosed) {
+			return nil, err
+		}
+		time.Sleep(acceptPause) // out of file descriptors and the like
+		conn, err = l.Listener.Accept()
 	}
+	wire, manages := conn, func() bool { return true }
 	if tc, ok := conn.(*tls.Conn); ok {
-		conn = checked(tc, l.tls)
+		wire, conn = tc.NetConn(), checked(tc, l.tls)
+		if l.manages != nil {
+			manages = func() bool { state := tc.ConnectionState(); return l.manages(&state) }
+		}
 	}
-	c := &brokerConn{Conn: conn, broker: l.broker, fetches: map[int32]int16{}}
+	from, _, _ := net.SplitHostPort(wire.RemoteAddr().String())
+	l.broker.strangers.Enter(wire, from, maxStrangers)
+	c := &brokerConn{Conn: conn, wire: wire, manages: manages, broker: l.broker, fetches: map[int32]int16{}}
 	c.in = bufio.NewReaderSize(conn, 16<<10)
 	l.broker.mu.Lock()
 	l.broker.conns[c] = struct{}{}
@@ -120,19 +132,25 @@ func (l *brokerListener) Addr() net.Addr {
 
 // brokerConn stands between a client and kfake. On the way in it refuses what
 // would bring kfake down (a request of unknown kind, or of a size that nobody
-// needs) and notes which requests are fetches; on the way out it marks the
+// needs) and what the other side may not do, and notes which requests are fetches; on the way out it marks the
 // batches in their answers.
 type brokerConn struct {
 	net.Conn
-	broker *Broker
-	in     *bufio.Reader
-	left   int // of the request being read
+	wire    net.Conn    // below TLS
+	manages func() bool // it may change topics
+	known   sync.Once   // it leaves the strangers
+	broker  *Broker
+	in      *bufio.Reader
+	left    int // of the request being read
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // version, by correlation id
 }
 
 var errRequest = errors.New("commitlog: not a Kafka request")
+
+// managing are the requests with which topics can be lost. Nodes delete old records themselves.
+var managing = []kmsg.Key{kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs, kmsg.CreatePartitions}
 
 func (c *brokerConn) Read(b []byte) (int, error) {
 	if c.left == 0 {
@@ -157,12 +175,16 @@ func (c *brokerConn) next() error {
 	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil {
 		return errRequest
 	}
+	if slices.Contains(managing, kmsg.Key(key)) && !c.manages() {
+		return errRequest
+	}
 	if kmsg.Key(key) == kmsg.Fetch {
 		c.mu.Lock()
 		c.fetches[int32(binary.BigEndian.Uint32(head[8:]))] = version
 		c.mu.Unlock()
 	}
 	c.left = 4 + int(size)
+	c.known.Do(func() { c.broker.strangers.Leave(c.wire) })
 	return nil
 }
 
@@ -174,7 +196,7 @@ func (c *brokerConn) Write(b []byte) (int, error) {
 		version, ok := c.fetches[corr]
 		delete(c.fetches, corr)
 		c.mu.Unlock()
-		if ok && !c.broker.serveOdd() {
+		if ok && !c.broker.odd.Load() {
 			markFetch(b[8:], version)
 		}
 	}
@@ -205,5 +227,6 @@ func (c *brokerConn) Close() error {
 	c.broker.mu.Lock()
 	delete(c.broker.conns, c)
 	c.broker.mu.Unlock()
+	c.broker.strangers.Leave(c.wire)
 	return c.Conn.Close()
 }

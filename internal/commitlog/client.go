@@ -53,6 +53,7 @@ func newClient(cfg Config, hook kgo.Hook) (*kgo.Client, error) {
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMinBytes(1),
 		kgo.FetchMaxBytes(8 << 20),
+		kgo.WithDecompressor(unpackNothing{}),
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),
 	}
@@ -67,6 +68,14 @@ func newClient(cfg Config, hook kgo.Hook) (*kgo.Client, error) {
 		return nil, fmt.Errorf("commitlog: %w", err)
 	}
 	return cl, nil
+}
+
+// unpackNothing refuses compressed batches: no node writes any, and a few bytes of them may
+// become gigabytes. The client library does not read on after this error.
+type unpackNothing struct{}
+
+func (unpackNothing) Decompress([]byte, kgo.CompressionCodecType) ([]byte, error) {
+	return nil, kgo.ErrMaxDecompress
 }
 
 // backoff keeps the client probing: the log has to be noticed within a second

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strconv"
 
 	"github.com/dsvault/dsv"
 )
@@ -24,6 +25,7 @@ type Config struct {
 	Dial        func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer; with TLS it is wrapped
 	Login       Login                                                             // to the brokers; the zero value is none
 	Cluster     string                                                            // prefix of the topic names
+	Generation  int                                                               // of the topics: 0 is the first
 	ClusterID   string                                                            // bound into every record
 	Partitions  int                                                               // of the log topic
 	Key         dsv.Secret                                                        // cluster log key, 32 bytes
@@ -55,8 +57,15 @@ func (c Config) logger() *slog.Logger {
 	return c.Logger
 }
 
-func (c Config) logTopic() string     { return c.Cluster + ".log" }
-func (c Config) controlTopic() string { return c.Cluster + ".control" }
+func (c Config) logTopic() string     { return c.Cluster + ".log" + c.suffix() }
+func (c Config) controlTopic() string { return c.Cluster + ".control" + c.suffix() }
+
+func (c Config) suffix() string {
+	if c.Generation == 0 {
+		return ""
+	}
+	return "." + strconv.Itoa(c.Generation)
+}
 
 // topic is the Kafka topic and partition of p.
 func (c Config) topic(p dsv.Partition) (string, int32, bool) {

@@ -2,9 +2,9 @@ package commitlog
 
 import (
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -15,10 +15,14 @@ import (
 
 // Cursor is where to go on in one partition. The zero Cursor is the beginning.
 type Cursor struct {
-	Next    int64    // offset of the next record
+	Next    int64    // offset of the next record, or Oldest
 	Epoch   int32    // leader epoch of the record before it; of no meaning if Next is 0
 	TopicID [16]byte // of the topic it was read from; zero: not known yet
+	Time    int64    // append time of the record before it; 0: not known
 }
+
+// Oldest is the Next of who reads a partition from the oldest record that is left in it.
+const Oldest = -2 // as in Kafka
 
 // Record is one record of a partition. Records of a partition are delivered in
 // order, without a gap, the void ones too.
@@ -32,11 +36,12 @@ type Record struct {
 }
 
 // Divergence says that a partition is not the one that was read before, or does
-// not keep its promises. The partition has stopped and does not go on by itself,
-// nor does it take appends.
+// not keep its promises, though its topic is there. Others may still follow it. The
+// partition has stopped and does not go on by itself, nor does it take appends.
 type Divergence struct {
 	Partition dsv.Partition
 	Reason    string
+	Begin     int64 // of the log now, 0 if it is not known: who has read less was only behind
 }
 
 // Batch is what one fetch brought: records in order within each partition.
@@ -57,6 +62,7 @@ const (
 type consumer struct {
 	mu       sync.Mutex
 	started  bool
+	suspects map[dsv.Partition]string // why each has stopped; guard judges whether it diverged or its topic is gone
 	diverged map[dsv.Partition]bool
 	fresh    []Divergence // of them, not yet returned by Poll
 	wake     func()       // ends the wait of the Poll under way
@@ -70,25 +76,26 @@ type reading struct {
 	next    int64
 	epoch   int32
 	stopped bool
+	last    int64     // append time of the record before next, which is read once more; 0: not known
 	failing time.Time // since when every read has failed; zero if the last did not
 }
 
 func (c *consumer) init(cfg Config) {
-	c.diverged = map[dsv.Partition]bool{}
+	c.suspects, c.diverged = map[dsv.Partition]string{}, map[dsv.Partition]bool{}
 	c.parts = make(map[dsv.Partition]*reading, cfg.Partitions+1)
 }
 
 // Start begins to read every partition, each from its place in from, or from
 // its beginning if it has none there. It does not block: the places are checked
 // against the brokers in the background, and a partition whose place is not in
-// the log any more, or is in another topic, comes out of Poll as diverged.
-// Start can be called once.
+// the log any more comes out of Poll as diverged. If a place is in another topic,
+// the log is Gone. Start can be called once.
 func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	for p, cur := range from {
 		if _, _, ok := l.cfg.topic(p); !ok {
 			return fmt.Errorf("%w: %d", ErrPartition, p)
 		}
-		if cur.Next < 0 {
+		if cur.Next < Oldest {
 			return fmt.Errorf("commitlog: start of partition %d at offset %d", p, cur.Next)
 		}
 	}
@@ -102,15 +109,21 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 		return errors.New("commitlog: started before")
 	}
 	c.started = true
-	check := map[dsv.Partition]Cursor{}
+	check, found := map[dsv.Partition]Cursor{}, maps.Clone(l.ids)
 	for _, p := range l.cfg.all() {
 		cur := from[p]
-		if cur.Next == 0 {
+		topic, _, _ := l.cfg.topic(p)
+		if cur.Next != Oldest {
+			cur.Next = max(0, cur.Next-l.First())
+		}
+		if cur.Next <= 0 {
 			cur.Epoch = -1
 		}
-		c.parts[p] = &reading{next: cur.Next, epoch: cur.Epoch}
-		if id := l.TopicID(p); cur.TopicID != id && cur.TopicID != [16]byte{} {
-			c.diverge(p, fmt.Sprintf("the topic was made anew: its id is %s, was %s", hexID(id), hexID(cur.TopicID)))
+		c.parts[p] = &reading{next: cur.Next, epoch: cur.Epoch, last: cur.Time}
+		if cur.TopicID != found[topic] && cur.TopicID != [16]byte{} {
+			l.ids[topic] = cur.TopicID
+			l.health.refused.Store(true) // until guard says so
+			l.health.doubt()
 			continue
 		}
 		check[p] = cur
@@ -119,14 +132,32 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	return nil
 }
 
-// diverge stops p for good. Called locked.
-func (c *consumer) diverge(p dsv.Partition, reason string) {
-	if c.diverged[p] {
-		return
+// suspect has guard judge why p cannot be read on.
+func (l *Log) suspect(p dsv.Partition, reason string) {
+	l.consumer.mu.Lock()
+	l.consumer.suspects[p] = reason
+	l.consumer.mu.Unlock()
+	l.health.doubt()
+}
+
+func (c *consumer) suspected() map[dsv.Partition]string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.suspects)
+}
+
+// diverge stops partitions for good.
+func (c *consumer) diverge(reasons map[dsv.Partition]string, begins map[dsv.Partition]int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p, reason := range reasons {
+		if c.diverged[p] {
+			continue
+		}
+		c.diverged[p] = true
+		c.fresh = append(c.fresh, Divergence{p, reason, begins[p]})
 	}
-	c.diverged[p] = true
-	c.fresh = append(c.fresh, Divergence{p, reason})
-	if c.wake != nil {
+	if len(c.fresh) > 0 && c.wake != nil {
 		c.wake()
 	}
 }
@@ -184,8 +215,6 @@ func (c *consumer) take(wake func()) Batch {
 	return b
 }
 
-func hexID(id [16]byte) string { return hex.EncodeToString(id[:]) }
-
 // digest turns fetches into records, partition by partition.
 func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 	b.Records = make([]Record, 0, fetches.NumRecords())
@@ -212,9 +241,15 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		return ""
 	}
 	if id := l.ids[t.Topic]; t.TopicID != id && t.TopicID != [16]byte{} {
-		return fmt.Sprintf("the topic was made anew: its id is %s, was %s", hexID(t.TopicID), hexID(id))
+		return "the topic was made anew"
 	}
 	for _, r := range fp.Records {
+		if last := at.last; last > 0 && r.Offset == at.next-1 {
+			if at.last = 0; r.Timestamp.UnixMicro() != last {
+				return fmt.Sprintf("records lost: another one has taken the place of offset %d", r.Offset)
+			}
+			continue
+		}
 		if reason := at.admit(r); reason != "" {
 			return reason
 		}
@@ -224,14 +259,15 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		at.failing = time.Time{}
 		return ""
 	}
-	if errors.Is(fp.Err, kerr.TopicAuthorizationFailed) {
-		l.health.refuse()
-	}
+	l.health.doubt()
 	return at.fail(fp.Err)
 }
 
 // admit moves on by one record, or tells why it cannot be the next one.
 func (at *reading) admit(r *kgo.Record) string {
+	if at.next == Oldest {
+		at.next = r.Offset
+	}
 	switch {
 	case r.Offset > at.next:
 		return fmt.Sprintf("a gap: offset %d follows where %d was expected", r.Offset, at.next)
@@ -257,12 +293,12 @@ func (at *reading) fail(err error) string {
 	switch {
 	case lost:
 		return "records lost: " + err.Error()
+	case errors.Is(err, kgo.ErrMaxDecompress):
+		return fmt.Sprintf("the batch at offset %d is compressed: no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case errors.Is(err, kerr.TopicAuthorizationFailed) || now().Sub(at.failing) < maxFailing:
 		return ""
-	case errors.Is(err, kerr.UnknownTopicID) || errors.Is(err, kerr.UnknownTopicOrPartition):
-		return "the topic was deleted or made anew"
 	}
 	return fmt.Sprintf("offset %d cannot be read: %s", at.next, err)
 }
@@ -271,14 +307,12 @@ func (at *reading) fail(err error) string {
 func (l *Log) stop(p dsv.Partition, topic string, part int32, reason string) {
 	l.consumer.parts[p].stopped = true
 	l.cl.RemoveConsumePartitions(map[string][]int32{topic: {part}})
-	l.consumer.mu.Lock()
-	defer l.consumer.mu.Unlock()
-	l.consumer.diverge(p, reason)
+	l.suspect(p, reason)
 }
 
 // record opens one record.
 func (l *Log) record(p dsv.Partition, r *kgo.Record) Record {
-	rec := Record{Partition: p, Offset: r.Offset, Epoch: r.LeaderEpoch, AppendTime: r.Timestamp.UnixMicro()}
+	rec := Record{Partition: p, Offset: l.First() + r.Offset, Epoch: r.LeaderEpoch, AppendTime: r.Timestamp.UnixMicro()}
 	if !r.Attrs.IsControl() && len(r.Key) == 0 && len(r.Headers) == 0 {
 		rec.Incarnation, rec.Body = l.seal.open(r.Topic, r.Partition, r.Value)
 	}

@@ -1,6 +1,7 @@
 package commitlog_test
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -34,8 +35,7 @@ func (n *node) stands(w *world, p, other dsv.Partition) {
 	n.waitCount(other, before+1)
 }
 
-// A place that is not in the log any more stops its partition; so does a place
-// in a topic that is not the one of before.
+// A place that is not in the log any more stops its partition.
 func TestDivergedAtStart(t *testing.T) {
 	w := newWorld(t)
 	a := w.start()
@@ -44,8 +44,6 @@ func TestDivergedAtStart(t *testing.T) {
 	}
 	a.append(3, "other")
 	id := a.TopicID(0)
-	wrong := id
-	wrong[0] ^= 1
 	lost := kadm.Offsets{}
 	lost.AddOffset(w.cfg.Cluster+".log", 0, 3, -1)
 	if _, err := w.admin().DeleteRecords(ctx(t), lost); err != nil {
@@ -55,13 +53,11 @@ func TestDivergedAtStart(t *testing.T) {
 	b.read(map[dsv.Partition]commitlog.Cursor{
 		0:                  {Next: 1, Epoch: 0, TopicID: id},
 		1:                  {Next: 7, Epoch: -1, TopicID: id},
-		2:                  {Next: 0, TopicID: wrong},
 		commitlog.Control:  {Next: 1, Epoch: 99},
 		dsv.Partition(0x3): {Next: 1, Epoch: 0, TopicID: id},
 	})
 	b.waitDiverged(0, "begins at offset 3")
 	b.waitDiverged(1, "ends at offset 0")
-	b.waitDiverged(2, "made anew")
 	b.waitDiverged(commitlog.Control, "records lost")
 	b.stands(w, 0, 3)
 	if rs := b.get(0); len(rs) > 0 {
@@ -86,35 +82,52 @@ func TestDivergedGap(t *testing.T) {
 	a.stands(w, 0, 1)
 }
 
-// A topic that is deleted and made again under a running reader stops it, also
-// when it has more records than before.
-func TestDivergedRecreated(t *testing.T) {
-	w := newWorld(t)
-	a := w.start()
-	a.append(0, "x")
-	a.append(commitlog.Control, "x")
-	a.waitCount(0, 1)
-	a.waitCount(commitlog.Control, 1)
-	if w.broker != nil {
-		if err := w.broker.RecreateTopic(w.cfg, 0); err != nil {
-			t.Fatal(err)
+// waitGone waits until n says that there is no log any more. It takes no records then, and nothing diverges.
+func (n *node) waitGone(topic string) {
+	n.t.Helper()
+	eventually(n.t, "gone", 15*time.Second, func() bool { return n.Gone() == topic })
+	for _, p := range n.Partitions() {
+		if err := n.Append(p, nil, func(int64, error) { n.t.Error("done called") }); !errors.Is(err, commitlog.ErrSilent) {
+			n.t.Errorf("append to partition %d: %v", p, err)
 		}
-	} else {
-		if _, err := w.admin().DeleteTopics(ctx(t), w.cfg.Cluster+".log"); err != nil {
-			t.Fatal(err)
-		}
-		eventually(t, "made again", 10*time.Second, func() bool { return commitlog.Init(ctx(t), w.cfg) == nil })
 	}
-	cl := w.raw()
-	for range 5 {
-		w.put(cl, 0, &kgo.Record{Value: []byte("new")})
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if len(n.diverged) > 0 {
+		n.t.Errorf("diverged: %v", n.diverged)
 	}
-	for p := range dsv.Partition(partitions) {
-		a.waitDiverged(p, "made anew")
-	}
-	a.stands(w, 0, commitlog.Control)
-	if rs := a.get(0); len(rs) != 1 {
-		t.Errorf("read on in the new topic: %+v", rs)
+}
+
+// Without its topic the log is gone for whoever follows it, also when a topic of the same name has
+// more records than before.
+func TestGone(t *testing.T) {
+	for _, anew := range []bool{false, true} {
+		t.Run(fmt.Sprintf("made anew %v", anew), func(t *testing.T) {
+			w := newWorld(t)
+			a := w.start()
+			a.append(0, "x")
+			a.append(0, "x")
+			a.append(commitlog.Control, "x")
+			a.waitCount(0, 2)
+			a.waitCount(commitlog.Control, 1)
+			topic := w.cfg.Cluster + ".log"
+			if _, err := w.admin().DeleteTopics(ctx(t), topic); err != nil {
+				t.Fatal(err)
+			}
+			if !anew {
+				a.waitGone(topic)
+				return
+			}
+			eventually(t, "made again", 10*time.Second, func() bool { return commitlog.Init(ctx(t), w.cfg) == nil })
+			cl := w.raw()
+			for range 5 {
+				w.put(cl, 0, &kgo.Record{Value: []byte("new")})
+			}
+			a.waitGone(topic)
+			if rs := a.get(0); len(rs) != 2 {
+				t.Errorf("read on in the new topic: %+v", rs)
+			}
+		})
 	}
 }
 

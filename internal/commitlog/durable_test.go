@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -138,7 +139,7 @@ func TestClosedBroker(t *testing.T) {
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir}); !errors.Is(err, commitlog.ErrLocked) {
+	if _, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: dir}); !errors.Is(err, disk.ErrInUse) {
 		t.Errorf("a second broker on one directory: %v", err)
 	}
 	a := w.start()

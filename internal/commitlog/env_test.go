@@ -111,6 +111,7 @@ func ctx(t *testing.T) context.Context {
 // raw is a client of the same brokers that keeps no rule of ours.
 func (w *world) raw(opts ...kgo.Opt) *kgo.Client {
 	w.t.Helper()
+	opts = append([]kgo.Opt{kgo.ProducerBatchCompression(kgo.NoCompression())}, opts...)
 	opts = append(opts, kgo.SeedBrokers(w.cfg.Brokers...), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	if w.cfg.TLS != nil {
 		opts = append(opts, kgo.DialTLSConfig(w.cfg.TLS("127.0.0.1")))

@@ -27,8 +27,6 @@ var (
 	// ErrRefused: Kafka refuses the login, or a right that DSV needs: the text names
 	// it. Others can mend that at any time.
 	ErrRefused = errors.New("commitlog: Kafka refuses")
-	// ErrLocked: another process has the data directory of the broker.
-	ErrLocked = errors.New("commitlog: the data directory is in use")
 )
 
 // Setting is one wrong setting of a topic: what was found and what is wanted,
@@ -44,6 +42,16 @@ func (s Setting) String() string {
 // SettingsError tells every setting of the topics that is not as it must be.
 type SettingsError struct {
 	Settings []Setting
+}
+
+// Missing returns the name of a topic that is not there, "" if both are.
+func (e *SettingsError) Missing() string {
+	for _, s := range e.Settings {
+		if s.Found == "missing" {
+			return s.Topic
+		}
+	}
+	return ""
 }
 
 func (e *SettingsError) Error() string {

@@ -2,6 +2,10 @@ package commitlog
 
 import "errors"
 
+// ServeCreateTime makes the broker serve records as if their times were the
+// producers', as a broker does whose topic was switched to CreateTime.
+func (b *Broker) ServeCreateTime(on bool) { b.odd.Store(on) }
+
 // MoveLeaders moves the leadership of every partition of both topics of a
 // cluster to another broker; there must be several.
 func (b *Broker) MoveLeaders(cfg Config) error {

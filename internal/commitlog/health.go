@@ -3,8 +3,11 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"math"
 	"net"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -21,6 +24,7 @@ const (
 	probeEvery  = 100 * time.Millisecond
 	probePause  = 250 * time.Millisecond // between two probes of one broker
 	stoodStill  = 500 * time.Millisecond // without a look of the probe this process stood still
+	goneAfter   = 5 * time.Second        // a topic is gone; a broker that has just started may not know it yet
 )
 
 // health knows when each broker last answered anything, and who leads what. A
@@ -38,8 +42,10 @@ type health struct {
 	looked  time.Time // when the probe last did
 	resumed time.Time // when it last did after a standstill
 
-	refused  atomic.Bool   // an ACL is missing
-	refusals chan struct{} // for guard; it holds one
+	refused atomic.Bool            // an ACL or a topic is missing
+	gone    atomic.Pointer[string] // as Gone
+	begins  sync.Map               // by partition: int64, as LastBegin
+	doubts  chan struct{}          // for guard; it holds one
 }
 
 // brokerHealth is what is known of one broker.
@@ -62,7 +68,7 @@ var _ kgo.HookBrokerRead = (*health)(nil)
 func (h *health) init() {
 	h.brokers = map[int32]*brokerHealth{}
 	h.leads = map[dsv.Partition]leadership{}
-	h.refusals = make(chan struct{}, 1)
+	h.doubts = make(chan struct{}, 1)
 }
 
 // broker returns what is known of a broker. Called locked.
@@ -174,7 +180,7 @@ func (h *health) asked(id int32) {
 func (l *Log) probe() {
 	tick := time.NewTicker(probeEvery)
 	defer tick.Stop()
-	for {
+	for down := false; ; {
 		select {
 		case <-l.life.Done():
 			return
@@ -184,6 +190,14 @@ func (l *Log) probe() {
 		l.learnLeaders()
 		for _, id := range l.health.quiet() {
 			l.work.Go(func() { l.ask(id) })
+		}
+		if l.Down() == down {
+			continue
+		}
+		if down = !down; down {
+			l.cfg.logger().Warn("the log does not answer or takes no records: writes are refused until it does", "brokers", l.cfg.Brokers)
+		} else {
+			l.cfg.logger().Info("the log answers again")
 		}
 	}
 }
@@ -195,6 +209,9 @@ func (l *Log) learnLeaders() {
 		topic, part, _ := l.cfg.topic(p)
 		if broker, epoch, _ := l.cl.PartitionLeader(topic, part); epoch >= 0 || broker >= 0 {
 			l.health.lead(p, broker)
+		}
+		if _, _, err := l.cl.PartitionLeader(topic, math.MaxInt32); err != nil { // of the topic, for no partition has this number
+			l.health.doubt()
 		}
 	}
 }
@@ -211,35 +228,49 @@ func (l *Log) ask(id int32) {
 	}
 }
 
-// refuse notes that Kafka did not take or give a record for want of an ACL.
-func (h *health) refuse() {
+// doubt has guard look at the topics: Kafka does not take or give records as it should.
+func (h *health) doubt() {
 	select {
-	case h.refusals <- struct{}{}:
+	case h.doubts <- struct{}{}:
 	default:
 	}
 }
 
-// guard waits for a refusal, and then until the ACL is back. Meanwhile every partition is
-// silent: writes that stop halfway, or that this process cannot read, would keep others from
-// reading.
+// guard waits for a doubt, and asks Kafka about the topics until neither an ACL nor a topic is missing.
+// Meanwhile every partition is silent: writes that stop halfway, or that this process cannot read,
+// would keep others from reading. If nothing is missing, the partitions that could not be read on have
+// diverged.
 func (l *Log) guard() {
 	for {
 		select {
 		case <-l.life.Done():
 			return
-		case <-l.health.refusals:
+		case <-l.health.doubts:
 		}
-		l.health.refused.Store(true)
-		for told := false; ; {
-			ctx, cancel := context.WithTimeout(l.life, requestTimeout)
-			_, err := inspect(ctx, kadm.NewClient(l.cl), l.cfg)
-			cancel()
-			if err == nil {
+		var suspects map[dsv.Partition]string
+		var since time.Time // something has been missing
+		for told := ""; ; {
+			suspects = l.consumer.suspected()
+			lost, err := l.lost()
+			if lost == "" && err == nil {
 				break
 			}
-			if errors.Is(err, ErrRefused) && !told {
-				told = true
-				l.cfg.logger().Error("the log is away until Kafka lets this process in again", "err", err)
+			missing := lost
+			if errors.Is(err, ErrRefused) {
+				missing = err.Error()
+			}
+			if missing != "" {
+				l.health.refused.Store(true)
+			}
+			if missing != "" && missing != told {
+				told, since = missing, now()
+				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
+			}
+			if lost != "" && now().Sub(since) >= goneAfter {
+				l.health.gone.Store(&lost)
+			}
+			if l.Gone() != "" {
+				return
 			}
 			select {
 			case <-l.life.Done():
@@ -247,17 +278,80 @@ func (l *Log) guard() {
 			case <-time.After(silentAfter):
 			}
 		}
+		l.cl.ResumeFetchTopics(l.cfg.logTopic(), l.cfg.controlTopic())
 		l.health.refused.Store(false)
+		l.consumer.diverge(suspects, l.beginsOf(suspects))
 	}
 }
 
-// Silent reports whether the leader of p has answered no request for a second, or Kafka refuses
-// this process. It turns false by itself within a second of the first answer. It counts from
-// Connect, from a change of leader, and from the end of a standstill of this process.
-// Before Connect every partition is silent.
+// beginsOf asks where partitions begin that could not be read on. Those whose leader does not answer are left out.
+func (l *Log) beginsOf(suspects map[dsv.Partition]string) map[dsv.Partition]int64 {
+	begins := map[dsv.Partition]int64{}
+	if len(suspects) == 0 {
+		return begins
+	}
+	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+	defer cancel()
+	found, _ := kadm.NewClient(l.cl).ListStartOffsets(ctx, l.cfg.logTopic(), l.cfg.controlTopic())
+	found.Each(func(o kadm.ListedOffset) {
+		if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
+			begins[p] = l.First() + o.Offset
+		}
+	})
+	return begins
+}
+
+// lost asks Kafka which topics were deleted or made anew, and reads these no more.
+func (l *Log) lost() (string, error) {
+	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+	defer cancel()
+	st, err := inspect(ctx, kadm.NewClient(l.cl), l.cfg)
+	if err != nil {
+		return "", err
+	}
+	var names []string
+	l.consumer.mu.Lock()
+	for name, id := range l.ids {
+		if now, there := st.ids[name]; !there || now != id {
+			names = append(names, name)
+		}
+	}
+	l.consumer.mu.Unlock()
+	slices.Sort(names)
+	if len(names) > 0 {
+		l.cl.PauseFetchTopics(names...) // else the client library asks for them without a pause
+	}
+	return strings.Join(names, ", "), nil
+}
+
+// Leave has this process neither read nor write the log again: it is closed, and counts as Gone.
+func (l *Log) Leave() {
+	names := strings.Join([]string{l.cfg.controlTopic(), l.cfg.logTopic()}, ", ")
+	if l.health.gone.CompareAndSwap(nil, &names) {
+		l.cl.PauseFetchTopics(l.cfg.logTopic(), l.cfg.controlTopic())
+	}
+}
+
+// Generation is that of the topics.
+func (l *Log) Generation() int { return l.cfg.Generation }
+
+// Gone names the topics that were closed, deleted or made anew since this process, or the one that left the
+// places of Start, has read them; "" if there are none. It never changes back: this process neither
+// reads nor writes them again. Every partition is Silent then, and none diverges.
+func (l *Log) Gone() string {
+	if names := l.health.gone.Load(); names != nil {
+		return *names
+	}
+	return ""
+}
+
+// Silent reports whether the leader of p has answered no request for a second, Kafka refuses
+// this process, or the log is Gone. It turns false by itself within a second of the first
+// answer. It counts from Connect, from a change of leader, and from the end of a standstill of
+// this process. Before Connect every partition is silent.
 func (l *Log) Silent(p dsv.Partition) bool {
 	h := &l.health
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.refused.Load() || h.silence(p) >= silentAfter
+	return h.refused.Load() || h.gone.Load() != nil || h.silence(p) >= silentAfter
 }

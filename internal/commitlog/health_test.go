@@ -4,13 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/kafka"
 	"github.com/dsvault/dsv/tests/memnet"
+	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // pausable is a world whose brokers can be paused, all at once: the embedded one
@@ -178,7 +181,7 @@ func TestProduceErrors(t *testing.T) {
 	a := w.start()
 	want := 0
 	for range 3 {
-		for _, fault := range []func(){func() { w.broker.DropProduceAcks(2) }, func() { w.broker.FailProduce(1) }, w.broker.CutConnections, func() {}} {
+		for _, fault := range []func(){func() { faults.DropProduceAcks(w.broker, 2) }, func() { faults.FailProduce(w.broker, 1) }, w.broker.CutConnections, func() {}} {
 			fault()
 			a.append(0, fmt.Sprint(want))
 			want++
@@ -227,4 +230,38 @@ func TestLeaderMoves(t *testing.T) {
 	if rs := a.get(0); rs[rounds].Epoch <= rs[0].Epoch {
 		t.Errorf("epochs do not grow: %d, %d", rs[0].Epoch, rs[rounds].Epoch)
 	}
+}
+
+// A broker that answers and has no room takes no records. The log says so, and goes on by itself.
+func TestNoRoom(t *testing.T) {
+	t.Parallel()
+	var full atomic.Bool
+	w := embedded(t, commitlog.BrokerConfig{Memory: true, Room: func() bool { return !full.Load() }})
+	full.Store(true)
+	if err := commitlog.Init(ctx(t), w.cfg); !errors.Is(err, kerr.KafkaStorageError) {
+		t.Errorf("topics that the broker may forget: %v", err)
+	}
+	full.Store(false)
+	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
+		t.Fatal(err)
+	}
+	a := w.start()
+	a.append(0, "0")
+	if a.Down() {
+		t.Error("down after an acknowledgement")
+	}
+	full.Store(true)
+	ack := make(chan error, 1)
+	if err := a.Append(0, []byte("1"), func(_ int64, err error) { ack <- err }); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "down", 7*time.Second, a.Down)
+	if a.Silent(0) || !a.Blocked(0) || a.Blocked(1) {
+		t.Errorf("silent %v, blocked %v, another partition blocked %v", a.Silent(0), a.Blocked(0), a.Blocked(1))
+	}
+	full.Store(false)
+	if err := <-ack; err != nil {
+		t.Error(err)
+	}
+	eventually(t, "up again", time.Second, func() bool { return !a.Down() })
 }

@@ -12,6 +12,8 @@ import (
 	"io"
 	"math/big"
 	"net"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -51,6 +53,49 @@ func TestHostileBytes(t *testing.T) {
 	}
 	a.append(0, "still here")
 	a.waitCount(0, 1)
+}
+
+// crowded is a listener that has no file descriptor left at first.
+type crowded struct {
+	net.Listener
+	refused atomic.Bool
+}
+
+func (l *crowded) Accept() (net.Conn, error) {
+	if l.refused.CompareAndSwap(false, true) {
+		return nil, &net.OpError{Op: "accept", Err: syscall.EMFILE}
+	}
+	return l.Listener.Accept()
+}
+
+// Strangers hold a bounded number of connections open, and the broker goes on to take new ones
+// when it could not for a moment.
+func TestAFloodOfStrangers(t *testing.T) {
+	t.Parallel()
+	w := embedded(t, commitlog.BrokerConfig{Memory: true, NetListen: func(network, addr string) (net.Listener, error) {
+		l, err := net.Listen(network, addr)
+		return &crowded{Listener: l}, err
+	}})
+	closed := make(chan error, 300)
+	for range 300 {
+		conn, err := net.Dial("tcp", w.cfg.Brokers[0])
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		go func() {
+			_, err := conn.Read(make([]byte, 1))
+			closed <- err
+		}()
+	}
+	select {
+	case <-closed:
+	case <-time.After(10 * time.Second):
+		t.Error("300 connections without a request stay open")
+	}
+	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
+		t.Error(err)
+	}
 }
 
 // Clients use the address that the broker tells them, not the one it listens on.
@@ -143,4 +188,27 @@ func TestTLS(t *testing.T) {
 		cancel()
 	}
 	a.append(0, "y")
+}
+
+// A certificate that lets a node read and write the log does not let it delete the log.
+func TestOnlySomeManageTopics(t *testing.T) {
+	t.Parallel()
+	tc := certificates(t)
+	var manages atomic.Bool
+	manages.Store(true)
+	w := embedded(t, commitlog.BrokerConfig{Memory: true, TLS: tc, Manages: func(*tls.ConnectionState) bool { return manages.Load() }})
+	w.cfg.TLS = static(tc)
+	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
+		t.Fatal(err)
+	}
+	manages.Store(false)
+	a := w.start()
+	a.append(0, "x")
+	short, cancel := contextFor(t, time.Second)
+	defer cancel()
+	if _, err := w.admin().DeleteTopic(short, w.cfg.Cluster+".log"); err == nil {
+		t.Error("the topic is deleted")
+	}
+	a.append(0, "y")
+	a.waitCount(0, 2)
 }

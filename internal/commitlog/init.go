@@ -20,8 +20,8 @@ import (
 // ctx ends.
 //
 // With three brokers or more a topic gets replication 3, min.insync.replicas 2
-// and unclean elections off; with one it gets replication 1. With two brokers Init
-// refuses: two cannot hold a log that survives one.
+// and unclean elections off; with one it gets replication 1. With two brokers, or one where
+// cfg names more, Init refuses: they cannot hold a log that survives one.
 //
 // Errors: an incomplete Config, ErrUnreachable, ErrRefused, a *SettingsError
 // for what could not be made right, or what the brokers answered. Topics that others have made
@@ -36,12 +36,17 @@ func Init(ctx context.Context, cfg Config) error {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	st, err := inspectUntil(ctx, adm, cfg, func(*topicState) bool { return true })
+	// A topic keeps the replication that it is made with. So while a cluster of several brokers
+	// starts, Init waits for them.
+	started := func(st *topicState) bool {
+		return len(st.missing) == 0 || len(st.brokers) >= min(len(cfg.Brokers), replicas)
+	}
+	st, err := inspectUntil(ctx, adm, cfg, started)
 	if err != nil {
 		return err
 	}
-	if len(st.brokers) == 2 {
-		return fmt.Errorf("commitlog: the Kafka cluster has 2 brokers in reach: a log needs one, or at least %d", replicas)
+	if n := len(st.brokers); n == 2 || !started(st) {
+		return fmt.Errorf("commitlog: the Kafka cluster has %d of its brokers in reach: a log needs at least %d, or a cluster of one", n, replicas)
 	}
 	for _, topic := range st.missing {
 		if err := create(ctx, adm, cfg, topic, len(st.brokers) > 1); err != nil {

@@ -18,7 +18,7 @@ type Log struct {
 	cfg  Config
 	cl   *kgo.Client
 	seal *sealer
-	ids  map[string][16]byte // topic ids found by Connect
+	ids  map[string][16]byte // topic ids found by Connect, or those of the places of Start
 	life context.Context     // ends with Close
 	end  context.CancelFunc
 	work sync.WaitGroup // goroutines of this Log
@@ -59,7 +59,7 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l.producer.init(l.cl)
-	l.producer.refused = l.health.refuse
+	l.producer.doubt = l.health.doubt
 	l.consumer.init(cfg)
 	l.life, l.end = context.WithCancel(context.Background())
 	return l, nil
@@ -86,7 +86,7 @@ func (l *Log) Connect(ctx context.Context) error {
 	return nil
 }
 
-// TopicID is the id of the Kafka topic that p is in, as Connect found it; zero for
+// TopicID is the id of the Kafka topic that p is in, or was when it was read; zero for
 // a partition that does not exist. Store it beside a position, for Cursor.
 func (l *Log) TopicID(p dsv.Partition) [16]byte {
 	topic, _, ok := l.cfg.topic(p)
@@ -95,6 +95,9 @@ func (l *Log) TopicID(p dsv.Partition) [16]byte {
 	}
 	return l.ids[topic]
 }
+
+// First is the offset that the first record of each partition has.
+func (l *Log) First() int64 { return int64(l.cfg.Generation) * dsv.LogPlaces }
 
 // Partitions are all partitions of the log, Control last.
 func (l *Log) Partitions() []dsv.Partition { return l.cfg.all() }

@@ -26,6 +26,7 @@ type Login struct {
 	Mechanism string
 	User      string
 	Password  func() (dsv.Secret, error) // asked for at each login, and wiped after it
+	From      string                     // the file of the password, for errors
 }
 
 func (l Login) mechanism() sasl.Mechanism {

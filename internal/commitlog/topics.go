@@ -46,6 +46,7 @@ func wantedSettings(replicated bool) []wanted {
 		{name: "retention.ms", value: "-1"},
 		{name: "retention.bytes", value: "-1"},
 		{name: "max.message.bytes", value: "1048588", ok: atLeast(maxBatchBytes), words: "at least " + strconv.Itoa(maxBatchBytes)},
+		{name: "compression.type", value: "uncompressed"},                          // a compressed batch would stop its partition
 		{name: "flush.messages", value: "1", probe: "log.flush.interval.messages"}, // replicas do not help when all lose power
 	}
 	if !replicated {
@@ -196,6 +197,24 @@ func (st *topicState) err() error {
 	return &SettingsError{st.wrong}
 }
 
+// Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a
+// *SettingsError. It also asks where the partitions begin, for LastBegin.
+func (l *Log) Inspect(ctx context.Context) error {
+	adm := kadm.NewClient(l.cl)
+	if starts, err := adm.ListStartOffsets(ctx, l.cfg.logTopic(), l.cfg.controlTopic()); err == nil {
+		starts.Each(func(o kadm.ListedOffset) {
+			if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
+				l.health.begins.Store(p, l.First()+o.Offset)
+			}
+		})
+	}
+	st, err := inspect(ctx, adm, l.cfg)
+	if err == nil {
+		err = st.err()
+	}
+	return err
+}
+
 // inspectUntil repeats inspect until the brokers answer and done is true of the
 // answer, or until they refuse.
 func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*topicState) bool) (*topicState, error) {
@@ -210,7 +229,7 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 		case errors.Is(err, ErrRefused):
 			return nil, err
 		case loginRefused(err):
-			return nil, fmt.Errorf("%w the login of user %s with %s: %w", ErrRefused, cfg.Login.User, cfg.Login.Mechanism, err)
+			return nil, fmt.Errorf("%w the login of user %s with %s and the password in %s: %w", ErrRefused, cfg.Login.User, cfg.Login.Mechanism, cfg.Login.From, err)
 		case last == nil || ctx.Err() == nil:
 			last = err
 		}

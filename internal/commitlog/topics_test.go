@@ -62,10 +62,11 @@ func TestSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := w.tryOpen(); err != nil {
+	open := w.open()
+	if err := open.Inspect(ctx(t)); err != nil {
 		t.Fatal(err)
 	}
-	wrong := []string{"cleanup.policy=compact", "max.message.bytes=1000", "message.timestamp.type=CreateTime", "retention.bytes=1000000", "retention.ms=1000000"}
+	wrong := []string{"cleanup.policy=compact", "compression.type=gzip", "max.message.bytes=1000", "message.timestamp.type=CreateTime", "retention.bytes=1000000", "retention.ms=1000000"}
 	if w.broker == nil {
 		wrong = append(wrong, "flush.messages=2")
 	}
@@ -82,14 +83,32 @@ func TestSettings(t *testing.T) {
 	}
 	slices.Sort(want)
 	eventually(t, "the broker shows the settings", 10*time.Second, func() bool { return w.tryOpen() != nil && len(names(t, w.tryOpen())) == len(want) })
-	if diff := cmp.Diff(want, names(t, w.tryOpen())); diff != "" {
-		t.Error(diff)
+	for _, err := range []error{w.tryOpen(), open.Inspect(ctx(t))} {
+		if diff := cmp.Diff(want, names(t, err)); diff != "" {
+			t.Error(diff)
+		}
 	}
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.tryOpen(); err != nil {
 		t.Error(err)
+	}
+}
+
+// While the first of several brokers is alone, Init makes no topic: it would have one
+// replica for good.
+func TestInitWaitsForBrokers(t *testing.T) {
+	w := embedded(t, commitlog.BrokerConfig{Memory: true})
+	several := w.cfg
+	several.Brokers = append(slices.Clone(several.Brokers), "127.0.0.1:1", "127.0.0.1:2")
+	soon, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if err := commitlog.Init(soon, several); err == nil || !strings.Contains(err.Error(), "has 1 of its brokers in reach") {
+		t.Errorf("%v", err)
+	}
+	if diff := cmp.Diff([]string{"control:the topic=missing", "log:the topic=missing"}, names(t, w.tryOpen())); diff != "" {
+		t.Error(diff)
 	}
 }
 
@@ -132,7 +151,7 @@ func TestPartitionCount(t *testing.T) {
 func TestBrokerCount(t *testing.T) {
 	t.Parallel()
 	two := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 2})
-	if err := commitlog.Init(ctx(t), two.cfg); err == nil || !strings.Contains(err.Error(), "2 brokers") {
+	if err := commitlog.Init(ctx(t), two.cfg); err == nil || !strings.Contains(err.Error(), "2 of its brokers") {
 		t.Errorf("got %v", err)
 	}
 	three := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
@@ -143,8 +162,8 @@ func TestBrokerCount(t *testing.T) {
 		}
 	}
 	want := []string{
-		"control:the replication factor=2", "control:message.timestamp.type=CreateTime", "control:min.insync.replicas=1", "control:retention.ms=604800000",
-		"log:the replication factor=2", "log:message.timestamp.type=CreateTime", "log:min.insync.replicas=1", "log:retention.ms=604800000",
+		"control:the replication factor=2", "control:message.timestamp.type=CreateTime", "control:min.insync.replicas=1", "control:compression.type=producer", "control:retention.ms=604800000",
+		"log:the replication factor=2", "log:message.timestamp.type=CreateTime", "log:min.insync.replicas=1", "log:compression.type=producer", "log:retention.ms=604800000",
 	}
 	slices.Sort(want)
 	if diff := cmp.Diff(want, names(t, three.tryOpen())); diff != "" {

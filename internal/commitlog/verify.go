@@ -28,25 +28,24 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	for {
 		good := map[string]map[int32]kgo.Offset{}
 		for p, cur := range from {
-			reason, err := l.verify(p, cur)
+			at, reason, err := l.verify(p, cur)
 			if err != nil {
-				continue // asked again below
+				l.health.doubt() // asked again below, unless the topic is gone
+				continue
 			}
 			delete(from, p)
 			topic, part, _ := l.cfg.topic(p)
 			if reason != "" {
-				l.consumer.mu.Lock()
-				l.consumer.diverge(p, reason)
-				l.consumer.mu.Unlock()
+				l.suspect(p, reason)
 				continue
 			}
 			if good[topic] == nil {
 				good[topic] = map[int32]kgo.Offset{}
 			}
-			good[topic][part] = kgo.NewOffset().At(cur.Next).WithEpoch(cur.Epoch)
+			good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cur.Epoch)
 		}
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 {
+		if len(from) == 0 || l.Gone() != "" {
 			return
 		}
 		select {
@@ -57,29 +56,35 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	}
 }
 
-// verify returns why the place cur is not in p any more, "" if it is.
-func (l *Log) verify(p dsv.Partition, cur Cursor) (string, error) {
+// verify returns why the place cur is not in p any more, "" if it is, and where to begin to read: one record
+// before, if that is known and still there. A log that lost its end may have grown beyond cur since.
+func (l *Log) verify(p dsv.Partition, cur Cursor) (at int64, reason string, err error) {
+	if cur.Next == Oldest {
+		return cur.Next, "", nil
+	}
 	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
 	defer cancel()
 	if cur.Next > 0 && cur.Epoch >= 0 {
 		if reason, err := l.verifyEpoch(ctx, p, cur); reason != "" || err != nil {
-			return reason, err
+			return 0, reason, err
 		}
 	}
 	start, err := l.listOffset(ctx, p, earliest)
 	if err != nil {
-		return "", err
+		return 0, "", err
 	}
 	end, err := l.listOffset(ctx, p, latest)
 	switch {
 	case err != nil:
-		return "", err
+		return 0, "", err
 	case cur.Next < start:
-		return fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start, cur.Next), nil
+		return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start, cur.Next), nil
 	case cur.Next > end:
-		return fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end, cur.Next), nil
+		return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end, cur.Next), nil
+	case cur.Next > start && cur.Time > 0:
+		return cur.Next - 1, "", nil
 	}
-	return "", nil
+	return cur.Next, "", nil
 }
 
 // verifyEpoch asks the leader where the epoch of the last record read ended.
@@ -133,6 +138,19 @@ func (l *Log) listOffset(ctx context.Context, p dsv.Partition, what int64) (int6
 // Errors: ErrPartition, ErrSilent at once, ErrClosed, or that of ctx with the
 // last refusal.
 func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
+	return l.offset(ctx, p, latest)
+}
+
+// Begin is EndOffset for the oldest record that is left in p, or the end if there is none.
+func (l *Log) Begin(ctx context.Context, p dsv.Partition) (int64, error) {
+	begin, err := l.offset(ctx, p, earliest)
+	if err == nil {
+		l.health.begins.Store(p, begin)
+	}
+	return begin, err
+}
+
+func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, error) {
 	if _, _, ok := l.cfg.topic(p); !ok {
 		return 0, ErrPartition
 	}
@@ -143,13 +161,13 @@ func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
 		if l.Silent(p) {
 			return 0, ErrSilent
 		}
-		end, err := l.listOffset(ctx, p, latest)
+		at, err := l.listOffset(ctx, p, what)
 		if err == nil {
-			return end, nil
+			return l.First() + at, nil
 		}
 		select {
 		case <-ctx.Done():
-			return 0, fmt.Errorf("commitlog: end offset: %w", errors.Join(ctx.Err(), err))
+			return 0, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
 		case <-l.life.Done():
 			return 0, ErrClosed
 		case <-time.After(retryPause / 5):

@@ -3,6 +3,7 @@ package commitlog_test
 import (
 	"bytes"
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -98,6 +99,26 @@ func TestVoid(t *testing.T) {
 	}
 }
 
+// Whoever may write to Kafka appends a small batch that claims to be large when it is unpacked.
+// Nobody unpacks it: its partition stops at once, also that of the settings. The real Kafka
+// unpacks such a batch itself, and refuses it.
+func TestCompressedBatch(t *testing.T) {
+	w := embedded(t, commitlog.BrokerConfig{Memory: true})
+	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
+		t.Fatal(err)
+	}
+	a := w.start()
+	a.append(0, "before")
+	a.waitCount(0, 1)
+	cl := w.raw(kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(64<<20))
+	for _, p := range []dsv.Partition{0, commitlog.Control} {
+		w.put(cl, p, &kgo.Record{Value: make([]byte, 32<<20)})
+		a.until("the partition stops", func() bool { return strings.Contains(a.diverged[p], "compressed") })
+	}
+	a.append(1, "elsewhere")
+	a.waitCount(1, 1)
+}
+
 // A transaction of Kafka's own leaves a marker with an offset: it must not look
 // like a gap.
 func TestTransactionMarker(t *testing.T) {
@@ -147,10 +168,6 @@ func TestTooLarge(t *testing.T) {
 	never := func(int64, error) { t.Error("done called") }
 	if err := a.Append(0, make([]byte, commitlog.MaxBody+1), never); err != commitlog.ErrTooLarge {
 		t.Errorf("got %v, want ErrTooLarge", err)
-	}
-	small, large := commitlog.Entry{Done: never}, commitlog.Entry{Body: make([]byte, commitlog.MaxBody+1), Done: never}
-	if err := a.AppendAll(0, small, large); err != commitlog.ErrTooLarge {
-		t.Errorf("one of two: got %v, want ErrTooLarge", err)
 	}
 	if err := a.Append(partitions, nil, never); err != commitlog.ErrPartition {
 		t.Errorf("got %v, want ErrPartition", err)

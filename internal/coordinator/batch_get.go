@@ -13,16 +13,16 @@ import (
 // getsAtOnce bounds the reads of one batch that are under way together.
 const getsAtOnce = 16
 
-// batchGet reads many secrets as of one point in the order: a snapshot, taken
-// behind a barrier, says which versions to read.
+// maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
+const maxPadded = 2 * dsv.MaxBatchBytes
+
+// batchGet reads many secrets as of one point in the order: a snapshot says which versions to
+// read.
 func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	pos, err := c.rep.Barrier(ctx, c.rep.PartitionOf(ns))
-	if err != nil {
-		return dsv.BatchResult{}, err
-	}
-	numbers, err := c.versionNumbers(ns, ops)
+	numbers := make([]uint64, len(ops))
+	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.versionNumbers(tx, ns, ops, numbers) })
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
@@ -54,22 +54,23 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 	return out, nil
 }
 
-// versionNumbers are the versions that gets ask for, all from one snapshot.
-func (c *Coordinator) versionNumbers(ns dsv.Namespace, ops []dsv.Op) ([]uint64, error) {
-	numbers := make([]uint64, len(ops))
-	err := c.rep.View(func(tx store.Txn) error {
-		for i, o := range ops {
-			path := dsv.Path{NS: ns, Key: o.Key}
-			m, err := c.version(path, dsv.ReadOptions{Version: o.Version})(tx)
-			if err != nil {
-				return err
-			}
-			if m.err != nil {
-				return dsv.AtIndex(withOp(m.err, "batch", path.String()), i+1)
-			}
-			numbers[i] = m.version.Number
+// versionNumbers finds the versions that gets ask for. The match has no more than the error of
+// the first that cannot be answered.
+func (c *Coordinator) versionNumbers(tx store.Txn, ns dsv.Namespace, ops []dsv.Op, numbers []uint64) (match, error) {
+	size := 0
+	for i, o := range ops {
+		path := dsv.Path{NS: ns, Key: o.Key}
+		m, err := c.version(path, dsv.ReadOptions{Version: o.Version})(tx)
+		if err != nil {
+			return match{}, err
 		}
-		return nil
-	})
-	return numbers, err
+		if m.err != nil {
+			return match{err: dsv.AtIndex(withOp(m.err, "batch", path.String()), i+1)}, nil
+		}
+		if size += m.version.PaddedSize; size > maxPadded {
+			return match{err: &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}}, nil
+		}
+		numbers[i] = m.version.Number
+	}
+	return match{}, nil
 }

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -25,7 +26,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Hints are what gossip says of a key's newest decided head: a hint for local
+// Hints are what other nodes say of a key's newest decided head: a hint for local
 // existence queries, never for anything else.
 type Hints interface {
 	Head(dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool)
@@ -33,9 +34,11 @@ type Hints interface {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg   Config
-	rep   *replica.Replica
-	peers *peer.Peers
+	cfg     Config
+	rep     *replica.Replica
+	peers   *peer.Peers
+	signers signers
+	clean   sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 }
 
 // New makes a coordinator.

@@ -46,5 +46,8 @@ func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition) error {
 		e.Err = err
 		return &e
 	}
-	return c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1})
+	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) {
+		return err
+	}
+	return replica.ErrLogSilent
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -39,7 +40,7 @@ func TestNodeThatAppliesNothing(t *testing.T) {
 			"list":          func() error { _, err := n.Coord.List(ctx, s, ns, dsv.ListOptions{Limit: 10}); return err },
 			"operation":     func() error { _, err := n.Coord.Operation(ctx, s, id); return err },
 			"create a token": func() error {
-				_, err := n.Coord.CreateToken(ctx, s, dsv.TokenRequest{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+				_, err := n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(c.Admin.ID)).GetSetting()))
 				return err
 			},
 			"batch of gets": func() error {

@@ -7,9 +7,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/peer"
-	"github.com/dsvault/dsv/internal/repair"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -26,6 +23,10 @@ func (c *Coordinator) Head(ctx context.Context, s *Session, path dsv.Path, o dsv
 	return f, withOp(err, "get", path.String())
 }
 
+// clockEvery is how often questions about an instant may move the clock of a partition that
+// gets no records. However many ask, the log grows no faster.
+const clockEvery = time.Second
+
 func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
 	if err := s.Caller.Allow(auth.Read, path.NS, path.Key); err != nil {
 		return dsv.Found{}, err
@@ -37,23 +38,16 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	defer cancel()
 	p := c.rep.PartitionOf(path.NS)
 	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
-	if err == nil && !fresh && c.notFinal(o, p) {
-		// The log clock has not passed the instant, so the answer may still change.
-		// A barrier moves the clock and brings this node up to date; the holders need
-		// not confirm its state then. They confirm the answer for an earlier instant,
-		// since a destroy can still change that.
-		_, err = c.rep.Barrier(ctx, p)
-		fresh = true
-	}
 	if err != nil {
 		return dsv.Found{}, err
+	}
+	if !fresh && c.notFinal(o, p) && c.rep.Idle(p) >= clockEvery {
+		// The log clock has not passed the instant, so the answer may still change. A barrier moves it.
+		_, _ = c.rep.Barrier(ctx, p)
 	}
 	notFinal := c.notFinal(o, p)
 	q := &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, o), value: value, fresh: fresh}
 	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
-	if newest { // only reads of the newest version repair it
-		q.late = c.observeLate(path)
-	}
 	r, err := c.read(ctx, q)
 	if !value && o.Consistency == dsv.Local {
 		if f, ok := c.hinted(path, o, r, err); ok {
@@ -64,7 +58,7 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 		return dsv.Found{}, err
 	}
 	if newest {
-		c.cfg.Repair.Observe(ctx, repair.Seen{Path: path, Version: r.version, States: r.states, Value: r.value})
+		c.cfg.Repair.Observe(ctx, r.version, r.states)
 	}
 	f := found(path, r.version, o.At)
 	f.Value, f.Position, f.NotFinal, f.Lag = r.value, r.position, notFinal, c.rep.Lag(p)
@@ -72,18 +66,20 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 }
 
 // notFinal reports whether a read asks for an instant that the log clock, as
-// applied here, has not passed: its answer may still change.
+// applied here, has not passed: its answer may still change. While that clock is wrong, none is
+// final.
 func (c *Coordinator) notFinal(o dsv.ReadOptions, p dsv.Partition) bool {
-	return !o.At.IsZero() && o.At.UnixMicro() >= c.rep.Head(p).T
+	t := c.rep.Head(p).T
+	return !o.At.IsZero() && (o.At.UnixMicro() >= t || ahead(t) > 0)
 }
 
-// observeLate tells repair of holes that show after a read was answered.
-func (c *Coordinator) observeLate(path dsv.Path) func(meta.Version, peer.Reply) {
-	return func(v meta.Version, r peer.Reply) {
-		if r.Err == nil && (r.Answer.State == replica.ShardMissing || r.Answer.State == replica.ShardDamaged) {
-			c.cfg.Repair.ObserveLate(repair.Seen{Path: path, Version: v, States: map[int]replica.ShardState{r.Rank: r.Answer.State}})
-		}
+// ahead returns how far the log clock t is ahead of this node's, 0 for less than 10 s.
+func ahead(t int64) time.Duration {
+	d := time.Until(time.UnixMicro(t))
+	if d < 10*time.Second {
+		return 0
 	}
+	return d
 }
 
 // version is the lookup of the version that o asks for.
@@ -134,7 +130,7 @@ func stateOf(v meta.Version) string {
 	return dsv.VersionPast
 }
 
-// hinted answers a local existence query from gossip where that is newer than
+// hinted answers a local existence query from hints where that is newer than
 // what this node has applied; the answer says so.
 func (c *Coordinator) hinted(path dsv.Path, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
 	if c.cfg.Hints == nil || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {

@@ -2,12 +2,15 @@ package coordinator_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -23,7 +26,7 @@ func (memberList) Self() dsv.MemberStatus        { return dsv.MemberStatus{} }
 // With more members than n, all that are away may hold the same secret: status
 // must not promise that more can be lost than that secret bears.
 func TestMarginWithMoreMembersThanHolders(t *testing.T) {
-	bubble(t, core.Options{Nodes: 6, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}}, func(t *testing.T, c *core.Cluster) {
+	bubble(t, core.Options{Nodes: 6, Partitions: 6, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		var others memberList
 		for _, m := range c.Nodes[1:] {
@@ -64,11 +67,69 @@ func TestMarginWithEmptyDisks(t *testing.T) {
 				c.Nodes[i].Ready()
 			}
 			c.Eventually(time.Minute, func() error {
-				if s, err := coord.Status(ctx, n.Session()); err != nil || s.Margin != 2-i || s.State != want {
+				s, err := coord.Status(ctx, n.Session())
+				if err != nil || s.Margin != 2-i || s.State != want {
 					return fmt.Errorf("%d of 5 disks empty: margin %d, %s, %q, %v", i, s.Margin, s.State, s.Why, err)
+				}
+				if may := len(s.Members[4].MustRun) == 0; may != (i == 0) {
+					return fmt.Errorf("%d of 5 disks empty: n5 must run: %q", i, s.Members[4].MustRun)
 				}
 				return nil
 			})
+		}
+	})
+}
+
+// A write needs w disks with room. When too few have it, status must not call the cluster
+// writable.
+func TestStatusWithFullDisks(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		for full, want := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly} {
+			if full > 0 {
+				c.Nodes[full].Peers.Describe = func(i *wire.Info) { i.DiskFloor = 1 }
+			}
+			s, err := coord.Status(ctx, n.Session())
+			if err != nil || s.State != want {
+				t.Errorf("%d of 5 disks full: %s, %q, %v", full, s.State, s.Why, err)
+			}
+			for i, m := range s.Members { // n2 has the first full disk
+				if may := full == 0 || full == 1 && i == 1; may != (len(m.MustRun) == 0) {
+					t.Errorf("%d of 5 disks full: %s must run: %q", full, m.Node, m.MustRun)
+				}
+			}
+		}
+	})
+}
+
+// A log that has lost its first records serves all who have read them. Who begins with an empty disk
+// could not start: status says so, and no machine may be replaced.
+func TestStatusOfACutLog(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for cut, want := range []string{dsv.Healthy, dsv.Degraded} {
+			if cut > 0 {
+				c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, 1))
+			}
+			c.Must(n.Log.Inspect(ctx))
+			coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+			s, err := coord.Status(ctx, n.Session())
+			if err != nil || s.State != want || len(s.Members[1].MustRun) != cut {
+				t.Errorf("%d records are lost: %s, %q, n2 must run: %q, %v", cut, s.State, s.Why, s.Members[1].MustRun, err)
+			}
+		}
+	})
+}
+
+// While a cluster is upgraded, status names the nodes of another version, and says that this is no fault.
+func TestStatusNamesOtherVersions(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3", Software: "dsv v9"}, {Node: "n4"}, {Node: "n5"}}})
+		s, err := coord.Status(ctx, n.Session())
+		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], "n3 runs dsv v9") || s.Level != meta.Level || s.Members[2].Level != meta.Level {
+			t.Errorf("%s, level %d, %+v, %q, %v", s.State, s.Level, s.Members, s.Why, err)
 		}
 	})
 }

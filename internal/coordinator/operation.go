@@ -8,9 +8,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Operation tells what became of a write. Its caller, and admins, may ask; for
-// anybody else it does not exist. An undecided one is answered behind a
-// barrier, so "pending" means: not decided when the question was asked.
+// Operation tells what became of a write. Its caller may ask, and who may observe; for
+// anybody else it does not exist. Of an undecided one this node first applies what is in the
+// log, so "pending" means: not decided when the question was asked. The question itself writes
+// nothing: anybody can ask about ids that never were.
 func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
@@ -22,7 +23,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	}
 	st, err := c.lookupTx(t)
 	if err == nil && !st.State.Final() && st.State != meta.TxForgotten {
-		if _, err = c.rep.Barrier(ctx, t.Partition); err == nil {
+		if err = c.waitEnd(ctx, t.Partition); err == nil {
 			st, err = c.lookupTx(t)
 		}
 	}
@@ -31,16 +32,13 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		return dsv.Outcome{}, withOp(err, "operation", "")
 	case st.State == meta.TxForgotten:
 		return dsv.Outcome{}, dsv.E(dsv.KindGone, dsv.CodeForgotten, "the operation is older than outcomes are kept; this does not mean that it had no effect")
-	case st.Caller != "" && st.Caller != s.Caller.ID && s.Caller.AllowAdmin() != nil:
+	case st.Caller != "" && st.Caller != s.Caller.ID && s.Caller.AllowObserve() != nil:
 		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
 	}
 	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
 	out := dsv.Outcome{Operation: t.String(), State: st.State.String(), Code: st.Code, Position: pos, Results: results(dsv.Namespace{}, st, t, pos)}
 	if st.State == meta.TxNone {
 		out.State = dsv.Pending
-	}
-	if st.Unchanged {
-		out.State = dsv.Committed
 	}
 	return out, nil
 }

@@ -12,22 +12,15 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// query is what a read asks of one secret.
+// query is what a read asks of one secret, or of a namespace.
 type query struct {
-	path   dsv.Path
+	path   dsv.Path // without a key for a namespace
 	proof  peer.Proof
 	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
 	value  bool                           // the value is wanted too
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
 
-	// For an update that compares its value with the current one.
-	onlySize   int             // > 0: rebuild only a value of this padded size
-	ownTx      dsv.TxID        // the update's transaction, which is staged but does not count
-	ownPrepare <-chan struct{} // closed when its PREPARE is applied here, which serves as a barrier
-
-	// late, if set, gets replies that come after the answer, with the version
-	// they are about. It must not block.
-	late func(meta.Version, peer.Reply)
+	onlySize int // > 0: rebuild only a value of this padded size
 }
 
 // match is what a lookup finds. Its err is an answer too: 404 or 410.
@@ -65,17 +58,20 @@ type quorumRead struct {
 
 	match   match
 	applied int64 // offset applied here before match was looked up
+	owners  int64 // the newest change of owners applied here before the holders were asked
 
 	gathering *peer.Gathering
 	shards    map[int][]byte // good ones, by rank
 	states    map[int]replica.ShardState
 	failed    error // of a holder; a denial goes before any other
+	ahead     error // a holder knows what this node's log does not have
 	rounds    int   // how often the share set changed under this read
 
 	confirmed bool  // match is the newest state, or as fresh as the query asks for
 	replies   int   // holders that count for the proof
-	decided   int64 // the largest offset that a holder called decided
+	decided   int64 // the largest offset that a holder has named: of a decision, or of a change of owners
 	staged    map[dsv.TxID]struct{}
+	unnamed   bool // a holder has more staged than it named
 }
 
 // maxRounds bounds how often the share set may change under one read.
@@ -110,14 +106,9 @@ func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead 
 
 func (r *quorumRead) close() {
 	r.dropShards()
-	if r.gathering == nil {
-		return
+	if r.gathering != nil {
+		r.gathering.Close()
 	}
-	if late, v := r.q.late, r.match.version; late != nil && r.gathering.Outstanding() > 0 && !r.match.shareSet().IsZero() {
-		r.gathering.Leave(func(reply peer.Reply) { late(v, reply) })
-		return
-	}
-	r.gathering.Close()
 }
 
 // look evaluates the query on a new snapshot.
@@ -193,8 +184,8 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 // tooFew is the error of a read that cannot be answered, with the holders that
 // said nothing.
 func (r *quorumRead) tooFew(have int) error {
-	if isDenial(r.failed) {
-		return r.failed
+	if err := r.hopeless(); err != nil {
+		return err
 	}
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotEnoughShards, Path: r.q.path.String(),
 		Detail: "too few holders answered with a good shard", Have: have, Need: r.k, RetryAfter: time.Second, Err: r.failed}
@@ -207,6 +198,21 @@ func (r *quorumRead) tooFew(have int) error {
 		}
 	}
 	return e
+}
+
+// errOldLog refuses what the newest state is needed for.
+var errOldLog = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, RetryAfter: time.Second,
+	Detail: "the log was made anew, and this node does not follow the new one yet; use another node"}
+
+// hopeless returns why the log could not answer in the place of holders, nil if it could.
+func (r *quorumRead) hopeless() error {
+	switch {
+	case isDenial(r.failed):
+		return r.failed
+	case !r.confirmed:
+		return r.ahead
+	}
+	return nil
 }
 
 func isDenial(err error) bool {

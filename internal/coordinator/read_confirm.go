@@ -19,10 +19,8 @@ const (
 // count notes what a holder's answer says of the newest state.
 func (r *quorumRead) count(a replica.Answer) {
 	r.replies++
+	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
 	for _, t := range a.Staged {
-		if t == r.q.ownTx {
-			continue
-		}
 		if r.staged == nil {
 			r.staged = map[dsv.TxID]struct{}{}
 		}
@@ -38,7 +36,8 @@ func (r *quorumRead) count(a replica.Answer) {
 // up to the largest offset that k holders call decided, and knows the decision
 // of every transaction that they have staged, its own state at that moment is
 // the newest. It waits first and looks up afterwards. A transaction that stays
-// undecided is passed by one barrier.
+// undecided is passed by one barrier. So is a change of owners that was applied here
+// since the holders were asked: a store that is replaced by now proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
 	simple := len(r.staged) == 0 && r.decided <= r.applied
 	if err := r.settle(ctx); err != nil {
@@ -56,9 +55,15 @@ func (r *quorumRead) settle(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
 	}
-	undecided, err := r.undecided()
-	if err != nil || len(undecided) == 0 || r.c.awaitDecisions(ctx, undecided, r.q.ownPrepare) {
-		return err
+	if !r.unnamed {
+		undecided, err := r.undecided()
+		if err != nil {
+			return err
+		}
+		known := len(undecided) == 0 || r.c.rep.Ended(r.partition) || r.c.awaitDecisions(ctx, undecided) // behind the end nothing is decided
+		if known && r.c.rep.Head(r.partition).Owners == r.owners {
+			return nil
+		}
 	}
 	return r.barrier(ctx)
 }
@@ -70,12 +75,13 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	_, err := r.c.rep.Barrier(ctx, r.partition)
 	if err == nil {
 		clear(r.staged)
+		r.unnamed = false
 	}
 	return err
 }
 
 // waitDecided waits until this node has applied the largest offset that a
-// holder called decided. It does not wait long, for a holder may name an offset
+// holder has named. It does not wait long, for a holder may name an offset
 // that no log has: a barrier proves as much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
 	if r.c.rep.Applied(r.partition) >= r.decided {
@@ -104,7 +110,7 @@ func (r *quorumRead) undecided() (list []dsv.TxID, err error) {
 			if err != nil {
 				return err
 			}
-			if isUndecided(s) {
+			if s.State == meta.TxNone {
 				list = append(list, t)
 			}
 		}
@@ -113,25 +119,23 @@ func (r *quorumRead) undecided() (list []dsv.TxID, err error) {
 	return list, err
 }
 
-func isUndecided(s meta.TxStatus) bool { return s.State == meta.TxNone || s.State == meta.TxPending }
-
-// awaitDecisions waits a few milliseconds until all decisions are applied here,
-// or a barrier of the caller's own is. False: the caller appends a barrier.
-func (c *Coordinator) awaitDecisions(ctx context.Context, list []dsv.TxID, barrier <-chan struct{}) bool {
+// awaitDecisions waits a few milliseconds until all decisions are applied here.
+// False: the caller appends a barrier.
+func (c *Coordinator) awaitDecisions(ctx context.Context, list []dsv.TxID) bool {
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
 	for _, t := range list {
-		if !c.awaitDecision(ctx, t, barrier) {
+		if !c.awaitDecision(ctx, t) {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *Coordinator) awaitDecision(ctx context.Context, t dsv.TxID, barrier <-chan struct{}) bool {
+func (c *Coordinator) awaitDecision(ctx context.Context, t dsv.TxID) bool {
 	events, stop := c.rep.Follow(t)
 	defer stop()
-	if s, err := c.lookupTx(t); err != nil || !isUndecided(s) {
+	if s, err := c.lookupTx(t); err != nil || s.State != meta.TxNone {
 		return err == nil
 	}
 	for {
@@ -140,8 +144,6 @@ func (c *Coordinator) awaitDecision(ctx context.Context, t dsv.TxID, barrier <-c
 			if !ok || e.Decided != nil {
 				return ok
 			}
-		case <-barrier:
-			return true
 		case <-ctx.Done():
 			return false
 		}

@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -21,9 +23,10 @@ func (r *quorumRead) ask(ctx context.Context) {
 	}
 	r.dropShards()
 	clear(r.states)
+	r.owners = r.c.rep.Head(r.partition).Owners
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed}
 	if r.wantsValue() {
-		req.Set = r.match.shareSet()
+		req.Set, req.Version = r.match.shareSet(), r.match.version.Number
 	}
 	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.proof)
 	r.preferUnacknowledged()
@@ -41,16 +44,9 @@ func (r *quorumRead) dropShards() {
 // preferUnacknowledged asks those holders first that had not acknowledged
 // their shard when it was committed: if one has a hole, this read sees it.
 func (r *quorumRead) preferUnacknowledged() {
-	if len(r.match.version.Acks) == len(r.holders) || r.match.shareSet().IsZero() {
-		return
+	if had := r.match.version.Holders; len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
+		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
 	}
-	acknowledged := make([]bool, len(r.holders))
-	for _, a := range r.match.version.Acks {
-		if a.Rank < len(acknowledged) {
-			acknowledged[a.Rank] = true
-		}
-	}
-	r.gathering.Prefer(func(rank int) bool { return !acknowledged[rank] })
 }
 
 // next waits for one more reply and asks more holders where it takes too long.
@@ -76,7 +72,11 @@ func (r *quorumRead) take(reply peer.Reply) {
 		return // k replies are those of k holders
 	}
 	answer := reply.Answer
-	if reply.Err != nil || r.c.rep.ReplacedStore(r.partition, reply.Node, answer.Store) {
+	newer := max(answer.Decided, answer.Owners) >= r.c.rep.Log().First()+dsv.LogPlaces
+	if newer || dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
+		r.ahead = cmp.Or(r.ahead, reply.Err, error(errOldLog))
+	}
+	if reply.Err != nil || !r.confirmed && (newer || !r.c.rep.CurrentStore(r.partition, reply.Node, answer.Store)) {
 		if r.failed == nil || isDenial(reply.Err) {
 			r.failed = reply.Err
 		}
@@ -86,11 +86,11 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if !r.confirmed {
 		r.count(answer)
 	}
-	r.decided = max(r.decided, answer.Decided)
+	r.decided = max(r.decided, answer.Decided, answer.Owners)
 	state := answer.State
 	if state == replica.ShardGood {
 		v := r.match.version
-		if reply.Rank >= len(v.Digests) || shard.Check(answer.Shard, v.ShareSet, reply.Rank, v.Digests[reply.Rank]) != nil {
+		if reply.Rank >= len(v.Digests) || shard.Check(r.c.rep.Quorum(), answer.Shard, v.ShareSet, reply.Rank, v.Digests[reply.Rank]) != nil {
 			state = replica.ShardDamaged
 			r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
 		} else {
@@ -123,13 +123,13 @@ func (r *quorumRead) combine() (dsv.Secret, error) {
 }
 
 // exhausted decides what to do once every holder has answered or failed. A
-// share set that a repair replaced under this read is looked up again, and a
+// version that was replaced under this read is looked up again, and a
 // read without a value is answered behind a barrier. Anything else is a 503,
 // never an older version.
 func (r *quorumRead) exhausted(ctx context.Context) error {
 	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {
-		if isDenial(r.failed) {
-			return r.failed
+		if err := r.hopeless(); err != nil {
+			return err
 		}
 		if err := r.barrier(ctx); err != nil {
 			return err

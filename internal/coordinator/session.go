@@ -3,6 +3,8 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -11,32 +13,62 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 )
 
-// Session is an authenticated caller with the proof its requests carry on to
-// the holders.
+// Session is an authenticated caller, and what speaks for it to the holders.
 type Session struct {
 	Caller *auth.Caller
-	Proof  dsv.Secret // the token's text
+	Signer *auth.Signer
 }
+
+// signers keeps the signers of callers, by SHA-256 of their tokens' text: to derive a key
+// takes longer than to read a secret.
+type signers struct {
+	mu sync.Mutex
+	of map[[sha256.Size]byte]*auth.Signer
+}
+
+// maxSigners is how many callers are remembered. One more empties the memory.
+const maxSigners = 4096
 
 // Authenticate returns the session of whoever presents a token. It reads this
 // node's applied settings only.
-func (c *Coordinator) Authenticate(_ context.Context, proof dsv.Secret) (*Session, error) {
-	t, err := auth.ParseToken(proof.Reveal())
-	if err != nil {
-		return nil, err
-	}
+func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Session, error) {
 	if err := c.rep.Judging(); err != nil {
 		return nil, err
 	}
-	caller, err := c.rep.Book().Authenticate(t, time.Now().UnixMicro())
+	sum, book := sha256.Sum256(token.Reveal()), c.rep.Book()
+	c.signers.mu.Lock()
+	signer := c.signers.of[sum]
+	c.signers.mu.Unlock()
+	known := signer != nil
+	if !known {
+		t, err := auth.ParseToken(token.Reveal())
+		if err != nil {
+			return nil, err
+		}
+		defer t.Secret.Wipe()
+		signer = auth.NewSigner(c.rep.ClusterID(), t)
+	}
+	caller, err := book.Authenticate(signer, time.Now().UnixMicro())
 	if err != nil {
 		return nil, cmp.Or(c.rep.UnknownToken(), err)
 	}
-	return &Session{Caller: caller, Proof: proof}, nil
+	if !known {
+		c.signers.keep(sum, signer)
+	}
+	return &Session{Caller: caller, Signer: signer}, nil
+}
+
+func (s *signers) keep(sum [sha256.Size]byte, signer *auth.Signer) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.of == nil || len(s.of) >= maxSigners {
+		s.of = map[[sha256.Size]byte]*auth.Signer{}
+	}
+	s.of[sum] = signer
 }
 
 func (s *Session) proof(v auth.Verb) peer.Proof {
-	return peer.Proof{Token: s.Proof, Verbs: v, Revision: s.Caller.Revision}
+	return peer.Proof{Caller: s.Signer, Verbs: v, Revision: s.Caller.Revision}
 }
 
 // logKinds are the operations of the log that change a secret.

@@ -47,7 +47,7 @@ func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v
 	for rank, h := range holders {
 		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: "silent"})
 	}
-	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Probe: true, Local: true}, s.proof(auth.History))
+	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))
 	defer g.Close()
 	g.More(len(holders))
 	for {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // Probe is what Status asks of the rest of the node.
@@ -25,50 +26,65 @@ type Probe interface {
 	Self() dsv.MemberStatus
 }
 
-// Status is the cluster as this node sees it. Any caller with a valid token
-// may ask.
-func (c *Coordinator) Status(ctx context.Context, _ *Session) (dsv.Status, error) {
-	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(),
+// Status is the cluster as this node sees it.
+func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error) {
+	if err := s.Caller.AllowObserve(); err != nil {
+		return dsv.Status{}, err
+	}
+	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(), Store: c.rep.StoreID().String(),
 		Why: []string{}, Keepers: []dsv.KeeperStatus{}, Alarms: []string{}, Warnings: []string{}, Log: dsv.LogStatus{Brokers: []string{}}}
 	rs := c.rep.Stats()
 	var self dsv.MemberStatus
 	if c.cfg.Probe != nil {
 		self = c.cfg.Probe.Self()
 	}
+	st.Level, self.Level = int(rs.Level), meta.Level
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), "alive", rs.Shards, rs.Holes, rs.Staged
-	logUp := true
 	ends := c.logEnds(ctx)
+	var wrong time.Duration
 	for _, p := range rs.Partitions {
-		ps := dsv.PartitionStatus{Partition: p.Partition, Applied: p.Head.Offset, End: -1, T: dsv.TimeOf(p.Head.T), Diverged: p.Diverged}
+		wrong = max(wrong, ahead(p.Head.T))
+		ps := dsv.PartitionStatus{Partition: p.Partition, Begin: p.Begin, Applied: p.Head.Offset, End: -1, T: dsv.TimeOf(p.Head.T), Diverged: p.Diverged}
 		if end, ok := ends[p.Partition]; ok {
 			ps.End = end
 			self.Lag += max(0, end-1-p.Head.Offset)
 		}
-		if n, err := c.rep.Pending(p.Partition); err == nil {
-			ps.Pending = n
-		}
 		if p.DigestAt > 0 {
 			ps.Digest = fmt.Sprintf("%d:%s", p.DigestAt, hex.EncodeToString(p.Digest[:8]))
 		}
-		if p.Diverged != "" {
-			st.Alarms = append(st.Alarms, fmt.Sprintf("partition %d stopped: %s", p.Partition, p.Diverged))
-		}
-		logUp = logUp && !c.rep.Log().Silent(p.Partition)
 		self.Position += p.Head.Offset + 1
 		st.Log.Void += p.Head.Void
+		st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
 		st.Partitions = append(st.Partitions, ps)
 	}
-	if err := c.rep.Stuck(); err != nil {
-		st.Alarms = append(st.Alarms, err.Error())
+	if wrong > 0 {
+		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
+			"what is written until then gets a later time too", wrong.Round(time.Second)))
+	}
+	if c.rep.Cut() {
+		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
+	}
+	for _, err := range []error{c.rep.Sound(), c.rep.Stuck()} {
+		if err != nil {
+			st.Alarms = append(st.Alarms, err.Error())
+		}
 	}
 	if rs.Damaged > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("%d damaged shard rows were read on this node since its start", rs.Damaged))
 	}
-	c.addLog(&st, logUp)
+	c.addLog(&st)
+	self.Whole = c.rep.Whole()
 	c.addMembers(ctx, &st, self)
-	c.setState(&st, logUp)
+	c.setState(&st)
+	c.setMustRun(&st)
+	if err := c.addStolen(&st); err != nil {
+		return dsv.Status{}, err
+	}
 	return st, ctx.Err()
 }
+
+// cut is what is wrong with a log that is Cut.
+const cut = "the log has lost its first records, so a node with an empty disk could not start"
 
 // statusTimeout bounds each question that Status asks the log or a node.
 const statusTimeout = 300 * time.Millisecond
@@ -92,9 +108,9 @@ func (c *Coordinator) logEnds(ctx context.Context) map[dsv.Partition]int64 {
 	return ends
 }
 
-func (c *Coordinator) addLog(st *dsv.Status, up bool) {
+func (c *Coordinator) addLog(st *dsv.Status) {
 	ls := c.rep.Log().Stats()
-	st.Log.Available, st.Log.Good, st.Log.OldestWait = up, ls.Good, dsv.MillisOf(ls.Oldest)
+	st.Log.Available, st.Log.Good, st.Log.OldestWait = !c.rep.Log().Down(), ls.Good, dsv.MillisOf(ls.Oldest)
 	st.Log.Brokers = append(st.Log.Brokers, ls.Brokers...)
 }
 
@@ -110,23 +126,42 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	c.askMembers(ctx, rest, self.Position)
 	st.Members = append([]dsv.MemberStatus{self}, rest...)
-	good := 0
-	for _, m := range st.Members {
-		if m.Node == self.Node || !m.Sealed && c.peers.Reachable(m.Node) {
+	conf := c.rep.Config()
+	for i := range st.Members {
+		m := &st.Members[i]
+		if c.answers(*m) {
 			st.Reachable++
-			if !hollow(m) {
-				good++
-			}
+		}
+		m.Owns, m.Inherits = conf.Work(m.Node)
+	}
+	// What is not known to be there saves no secret, and what is not known to be lost does not make
+	// the cluster unavailable.
+	good := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !hollow(m) })
+	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
+	st.Margin = max(whole-st.K, min(0, good-st.K))
+}
+
+// fewest is how many of a secret's holders are as said, for the secret that has the fewest.
+func (c *Coordinator) fewest(st *dsv.Status, is func(dsv.MemberStatus) bool) int {
+	var list []dsv.NodeID
+	for _, m := range st.Members {
+		if is(m) {
+			list = append(list, m.Node)
 		}
 	}
-	st.Margin = st.Answering(good, len(st.Members)) - st.K
+	return c.rep.Config().Fewest(list)
+}
+
+// answers reports whether a member serves requests of this node.
+func (c *Coordinator) answers(m dsv.MemberStatus) bool {
+	return m.Node == c.rep.Node() || !m.Sealed && c.peers.Reachable(m.Node)
 }
 
 // hollow reports whether a member lacks most of its shards: it has begun with an empty disk.
 func hollow(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 
 // askMembers asks every other member about its copy. A member that does not
-// answer in time keeps what gossip says of it, with shards and holes unknown.
+// answer in time keeps what it said before, with shards and holes unknown.
 func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -140,7 +175,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.KeyAtRisk, m.DiskFree, m.DiskFloor = info.KeyAtRisk, info.DiskFree, info.DiskFloor
-				m.StaleKeepers = info.StaleKeepers
+				m.StaleKeepers, m.Whole, m.Level = info.StaleKeepers, info.Whole, int(info.Level)
 			case dsv.CodeOf(err) == dsv.CodeSealed:
 				m.Sealed = true
 			}
@@ -150,7 +185,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 }
 
 // setState sums the status up as one state, with the reasons for it.
-func (c *Coordinator) setState(st *dsv.Status, logUp bool) {
+func (c *Coordinator) setState(st *dsv.Status) {
 	why := func(state, reason string, args ...any) {
 		if order[state] > order[st.State] {
 			st.State = state
@@ -160,20 +195,22 @@ func (c *Coordinator) setState(st *dsv.Status, logUp bool) {
 	st.State = dsv.Healthy
 	for _, m := range st.Members {
 		switch {
+		case m.Sealed && m.State == "alive":
+			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
 		case m.Node != st.Node && !c.peers.Reachable(m.Node):
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
-		case m.Sealed:
-			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
 		case hollow(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: if it is neither new nor restored from a backup, stop it, mount its disk and start it again", m.Node, m.Holes, m.Shards)
+			why(dsv.Degraded, "%s has %d holes and %d shards: if it is neither new nor restored from a backup, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
-			why(dsv.Degraded, "%s has %d holes", m.Node, m.Holes)
+			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
+		case !m.Whole:
+			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged", m.Node)
 		}
 		if m.StaleKeepers {
-			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file", m.Node)
+			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file, and send SIGHUP to its process", m.Node)
 		}
 		if m.KeyAtRisk {
-			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes", m.Node)
+			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes; dsvctl status --addr https://%s shows which", m.Node, m.Addr)
 		}
 		if m.DiskFree < 2*m.DiskFloor && m.DiskFree >= 0 {
 			why(dsv.Degraded, "the disk of %s fills up: %d MiB are free, and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20)
@@ -184,18 +221,79 @@ func (c *Coordinator) setState(st *dsv.Status, logUp bool) {
 			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
 		}
 	}
-	answering := st.Answering(st.Reachable, len(st.Members))
-	if answering < st.W {
-		why(dsv.ReadOnly, "of some secrets only %d holders answer and writes need %d", answering, st.W)
+	for _, v := range versions(st) {
+		why(dsv.Healthy, "%s", v)
 	}
-	if !logUp {
-		why(dsv.ReadOnly, "the ordered log does not answer")
+	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) }); takes < st.W {
+		why(dsv.ReadOnly, "of some secrets only %d holders answer and have room, and writes need %d", takes, st.W)
+	}
+	if !st.Log.Available {
+		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers and their disks")
 	}
 	if st.Margin < 0 {
 		why(dsv.Unavailable, "of some secrets only %d holders answer with a shard and reads need %d", st.Margin+st.K, st.K)
 	}
 	for _, a := range st.Alarms {
 		why(dsv.Degraded, "%s", a)
+	}
+}
+
+// versions tells what an upgrade still lacks: nodes that run another version, then a higher level.
+func versions(st *dsv.Status) (todo []string) {
+	level := meta.Level
+	for _, m := range st.Members {
+		if m.Software != "" && m.Software != st.Software {
+			todo = append(todo, fmt.Sprintf("%s runs %s, and %s runs %s", m.Node, m.Software, st.Node, st.Software))
+		}
+		level = min(level, m.Level)
+	}
+	if level > st.Level {
+		todo = append(todo, fmt.Sprintf("all nodes understand records of level %d, and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade", level, st.Level))
+	}
+	return todo
+}
+
+func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
+
+// setMustRun tells which members have to go on: without one of them, of some secret fewer than w
+// holders would have their shard and take writes.
+func (c *Coordinator) setMustRun(st *dsv.Status) {
+	bad := map[dsv.NodeID]string{}
+	for _, m := range st.Members {
+		switch {
+		case !c.answers(m):
+			bad[m.Node] = fmt.Sprintf("%s does not answer", m.Node)
+		case !m.Whole:
+			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
+		case full(m):
+			bad[m.Node] = fmt.Sprintf("the disk of %s is full", m.Node)
+		}
+	}
+	for i := range st.Members {
+		m := &st.Members[i]
+		m.MustRun = []string{}
+		if c.fewest(st, func(o dsv.MemberStatus) bool { return o.Node != m.Node && bad[o.Node] == "" }) < st.W {
+			for _, o := range st.Members {
+				if why := bad[o.Node]; why != "" && o.Node != m.Node {
+					m.MustRun = append(m.MustRun, why)
+				}
+			}
+			if len(m.MustRun) == 0 {
+				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders", st.W, st.N))
+			}
+		}
+		if m.KeyAtRisk {
+			m.MustRun = append(m.MustRun, "too few keepers hold a share of its root key: it might not start again without people")
+		}
+		if c.rep.Cut() {
+			m.MustRun = append(m.MustRun, cut)
+		}
+		if !st.Log.Available {
+			m.MustRun = append(m.MustRun, "the log does not answer: a node that starts now cannot read what it missed")
+		}
+		if c.rep.Sound() != nil {
+			m.MustRun = append(m.MustRun, "a part of the log is damaged: a node that starts with an empty disk cannot read it")
+		}
 	}
 }
 

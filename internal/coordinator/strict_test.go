@@ -7,136 +7,24 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
 )
 
-func bubble(t *testing.T, opt core.Options, f func(*testing.T, *core.Cluster)) {
-	t.Helper()
-	synctest.Test(t, func(t *testing.T) { f(t, core.New(t, opt)) })
-}
-
-// tight is a quorum where any k holders share exactly one with any w.
-var tight = core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}}
-
-func path(key string) dsv.Path { return core.Path("app", key) }
-
-// at is the secret K, unless another is named.
-func at(p []dsv.Path) dsv.Path { return append(p, path("K"))[0] }
-
-func get(n *core.Node, o dsv.ReadOptions, p ...dsv.Path) (dsv.Found, error) {
-	return n.Coord.Get(context.Background(), n.Session(), at(p), o)
-}
-
-func head(n *core.Node, o dsv.ReadOptions, p ...dsv.Path) (dsv.Found, error) {
-	return n.Coord.Head(context.Background(), n.Session(), at(p), o)
-}
-
-// request is one write with what goes with it.
-type request struct {
-	Path      dsv.Path
-	Value     dsv.Secret
-	Versions  []uint64
-	All       bool
-	IfVersion *uint64
-	Meta      coordinator.Meta
-}
-
-func send(n *core.Node, kind dsv.OpKind, s *coordinator.Session, r request) (dsv.Written, error) {
-	op := dsv.Op{Kind: kind, Key: r.Path.Key, Value: r.Value, Versions: r.Versions, All: r.All, IfVersion: r.IfVersion}
-	return n.Coord.Write(context.Background(), s, r.Path.NS, op, r.Meta)
-}
-
-func write(key, value string) request {
-	return request{Path: path(key), Value: dsv.SecretOf([]byte(value))}
-}
-
-func put(t *testing.T, n *core.Node, key, value string) dsv.Written {
-	t.Helper()
-	w, err := send(n, dsv.OpPut, n.Session(), write(key, value))
-	if err != nil {
-		t.Fatalf("put %s=%s at %s: %v", key, value, n.ID, err)
-	}
-	return w
-}
-
-// later is a read under way.
-type later struct {
-	done  chan struct{}
-	found dsv.Found
-	err   error
-	took  time.Duration
-}
-
-func reading(n *core.Node, o dsv.ReadOptions) *later {
-	l := &later{done: make(chan struct{})}
-	began := time.Now()
-	go func() {
-		defer close(l.done)
-		l.found, l.err = get(n, o)
-		l.took = time.Since(began)
-	}()
-	return l
-}
-
-// stillReading fails if the read was answered within d.
-func (l *later) still(t *testing.T, d time.Duration) {
-	t.Helper()
-	select {
-	case <-l.done:
-		t.Fatalf("it answered %q (version %d), %v after %v", l.found.Value.Reveal(), l.found.Version, l.err, l.took)
-	case <-time.After(d):
-	}
-}
-
-func (l *later) want(t *testing.T, value string, version uint64) {
-	t.Helper()
-	<-l.done
-	if l.err != nil || string(l.found.Value.Reveal()) != value || l.found.Version != version {
-		t.Fatalf("%q (version %d), %v; want %q (version %d)", l.found.Value.Reveal(), l.found.Version, l.err, value, version)
-	}
-}
-
-func update(key, value string) core.Op {
-	return core.Op{Kind: metapb.OpKind_UPDATE, Key: key, Value: value}
-}
-
-// alone leaves node 0 with node 1 only.
-func alone(c *core.Cluster) {
-	for i := range c.Nodes {
-		for j := range i {
-			if i > 1 {
-				c.Cut(i, j)
-			}
-		}
-	}
-}
-
-func together(c *core.Cluster) {
-	for i := range c.Nodes {
-		for j := range i {
-			c.Heal(i, j)
-		}
-	}
-}
-
 // M2, M22: the only other holder that answers has the row of a committed write
-// staged, and has not even seen its PREPARE; the reader knows nothing of it.
-func TestStagedRowIsNamedWithoutItsPrepare(t *testing.T) {
+// staged and has not read its COMMIT; the reader knows nothing of it.
+func TestStagedRowIsNamed(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(0)
 		c.CutLog(1)
 		h := c.Begin("app", update("K", "new"))
 		h.Stage(1, 2, 3)
-		h.Prepare()
 		c.Nodes[2].Applied(0, h.Commit()) // committed and, for all we know, acknowledged
 		alone(c)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
@@ -148,18 +36,16 @@ func TestStagedRowIsNamedWithoutItsPrepare(t *testing.T) {
 }
 
 // M21: the holder names every staged transaction, not only its newest: the
-// reader knows that the newer one was aborted.
+// reader knows that the newer one was rejected.
 func TestEveryStagedTransactionIsNamed(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(1)
-		t1, t2 := c.Begin("app", update("K", "new")), c.Begin("app", update("K", "never"))
+		t1, t2 := c.Begin("app", update("K", "new")), c.Begin("app", create("K", "never"))
 		t1.Stage(1, 2, 3)
 		time.Sleep(time.Millisecond)
-		t2.Stage(1)
-		t1.Prepare()
-		t2.Prepare()
-		c.Nodes[0].Applied(0, t2.Abort())
+		t2.Stage(0, 1, 2)
+		c.Nodes[0].Applied(0, t2.Commit())
 		c.CutLog(0)
 		c.Nodes[2].Applied(0, t1.Commit())
 		alone(c)
@@ -184,7 +70,6 @@ func TestReaderCatchesUp(t *testing.T) {
 				put(t, c.Nodes[0], "K", "old")
 				c.CutLog(0)
 				h := c.Begin("app", op)
-				h.Prepare()
 				h.Stage(1, 2, 3)
 				c.Nodes[1].Applied(0, h.Commit())
 				alone(c)
@@ -227,19 +112,12 @@ func TestAmnesiacIsSilent(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		c.CutLog(0)
 		h := c.Begin("app", update("K", "new"))
-		h.Prepare()
 		h.Stage(1, 2, 3)
 		c.Nodes[2].Applied(0, h.Commit())
 		alone(c)
 		c.Nodes[1].Wipe()
 		c.DelayLog(1, 100*time.Millisecond)
 		c.Nodes[1].Start()
-		c.Eventually(20*time.Second, func() error {
-			if !c.Nodes[0].Peers.Reachable("n2") {
-				return errors.New("not connected")
-			}
-			return nil
-		})
 		answered := 0
 		for c.Nodes[1].Rep.Ready() != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
@@ -272,12 +150,11 @@ func TestReplacedStoreIsNotHeard(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
 		zombie, reader := c.Nodes[1], c.Nodes[2]
-		id, other := zombie.Rep.StoreID(), dsv.NewStoreID()
 		c.CutLog(1)
-		reader.Applied(0, c.Append(0, &metapb.Record{Version: 1, Body: &metapb.Record_Join{Join: &metapb.Join{Node: string(zombie.ID), StoreId: other[:], Replaces: id[:]}}}))
+		other, joined := c.Replace(zombie)
+		reader.Applied(0, joined)
 		c.CutLog(2)
 		h := c.Begin("app", update("K", "new"))
-		h.Prepare()
 		h.Stage(0, 3)
 		h.Ack(1, other) // of the new process
 		off := h.Commit()
@@ -303,7 +180,6 @@ func TestUndecidedWriteIsPassedByABarrier(t *testing.T) {
 		put(t, c.Nodes[0], "K", "old")
 		h := c.Begin("app", update("K", "new"))
 		h.Stage(0, 1, 2, 3)
-		c.Nodes[0].Applied(0, h.Prepare())
 		before := c.Nodes[0].Rep.Applied(0)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		l.want(t, "old", 1)
@@ -334,7 +210,6 @@ func TestReaderLooksAfterTheTest(t *testing.T) {
 			c.Net.Delay(host, c.Nodes[0].Host, func() time.Duration { return 30 * time.Millisecond })
 		}
 		h := c.Begin("app", update("K", "new"))
-		h.Prepare()
 		h.Stage(1, 2, 3)
 		l := reading(c.Nodes[0], dsv.ReadOptions{})
 		time.Sleep(10 * time.Millisecond) // the holders have answered, the answers are under way
@@ -351,7 +226,6 @@ func TestAnswersAreWhole(t *testing.T) {
 		n := c.Nodes[1]
 		for i := range 60 {
 			h := c.Begin("app", update("K", fmt.Sprint(i)))
-			h.Prepare()
 			h.Stage(0, 1, 2, 3, 4)
 			off := h.Commit()
 			var wg sync.WaitGroup

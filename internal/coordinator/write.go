@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/txn"
 )
@@ -33,12 +34,8 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
-	req := c.request(s, ns, []dsv.Op{op}, m)
-	if (op.Kind == dsv.OpUpdate || op.Kind == dsv.OpPut) && s.Caller.Allow(auth.Read, ns, op.Key) == nil {
-		req.Gate = c.compare(s, ns, op)
-	}
 	path := dsv.Path{NS: ns, Key: op.Key}
-	out, _, err := c.run(ctx, s, req)
+	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), true)
 	if err != nil || len(out) == 0 {
 		return dsv.Written{}, withOp(err, string(op.Kind), path.String())
 	}
@@ -56,7 +53,7 @@ func (c *Coordinator) Batch(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if ops[0].Kind == dsv.OpGet {
 		out, err = c.batchGet(ctx, s, ns, ops)
 	} else {
-		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m))
+		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), false)
 	}
 	return out, withOp(err, "batch", ns.String())
 }
@@ -73,8 +70,10 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt}
 }
 
-// run runs a transaction, unless its idempotency key is answered already.
-func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request) ([]dsv.Written, dsv.Position, error) {
+// run runs a transaction, unless its idempotency key is answered already. With compare, an
+// update of the value that the secret has writes nothing, but for the answer that an
+// idempotency key keeps.
+func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, compare bool) ([]dsv.Written, dsv.Position, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	first, known, err := c.answered(req)
@@ -84,7 +83,24 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request) ([]
 	if known {
 		return c.repeat(ctx, s, req, first)
 	}
-	res, err := c.cfg.Runner.Run(ctx, req)
+	todo := req
+	if op := req.Ops[0]; compare && (op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT) {
+		if err := c.cfg.Runner.Admit(req); err != nil { // before a read that could take long
+			return nil, dsv.Position{}, err
+		}
+		same, pos, err := c.unchanged(ctx, s, req.NS, op)
+		switch {
+		case err != nil:
+			return nil, pos, err
+		case same > 0 && req.IdempotencyKey == "":
+			return []dsv.Written{{Namespace: req.NS.String(), Key: op.Key.String(), Version: same, Unchanged: true, Position: pos}}, pos, nil
+		case same > 0:
+			keep := *req
+			keep.Ops = []txn.Op{{Kind: metapb.OpKind_KEEP, Asked: op.Kind, Key: op.Key, IfVersion: op.IfVersion, Version: same}}
+			todo = &keep
+		}
+	}
+	res, err := c.cfg.Runner.Run(ctx, todo)
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err
@@ -113,25 +129,26 @@ func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) 
 // compareTimeout bounds the rebuilding of a value only to compare it.
 const compareTimeout = 500 * time.Millisecond
 
-// compare is the gate of an update: while the new value is staged, it rebuilds
-// the current one and ends the transaction if the two are equal. The holders'
-// answers prove which version is current, or the transaction's own PREPARE does
-// once it is applied here. A value that cannot be rebuilt in time, or is not of
-// the version that if_version names, counts as different: the log then decides.
-func (c *Coordinator) compare(s *Session, ns dsv.Namespace, op dsv.Op) txn.Gate {
-	path := dsv.Path{NS: ns, Key: op.Key}
-	return func(ctx context.Context, a txn.Attempt) (txn.Verdict, error) {
-		ctx, cancel := context.WithTimeout(ctx, compareTimeout)
-		defer cancel()
-		got, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, dsv.ReadOptions{}), value: true,
-			onlySize: shard.PaddedSize(op.Value.Len()), ownTx: a.Tx, ownPrepare: a.Prepared})
-		defer got.value.Wipe()
-		switch {
-		case isDenial(err):
-			return txn.Verdict{}, err
-		case err != nil, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
-			return txn.Verdict{}, nil
-		}
-		return txn.Verdict{Unchanged: got.version.Number}, nil
+// unchanged returns the version whose value an update would write again, 0 if the newest one has
+// another value. It is a strict read before the write begins, so that nothing is stored for an
+// update that changes nothing. Only a caller who may read the value is told. A value that cannot
+// be rebuilt in time, or is not of the version that if_version names, counts as another: the log
+// then decides.
+func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op) (uint64, dsv.Position, error) {
+	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {
+		return 0, dsv.Position{}, nil
 	}
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	path := dsv.Path{NS: ns, Key: op.Key}
+	got, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, dsv.ReadOptions{}), value: true,
+		onlySize: shard.PaddedSize(op.Value.Len())})
+	defer got.value.Wipe()
+	switch {
+	case isDenial(err):
+		return 0, got.position, err
+	case err != nil, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
+		return 0, got.position, nil
+	}
+	return got.version.Number, got.position, nil
 }

@@ -1,13 +1,9 @@
 package dev
 
 import (
-	"bytes"
 	"net"
-	"os"
 	"strconv"
 	"strings"
-
-	"github.com/dsvault/dsv"
 )
 
 // Endpoints returns the URLs of the nodes.
@@ -19,24 +15,15 @@ func (c *Cluster) Endpoints() []string {
 	return out
 }
 
-// Token returns the text of the operator's token. The caller wipes it.
-func (c *Cluster) Token() (dsv.Secret, error) {
-	if c.mem != nil {
-		return clone(c.mem.token), nil
-	}
-	b, err := os.ReadFile(c.lay.OperatorToken())
-	return dsv.SecretOf(bytes.TrimSpace(b)), err
-}
-
 // Exports returns lines for a shell, after which dsvctl finds the cluster, also if the
 // shell has the exports of another one. For a cluster in memory they contain the token
 // itself.
 func (c *Cluster) Exports() []string {
-	var caFile, caPEM, tokenFile, token string
+	var caFile, caPEM, tokenFile, token, adminFile string
 	if c.mem != nil {
 		caPEM, token = "'"+string(c.mem.ca.PEM())+"'", string(c.mem.token.Reveal())
 	} else {
-		caFile, tokenFile = c.lay.CACert(), c.lay.OperatorToken()
+		caFile, tokenFile, adminFile = c.lay.CACert(), c.lay.Token(), c.lay.AdminToken()
 	}
 	return []string{
 		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),
@@ -44,6 +31,7 @@ func (c *Cluster) Exports() []string {
 		"export DSV_CA_PEM=" + caPEM,
 		"export DSV_TOKEN_FILE=" + tokenFile,
 		"export DSV_TOKEN=" + token,
+		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
 		"export DSV_NAMESPACE=dev",
 	}
 }

@@ -21,11 +21,7 @@ func BenchmarkPath(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer func() { _ = c.Close() }()
-	text, err := c.Token()
-	if err != nil {
-		b.Fatal(err)
-	}
-	cl, err := client.New(client.Config{Endpoints: c.Endpoints()[:1], CAFile: setup.Layout{Dir: dir}.CACert(), Token: text, Once: true})
+	cl, err := client.New(client.Config{Endpoints: c.Endpoints()[:1], CAFile: setup.Layout{Dir: dir}.CACert(), Token: token(b, c), Once: true})
 	if err != nil {
 		b.Fatal(err)
 	}

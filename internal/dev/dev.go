@@ -5,13 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
-	"strconv"
 	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
@@ -68,7 +67,7 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 		return c, nil
 	}
 	err = errors.Join(err, c.Close())
-	if errors.Is(err, commitlog.ErrLocked) {
+	if errors.Is(err, disk.ErrInUse) {
 		return nil, &RunningError{Exports: c.Exports()}
 	}
 	return nil, err
@@ -82,8 +81,8 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := prepare(ctx); err != nil {
 		return err
 	}
-	for _, k := range c.topo.Keepers {
-		if err := c.StartKeeper(k.ID); err != nil {
+	for _, k := range c.topo.Keepers.Keepers {
+		if err := c.StartKeeper(k.Keeper); err != nil {
 			return err
 		}
 	}
@@ -103,9 +102,9 @@ func (c *Cluster) start(ctx context.Context) error {
 // StartKeeper starts one keeper.
 func (c *Cluster) StartKeeper(id dsv.NodeID) error {
 	kc := node.DefaultKeeperConfig()
-	for _, k := range c.topo.Keepers {
-		if k.ID == id {
-			kc.Listen = onLoopback(net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
+	for _, k := range c.topo.Keepers.Keepers {
+		if k.Keeper == id {
+			kc.Listen = onLoopback(k.Addr)
 		}
 	}
 	if c.mem != nil {
@@ -222,8 +221,8 @@ func (c *Cluster) Close() error {
 		})
 	}
 	wg.Wait()
-	for _, k := range c.topo.Keepers {
-		errs = append(errs, c.StopKeeper(k.ID))
+	for _, k := range c.topo.Keepers.Keepers {
+		errs = append(errs, c.StopKeeper(k.Keeper))
 	}
 	if c.broker != nil {
 		errs = append(errs, c.broker.Close())

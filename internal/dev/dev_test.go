@@ -1,6 +1,7 @@
 package dev_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -33,14 +34,31 @@ func cluster(t *testing.T, opt dev.Options) *dev.Cluster {
 	return c
 }
 
+// token is that of the exports: in them, or in a file that they name.
+func token(t testing.TB, c *dev.Cluster) dsv.Secret {
+	t.Helper()
+	for _, line := range c.Exports() {
+		name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+		switch {
+		case value == "":
+		case name == "DSV_TOKEN":
+			return dsv.SecretOf([]byte(value))
+		case name == "DSV_TOKEN_FILE":
+			text, err := os.ReadFile(value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return dsv.SecretOf(bytes.TrimSpace(text))
+		}
+	}
+	t.Fatal("the exports have no token")
+	return dsv.Secret{}
+}
+
 func session(t *testing.T, c *dev.Cluster, id dsv.NodeID) (*coordinator.Coordinator, *coordinator.Session) {
 	t.Helper()
-	text, err := c.Token()
-	if err != nil {
-		t.Fatal(err)
-	}
 	co := c.Node(id).Coordinator()
-	s, err := co.Authenticate(t.Context(), text)
+	s, err := co.Authenticate(t.Context(), token(t, c))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -144,7 +162,7 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
 		names = append(names, name)
 	}
-	if want := []string{"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_NAMESPACE"}; !slices.Equal(names, want) {
+	if want := []string{"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_NAMESPACE"}; !slices.Equal(names, want) {
 		t.Errorf("exports of %q, want %q", names, want)
 	}
 }

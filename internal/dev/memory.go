@@ -3,8 +3,6 @@ package dev
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"slices"
 	"time"
@@ -16,10 +14,11 @@ import (
 )
 
 // memory replaces the directory of a cluster that writes no file. It has the certificate
-// authority, the keys, the operator's token, and the data of each node.
+// authority, the keys, the everyday token, and the data of each node.
 type memory struct {
 	ca                *identity.CA
 	logKey, gossipKey dsv.Secret
+	keys              setup.Keys
 	token             dsv.Secret
 	disks             map[dsv.NodeID]*node.Memory
 }
@@ -29,17 +28,18 @@ const validity = 365 * 24 * time.Hour
 
 // newMemory makes the keys and the authority, and gives t an id.
 func newMemory(t *setup.Topology) (*memory, error) {
-	var id [16]byte
-	_, _ = rand.Read(id[:])
-	t.ID = hex.EncodeToString(id[:])
 	if err := t.Check(); err != nil {
 		return nil, err
 	}
-	ca, err := identity.NewCA(t.Cluster, validity)
+	keys := setup.NewKeys(t)
+	if err := t.Found(keys); err != nil {
+		return nil, err
+	}
+	ca, err := identity.NewCA(t.Cluster.Name, validity)
 	if err != nil {
 		return nil, err
 	}
-	m := &memory{ca: ca, logKey: identity.NewKey(), gossipKey: identity.NewKey(), disks: map[dsv.NodeID]*node.Memory{}}
+	m := &memory{ca: ca, keys: keys, logKey: identity.NewKey(), gossipKey: identity.NewKey(), disks: map[dsv.NodeID]*node.Memory{}}
 	for _, n := range t.Nodes {
 		m.disks[n.ID] = new(node.Memory)
 	}
@@ -77,7 +77,7 @@ func (m *memory) node(t *setup.Topology, id dsv.NodeID) (node.Config, node.World
 	}
 	at := slices.IndexFunc(t.Nodes, func(n setup.Node) bool { return n.ID == id })
 	own, err := m.issue(identity.RoleNode, string(id), append([]string{t.Nodes[at].Host}, t.Nodes[at].Names...)...)
-	return cfg, node.World{Identity: own, LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), Memory: m.disks[id]}, err
+	return cfg, node.World{Identity: own, LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[id]), Memory: m.disks[id]}, err
 }
 
 func clone(s dsv.Secret) dsv.Secret { return dsv.SecretOf(bytes.Clone(s.Reveal())) }
@@ -90,6 +90,7 @@ func (m *memory) close() error {
 	}
 	m.logKey.Wipe()
 	m.gossipKey.Wipe()
+	m.keys.Wipe()
 	m.token.Wipe()
 	return errors.Join(errs...)
 }

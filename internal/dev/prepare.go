@@ -76,15 +76,15 @@ func (c *Cluster) plan() error {
 		ports = ports[1:]
 		return p
 	}
-	c.topo = setup.Topology{Cluster: "dev", BrokerTLS: true}
+	c.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "dev"}, Log: node.LogConfig{TLS: true}}
 	for i := range Nodes {
 		c.topo.Nodes = append(c.topo.Nodes, setup.Node{ID: dsv.NodeID("n" + strconv.Itoa(i+1)), Host: loopback, Names: []string{"localhost"},
 			Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
 	}
 	for i := range Keepers {
-		c.topo.Keepers = append(c.topo.Keepers, setup.Keeper{ID: dsv.NodeID("k" + strconv.Itoa(i+1)), Host: loopback, Port: take()})
+		c.topo.Keepers.Keepers = append(c.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: dsv.NodeID("k" + strconv.Itoa(i+1)), Addr: net.JoinHostPort(loopback, strconv.Itoa(take()))})
 	}
-	c.topo.Brokers = []string{net.JoinHostPort(loopback, strconv.Itoa(take()))}
+	c.topo.Log.Brokers = []string{net.JoinHostPort(loopback, strconv.Itoa(take()))}
 	return nil
 }
 
@@ -93,7 +93,13 @@ func (c *Cluster) ports(n int) ([]int, error) {
 	var out []int
 	if c.opt.FirstPort > 0 {
 		for i := range n {
-			out = append(out, c.opt.FirstPort+i)
+			p := c.opt.FirstPort + i
+			l, err := net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(p)))
+			if err != nil { // told before files are made that name this port for good
+				return nil, err
+			}
+			_ = l.Close()
+			out = append(out, p)
 		}
 		return out, nil
 	}
@@ -102,7 +108,7 @@ func (c *Cluster) ports(n int) ([]int, error) {
 
 func (c *Cluster) startBroker() error {
 	bc := node.DefaultBrokerConfig()
-	bc.Listen, bc.Advertise = onLoopback(c.topo.Brokers[0]), c.topo.Brokers[0]
+	bc.Listen, bc.Advertise = onLoopback(c.topo.Log.Brokers[0]), c.topo.Log.Brokers[0]
 	var err error
 	if c.mem != nil {
 		bc.Memory = true

@@ -15,7 +15,7 @@ type Dialect struct {
 // dialect is how to write for one reader, and how it reads.
 type dialect struct {
 	name    string
-	read    func(text []byte) ([]entry, []dsv.Fault) // nil: see layout
+	read    func(text []byte) ([]entry, []dsv.Fault) // nil: see write
 	forms   []form                                   // tried in this order for a whole value
 	escapes string                                   // what "..." needs a back-slash before; "" = no such quotes
 	lineEnd bool                                     // "..." has \n and \r for line ends
@@ -26,7 +26,7 @@ type dialect struct {
 	alone   bool                                     // takes a name alone
 	exports bool                                     // takes export before a name
 	utf8    bool                                     // refuses other bytes
-	layout  layout                                   // of a document
+	write   func(name string, all []entry) []byte    // a document, which is no .env file; name is that of a k8s Secret
 	names   func(string) bool                        // that a document can hold; nil: all
 }
 
@@ -84,12 +84,12 @@ var (
 	}
 	dialects = []*dialect{
 		smart, node, npm, next, dotenvx, python, docker, compose, systemd, sh,
-		{name: "fish", layout: fishLayout, names: shellName, utf8: true},
-		{name: "powershell", layout: powershellLayout, utf8: true},
-		{name: "json", layout: jsonLayout, utf8: true},
-		{name: "yaml", layout: yamlLayout, utf8: true},
-		{name: "k8s", layout: k8sLayout, names: func(s string) bool { return !strings.ContainsAny(s, "[]") }},
-		{name: "github", layout: githubLayout{}, names: githubName, utf8: true},
+		{name: "fish", write: fishLayout.write, names: shellName, utf8: true},
+		{name: "powershell", write: powershellLayout.write, utf8: true},
+		{name: "json", write: jsonLayout.write, utf8: true},
+		{name: "yaml", write: yamlLayout.write, utf8: true},
+		{name: "k8s", write: k8sLayout.write, names: func(s string) bool { return !strings.ContainsAny(s, "[]") }},
+		{name: "github", write: writeGitHub, names: githubName, utf8: true},
 	}
 )
 

@@ -16,7 +16,7 @@
 //     ("inherit it") is kept and has no value. "NAME: value" is a fault.
 //   - An unquoted value ends at the line end or at a blank before "#"; blanks
 //     around it do not count. foo#bar and A=#foo are values. Back-ticks and
-//     back-slashes are ordinary characters.
+//     back-slashes are ordinary characters, but \$ is a $.
 //   - A value in single quotes is literal and may span lines.
 //   - In double quotes \n, \r, \t, \", \\, \$ and \` are escapes, any other
 //     back-slash stands for itself; it may span lines.
@@ -33,13 +33,21 @@
 // A value may hold, bare or in quotes, any number of
 //
 //	secret(NAME)  secret(ns/sub:NAME)  secret(NAME@3)  secret(NAME@2026-01-31T00:00:00Z)
+//	urlencode(NAME)  the same, but with %40 for @ and the like, as URLs have it
 //	enc(NAME)
 //
 // and may be, as a whole and unquoted, enc("literal"), which stores the literal
-// (read like any quoted value) under the line's own name. "secret(" and "enc("
+// (read like any quoted value) under the line's own name. "secret(" and the others
 // behind a letter, digit or "_" are text. There is no escape; a reference that
 // is not well-formed, or stands inside ${...} or behind $(, $[ or a back-tick that
-// is active, is a fault: a shell that sources the file could run its value.
+// is active, is a fault: a shell that sources the file could run its value. So is ${secret(NAME)}
+// in any quotes, of which the braces would become part of the value.
+//
+// Beside other text a secret() has only letters, digits and . _ - and begins with no . or -.
+// urlencode() takes any text, but stands only for a whole user, password or parameter of a URL,
+// or between two / of an http path. Else Render and Variables have a fault. That holds for
+// ${NAME}, too, where NAME has a secret in its value; a URL in NAME may go on behind it. What a program makes of such a word is
+// up to the text around it: in YAML null and 0123 are text only in quotes.
 //
 // # Dialects
 //
@@ -47,7 +55,8 @@
 // value in place, escaped for the quotes around it, if the dialect then reads
 // what is meant; otherwise it writes the whole value anew, in the first of the
 // dialect's forms that is read so; otherwise the whole line, its comment above it;
-// otherwise that line is a fault. Then the whole output is read once more and compared.
+// otherwise that line is a fault. Then the whole file is read once more and compared, but for
+// those that are no .env file.
 //
 //	smart       bare if it is safe everywhere, also when sourced by a shell;
 //	            else 'x'; else "x" with \ " $ ` and line ends escaped. An

@@ -1,57 +1,34 @@
 package dotenv
 
 import (
-	"bytes"
 	"encoding/base64"
 	"fmt"
-	"slices"
-	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
 )
 
-// document writes all assignments as a json, yaml or k8s document, and reads
-// it again. Names alone are left out, the last of several assignments counts.
+// document writes all assignments as a json, yaml or k8s document, or as a script. Names alone
+// are left out, the last of several assignments counts.
 func (to Dialect) document(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 	d := to.of()
 	all := f.filled(values)
 	defer wipe(all)
 	var faults []dsv.Fault
 	for _, e := range all {
-		if text := d.refuses(e.value); text != "" {
-			faults = append(faults, cannotWrite(e.line, e.name, d, text))
-		}
+		text := d.refuses(e.value)
 		if d.names != nil && !d.names(e.name) {
-			faults = append(faults, cannotWrite(e.line, e.name, d, "it takes no such name"))
-		} else if !holds(d.layout, to.name, []entry{e}) {
-			faults = append(faults, cannotWrite(e.line, e.name, d, ""))
+			text = "it takes no such name"
+		}
+		if text != "" {
+			faults = append(faults, cannotWrite(e.line, e.name, d, text))
 		}
 	}
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	if !holds(d.layout, to.name, all) {
-		return nil, []dsv.Fault{{Code: dsv.CodeUnprocessable, Detail: "the file cannot be written as " + d.name}}
-	}
-	return d.layout.write(to.name, all), nil
-}
-
-// holds reports whether a document is read as it was meant.
-func holds(l layout, name string, all []entry) bool {
-	out := l.write(name, all)
-	defer clear(out)
-	got, ok := l.read(name, out)
-	defer wipe(got)
-	return len(all) == 0 || ok && slices.EqualFunc(got, all, func(a, b entry) bool { return a.name == b.name && bytes.Equal(a.value, b.value) })
-}
-
-// layout writes assignments as a document, and reads what it wrote. name is that of a
-// Kubernetes Secret.
-type layout interface {
-	write(name string, all []entry) []byte
-	read(name string, text []byte) ([]entry, bool)
+	return d.write(to.name, all), nil
 }
 
 // mapping is a document of names and strings: one line for each assignment. NAME in
@@ -97,31 +74,6 @@ func (l *mapping) write(name string, all []entry) []byte {
 	return append(out, l.tail...)
 }
 
-// read reads what write wrote for some assignments.
-func (l *mapping) read(name string, text []byte) (all []entry, ok bool) {
-	text, ok = bytes.CutPrefix(text, []byte(strings.ReplaceAll(l.head, "NAME", name)))
-	text, end := bytes.CutSuffix(text, []byte(l.tail))
-	for line := range bytes.Lines(text) {
-		line, indented := bytes.CutPrefix(line, []byte(l.indent))
-		word, rest, quoted := cutJSON(line)
-		rest, colon := bytes.CutPrefix(rest, []byte(": "))
-		if !quoted {
-			word, rest, colon = bytes.Cut(line, []byte(": "))
-		}
-		value, rest, closed := cutJSON(rest)
-		if l.base64 {
-			coded := value
-			var err error
-			value, err = base64.StdEncoding.AppendDecode(nil, coded)
-			clear(coded)
-			ok = ok && err == nil
-		}
-		all = append(all, entry{name: string(word), reading: reading{value: value}})
-		ok = ok && indented && colon && closed && (string(rest) == l.comma+"\n" || string(rest) == "\n")
-	}
-	return all, ok && end
-}
-
 // yamlString reports a name that every YAML takes for a string.
 func yamlString(name string) bool {
 	words := " y n yes no on off true false null "
@@ -147,40 +99,4 @@ func appendJSON(out, b []byte) []byte {
 		i += n
 	}
 	return append(out, '"')
-}
-
-// cutJSON reads what appendJSON writes.
-func cutJSON(b []byte) (value, rest []byte, ok bool) {
-	if len(b) == 0 || b[0] != '"' {
-		return nil, b, false
-	}
-	value = []byte{}
-	for i := 1; i < len(b); i++ {
-		switch {
-		case b[i] == '"':
-			return value, b[i+1:], true
-		case b[i] < 0x20:
-			return value, b, false
-		case b[i] != '\\':
-			value = append(value, b[i])
-			continue
-		case i+1 < len(b) && (b[i+1] == '"' || b[i+1] == '\\'):
-			value = append(value, b[i+1])
-			i++
-			continue
-		case i+1 < len(b) && b[i+1] == 'n':
-			value = append(value, '\n')
-			i++
-			continue
-		case i+6 > len(b) || b[i+1] != 'u':
-			return value, b, false
-		}
-		r, err := strconv.ParseUint(string(b[i+2:i+6]), 16, 16)
-		if err != nil {
-			return value, b, false
-		}
-		value = utf8.AppendRune(value, rune(r))
-		i += 5
-	}
-	return value, b, false
 }

@@ -19,7 +19,7 @@ type Variable struct {
 // for Render. What no environment can hold is a fault.
 func (f *File) Variables(lookup func(Ref) (dsv.Secret, bool)) ([]Variable, []dsv.Fault) {
 	values, faults := f.lookup(lookup)
-	if len(faults) > 0 {
+	if faults = append(faults, f.misfits...); len(faults) > 0 {
 		return nil, faults
 	}
 	var out []Variable
@@ -32,25 +32,7 @@ func (f *File) Variables(lookup func(Ref) (dsv.Secret, bool)) ([]Variable, []dsv
 	return out, faults
 }
 
-// InURL lists the references that stand for the user or the password of a URL, and whose
-// value would end that part early.
-func (f *File) InURL(lookup func(Ref) (dsv.Secret, bool)) []dsv.Fault {
-	var out []dsv.Fault
-	for i := range f.items {
-		it := &f.items[i]
-		for _, r := range it.refs {
-			before, behind := f.text[it.value.from:max(r.at.from, it.value.from)], f.text[r.at.to:max(it.value.to, r.at.to)]
-			_, user, url := bytes.Cut(before, []byte("://"))
-			v, _ := lookup(r)
-			if url && !bytes.ContainsAny(user, "/@ ") && bytes.IndexByte(behind, '@') >= 0 && bytes.ContainsAny(v.Reveal(), "/?#@[] ") {
-				out = append(out, invalid(r.Line, it.name, r.String()))
-			}
-		}
-	}
-	return out
-}
-
-var glued = regexp.MustCompile(`\wsecret\([\w./:@-]+\)`)
+var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+\)`)
 
 // Glued lists what looks like a reference and is text, because a letter, digit or _ stands
 // before it. In single quotes it is meant.
@@ -92,5 +74,6 @@ func (f *File) filled(values [][][]byte) []entry {
 func (f *File) Only(names []string) *File {
 	out := *f
 	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it item) bool { return !slices.Contains(names, it.name) })
+	out.misfits = slices.DeleteFunc(slices.Clone(f.misfits), func(m dsv.Fault) bool { return !slices.Contains(names, m.Name) })
 	return &out
 }

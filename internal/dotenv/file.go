@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -21,6 +22,8 @@ type File struct {
 	items []item
 	names map[string][]int // items of a name
 	crlf  bool             // lines end with CR LF
+
+	misfits []dsv.Fault // set by WithVariables
 }
 
 // item is one statement, its value cut into literal parts and references.
@@ -115,19 +118,28 @@ func (f *File) item(st statement) (item, []dsv.Fault) {
 	for i := range faults {
 		faults[i].Name = st.name
 	}
-	if len(found)+len(faults) == 0 && misspelt.Match(st.value.of(f.text)) {
-		faults = append(faults, invalid(line, st.name, "is no reference: write secret(NAME) or enc(NAME), in small letters"))
-	}
 	it.refs = found
 	it.cut()
+	if len(faults) == 0 && slices.ContainsFunc(it.parts, func(p part) bool {
+		return p.ref < 0 && (inside.Match(p.raw.of(f.text)) || len(it.parts) == 1 && misspelt.Match(p.raw.of(f.text)))
+	}) {
+		faults = append(faults, invalid(line, st.name, "has what is no reference: write secret(NAME), urlencode(NAME) or enc(NAME), in small letters"))
+	}
+	if wrapped.Match(st.value.of(f.text)) {
+		return it, append(faults, invalid(line, st.name, "has a reference in braces, which would become part of the value: write secret(NAME) alone"))
+	}
 	for _, r := range it.swallowed(f.text) {
-		faults = append(faults, invalid(r.Line, st.name, r.String()+" stands inside a $ expansion, or behind $( or a back-tick: put the value in single quotes"))
+		faults = append(faults, invalid(r.Line, st.name, r.String()+" stands inside a $ expansion, or behind a $ or back-tick: remove that or, if it is meant as text, store the whole value as one secret, and write "+st.name+"=secret("+st.name+")"))
 	}
 	return it, faults
 }
 
-// misspelt is what nobody means as a value.
-var misspelt = regexp.MustCompile(`^(?i:secrets?|enc|encrypt)\([\w./:@-]+\)$`)
+// What nobody means as a value, or inside one.
+var (
+	misspelt = regexp.MustCompile(`^(?i:enc|encrypt)\([\w./:@-]+\)$`)
+	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@-]+\)\s*\}`)
+	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+\)`)
+)
 
 // cut makes the parts of the value from its references.
 func (it *item) cut() {
@@ -166,7 +178,11 @@ func (it *item) fill(text []byte, with func(n int) []byte) (reading, []span) {
 	return reading{value, expansions(value, candidates)}, filled
 }
 
-// swallowed lists the references that stand inside an expansion.
+// opens is what makes a variable or a command of the text behind it, if a program fills in the
+// value once more: HOME behind a $, in single quotes too.
+var opens = regexp.MustCompile("(\\$[{(]?|`)$")
+
+// swallowed lists the references that stand inside an expansion, or would become one.
 func (it *item) swallowed(text []byte) []Ref {
 	read, filled := it.fill(text, func(n int) []byte { return it.refs[n].at.of(text) })
 	var out []Ref
@@ -175,7 +191,7 @@ func (it *item) swallowed(text []byte) []Ref {
 		for len(active) > 0 && active[0].to <= s.from {
 			active = active[1:]
 		}
-		if len(active) > 0 && active[0].from < s.to {
+		if len(active) > 0 && active[0].from < s.to || opens.Match(read.value[max(0, s.from-2):s.from]) {
 			out = append(out, it.refs[n])
 		}
 	}

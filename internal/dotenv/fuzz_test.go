@@ -89,7 +89,7 @@ func checkMark(t *testing.T, file *File) {
 	if faults != nil {
 		t.Fatalf("template has faults: %+v %q", faults, plan.Template)
 	}
-	out, faults := Render(template, lookup(m.Values), Dialect{})
+	out, faults := quoted(template, lookup(m.Values), Dialect{})
 	if faults != nil {
 		t.Fatalf("cannot be rendered: %+v %q", faults, plan.Template)
 	}
@@ -121,7 +121,7 @@ func FuzzRender(f *testing.F) {
 			return
 		}
 		d := Dialect{dialects[int(which)%len(dialects)], "env"}
-		out, faults := Render(file, func(Ref) (dsv.Secret, bool) { return dsv.SecretOf(value), true }, d)
+		out, faults := quoted(file, func(Ref) (dsv.Secret, bool) { return dsv.SecretOf(value), true }, d)
 		if faults != nil {
 			if out != nil {
 				t.Fatal("output beside faults")

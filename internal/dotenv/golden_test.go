@@ -49,11 +49,20 @@ func render(t testing.TB, f *File, values map[string]dsv.Secret, dialect string)
 	if err != nil {
 		t.Fatal(err)
 	}
-	out, faults := Render(f, lookup(values), d)
+	out, faults := quoted(f, lookup(values), d)
 	if faults != nil {
 		t.Fatalf("faults %+v in\n%s", faults, f.text)
 	}
 	return out
+}
+
+// quoted is Render without a judgement of secrets that stand beside other text.
+func quoted(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
+	full, all := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
+	if _, faults := full.lookup(all); len(faults) > 0 {
+		return nil, faults
+	}
+	return write(f, full, all, to)
 }
 
 func lookup(values map[string]dsv.Secret) func(Ref) (dsv.Secret, bool) {

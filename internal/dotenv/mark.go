@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"regexp"
+	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -22,7 +23,8 @@ type Marked struct {
 //
 // Lines with a reference and names alone are left as they are without a word; with
 // one: empty values, names that no key can have, and, if pick is nil, values that are
-// made of other variables of the file, like "${APP_NAME}". The caller shows Left.
+// made of other variables of the file, like "${APP_NAME}/x", and values like URLs that
+// others are made of. The caller shows Left.
 //
 // Faults are a name that is assigned twice with different values, and a value that
 // readers take in two ways, unless literal says that it is meant as it is written.
@@ -30,6 +32,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool) (Marked, []dsv.Fa
 	m := Marked{Values: make(map[string]dsv.Secret)}
 	var edits []edit
 	var faults []dsv.Fault
+	parts := f.parts()
 	for i := range f.items {
 		it := &f.items[i]
 		if !it.plain() || pick != nil && !pick(it.name) {
@@ -37,8 +40,12 @@ func (f *File) Mark(pick func(name string) bool, literal bool) (Marked, []dsv.Fa
 		}
 		read := it.read(f.text)
 		why := unmarkable(it, read)
-		if why == "" && pick == nil && f.derived(it, read) {
+		switch password, part := parts[it.name]; {
+		case why != "" || pick != nil:
+		case len(f.variables(it)) > 0: // to store it would cut it off from them
 			why = "is made of other variables"
+		case part && !password && harmless.Match(read.value) && !random.Match(read.value):
+			why = "is a part of other values, where a secret has only letters, digits and . _ -"
 		}
 		if why != "" {
 			m.Left = append(m.Left, invalid(it.line, it.name, why))
@@ -74,30 +81,37 @@ func unmarkable(it *item, read reading) string {
 		return "is empty"
 	}
 	if _, err := dsv.ParseKey(it.name); err != nil {
-		return detail(err)
+		return "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"
 	}
 	return ""
 }
 
-// derived reports a value that is made of variables of this file and of nothing that
-// looks like a credential: storing it would cut it off from them.
-func (f *File) derived(it *item, read reading) bool {
-	if !read.expands() {
-		return false
-	}
-	at := 0
-	var rest []byte
-	defer func() { clear(rest) }()
-	for _, a := range read.active {
-		m := filledIn.FindSubmatch(a.of(read.value))
-		if m == nil || len(m[4]) > 0 && !f.assigned(string(m[4])) && !alwaysSet.Match(m[4]) {
-			return false
+// random is what only a token has in it, like the last part of a webhook's address.
+var random = regexp.MustCompile(`\w{16}`)
+
+// harmless is what other values are made of: a URL, hosts, a path, an address of
+// mail, options or some words. It fits beside no text if it is a secret.
+var harmless = regexp.MustCompile(`^(\w[\w+.-]*://[^\s@?]*|[\w.*-]+(:\d+)?(,[\w.*-]+(:\d+)?)+|[\w.-]+:\d+(/[\w./-]*)?|[\w.~-]*/[\w./-]*|\.[\w.-]+|[\w.+-]+@[\w-]+(\.[\w-]+)+|\??\w+=[\w.-]+(&\w+=[\w.-]+)*|[\w'.-]+( [\w'&.-]+)+)$`)
+
+// parts lists the names that other values have beside more text; true for one before an @, where
+// a URL has its password.
+func (f *File) parts() map[string]bool {
+	out := map[string]bool{}
+	for i := range f.items {
+		it := &f.items[i]
+		if it.alone || it.literal {
+			continue
 		}
-		rest = append(append(rest, read.value[at:a.from]...), m[3]...)
-		at = a.to
+		read, _ := it.fill(f.text, func(int) []byte { return nil })
+		for _, m := range expanded.FindAllSubmatchIndex(read.value, -1) {
+			for n := 2; n < len(m) && m[1]-m[0] < len(read.value); n += 2 {
+				name := string(read.value[max(m[n], 0):max(m[n+1], 0)])
+				out[name] = out[name] || bytes.HasPrefix(read.value[m[1]:], []byte{'@'})
+			}
+		}
+		clear(read.value)
 	}
-	rest = append(rest, read.value[at:]...)
-	return !credential(it.name, rest)
+	return out
 }
 
 // filledIn is a variable that nobody takes for a part of a password: ${NAME}, with what
@@ -119,38 +133,92 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 		return "up to the #, or up to the second back-tick", "put the value in single quotes"
 	case literal:
 	case ticks && bytes.IndexByte(raw[1:], '`') >= 0:
-		return "with its back-ticks, or without them", "if they belong to the value, give --literal"
+		return "with its back-ticks, or without them", "if they belong to the value, give --literal, else write single quotes in their place"
+	case it.quote == 0 && bytes.Contains(raw, []byte(`\$`)):
+		return `with \$ for a $, or for two characters`, "if it is a $, give --literal, else put the value in single quotes"
+	case it.quote == '\'' && bytes.Contains(raw, []byte(`\$`)): // Next.js wants it there
+		return `with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone"
 	case read.expands():
 		return "as it is written, or with something else in the place of a $ or back-tick",
-			"if it is meant as it is written, put it in single quotes or give --literal; if not, put enc(NAME) in the place of its secret part, or name only the others with --names"
+			"if it is meant as it is written, put it in single quotes or give --literal; if not, write variables like ${NAME}, and enc(NAME) in the place of a secret part, or name only the others with --names"
+	case it.quote == '\'' && f.namesOther(it, raw):
+		return "as it is written, or with ${NAME} filled in, for which double quotes stand",
+			"if it is meant as it is written, give --literal"
 	case it.quote == 0 && bytes.IndexByte(raw, '#') >= 0:
 		return "whole, or only up to the #", "if it is meant whole, put it in single quotes or give --literal; if not, write a blank before the #"
 	case it.quote == '"' && escape.Match(raw) && !json.Valid(read.value): // as JSON it makes sense in one way only
 		return "with \\\\ or \\t for one character, or for two", "if it is one, give --literal, else put the value in single quotes"
 	case it.quote == '\'' && bytes.Contains(raw, []byte(`\\`)):
 		return "with two back-slashes, or with one", "if it is two, give --literal, else write one"
+	case it.quote == 0 && f.forShell(it, raw):
+		return "whole, or as a shell takes it: up to a blank or ;, and without quotes and back-slashes",
+			"if it is meant whole, put it in single quotes or give --literal; if not, write what the shell takes, each assignment on a line of its own"
 	}
 	return "", ""
+}
+
+// inShell finds what is written for a shell: a ; at the end, another assignment, quotes inside the first word, or
+// a back-slash before what only a shell would take for something else. It takes these without a
+// word, while it complains of My Shop or has no value at all for http://h/?a=1&b=2.
+var (
+	inShell   = regexp.MustCompile("^[^;]*;[ \t]*$|^\\S*[ \t;&]*[ \t][A-Z][A-Z0-9_]*=|[;&][ \t]*export[ \t]|^[ \t]*[^\\s\"'[{][^\\s\"']*(\"[^\"]*\"|'[^'\\s]*')")
+	escaped   = regexp.MustCompile("\\\\([ \t;&|<>()\"'#!*?~`]|$)|[\\w:]\\\\\\\\")
+	inWindows = regexp.MustCompile(`^([A-Za-z]:|\\)\\\w`) // C:\My Files\ or \\host\share
+)
+
+func (f *File) forShell(it *item, raw []byte) bool {
+	_, behind, _ := bytes.Cut(f.text[it.all.from:it.outer.to], []byte{'='})
+	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
 }
 
 // escape is one that not every reader knows in double quotes. Others do not know \" and \$
 // either, but nobody writes these for two characters.
 var escape = regexp.MustCompile(`\\[\\t]`)
 
-// TwoWays lists the values, but for those in references, that readers take in two ways.
-// Detail names both, the one of Variables first.
-func (f *File) TwoWays() []dsv.Fault {
+// namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in
+// in single quotes too.
+func (f *File) namesOther(it *item, raw []byte) bool {
+	return slices.ContainsFunc(written.FindAllSubmatch(raw, -1), func(m [][]byte) bool {
+		return string(m[1]) != it.name && f.assigned(string(m[1]))
+	})
+}
+
+// TwoWays lists the values, but for those in references, that readers take in two ways,
+// unless the reader of to gets what it makes of the line by itself. Detail names both
+// ways, and the one that it gets.
+func (f *File) TwoWays(to Dialect) []dsv.Fault {
 	var out []dsv.Fault
+	d := to.of()
 	for i := range f.items {
 		it := &f.items[i]
 		if it.alone || it.literal {
 			continue
 		}
 		read, _ := it.fill(f.text, func(int) []byte { return nil })
-		if ways, _ := f.twoWays(it, read, false); ways != "" {
-			out = append(out, invalid(it.line, it.name, twoWaysText+ways))
+		rest := read
+		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.fillsIn(m[0]) }) {
+			rest.active = nil // variables that d fills in by itself
+		}
+		if ways, _ := f.twoWays(it, rest, false); ways != "" && (rest.expands() || d.read == nil || !d.reads(f, it, edit{it.outer, it.outer.of(f.text)}, read)) {
+			out = append(out, invalid(it.line, it.name, twoWaysText+ways+f.which(it, rest, d)))
 		}
 		clear(read.value)
 	}
 	return out
+}
+
+// which says which of two ways d gets, and how to write the other.
+func (f *File) which(it *item, read reading, d *dialect) string {
+	const fill = "; to fill a variable in, write ${NAME} in double quotes, and set NAME in a line above"
+	switch {
+	case read.expands() && len(d.activeAt(read)) > 0:
+		return ". The program gets the second; single quotes stand for the first"
+	case read.expands():
+		return ". The program gets the first, which single quotes make clear" + fill
+	case it.quote == '"', it.quote == 0 && bytes.Contains(it.value.of(f.text), []byte(`\$`)):
+		return ". The program gets the first; single quotes stand for the second"
+	case it.quote == 0:
+		return ". The program gets the first, which single quotes make clear"
+	}
+	return ". The program gets the first"
 }

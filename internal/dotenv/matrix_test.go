@@ -82,14 +82,3 @@ func TestRealReaders(t *testing.T) {
 		})
 	}
 }
-
-// TestLayoutsAreReadBack: PowerShell and GitHub are not here; their documented rules
-// are those of the readers in this package.
-func TestLayoutsAreReadBack(t *testing.T) {
-	for _, dialect := range []string{"powershell", "github", "fish"} {
-		r := renderAll(t, dialect, nasty(), contexts[:1])
-		if len(r.want) < 800 {
-			t.Errorf("%s: only %d values are written", dialect, len(r.want))
-		}
-	}
-}

@@ -43,6 +43,9 @@ func TestReading(t *testing.T) {
 		"A='a\nb'\nB=2":                        {"A": "a\nb", "B": "2"},
 		"A=\"a\r\nb\"\r\nB=2":                  {"A": "a\nb", "B": "2"},
 		"A='a\r\nb'\r\nB=2":                    {"A": "a\nb", "B": "2"},
+		"# c\rA=1":                             nil, // some programs begin a line there
+		"A=1\rB=2\n":                           nil,
+		"A='1'\r\r\nB=2":                       nil,
 		"A=\"a\\nb\\rc\\td\\\\e\\\"f\\$g\\`h":  nil,
 		"A=\"a\\nb\\rc\\td\\\\e\\\"f\\$g\\`\"": {"A": "a\nb\rc\td\\e\"f$g`"},
 		"A=\"a\\qb\\\nc\"":                     {"A": "a\\qb\\\nc"},
@@ -106,7 +109,7 @@ func TestFaults(t *testing.T) {
 		`U="${A:-$(x})} secret(K)"`,
 		`U=$[1]secret(K)`,
 		"U=`x`secret(K)",
-		`V='$(secret(K)) ${secret(K)}'`,
+		`V='$(secret(K)) ${A}secret(K)'`,
 		`W=enc("hunter2"`,
 		`hunter2`,
 		`hunter2 x`,
@@ -142,6 +145,10 @@ func TestMisspeltReferences(t *testing.T) {
 	for value, bad := range map[string]bool{
 		"Secret(PW)": true, "SECRET(PW)": true, `"secrets(PW)"`: true, "encrypt(PW)": true, "secret(team-a/PW)": true,
 		"hmac(PW)": false, "Secret (PW)": false, "SECRET(a b)": false, "x Secret(PW)": false,
+		"p://u:Secret(PW)@h": true, "p://u:urlEncode(PW)@h/secret(X)": true, "URL_encode(PW)": true, "urlencode(secret(PW))": true, "f(x)": false,
+		"p://u:${secret(PW)}@h": true, "'p://u:${urlencode(PW)}@h'": true, "{{ secret(PW) }}": true,
+		// with the value HOME a program that fills in variables would take it for one
+		"'$secret(PW)'": true, `"a\$secret(PW)"`: true, "'$(secret(PW))'": true, "'`secret(PW)`'": true, "'US$ secret(PW)'": false, `{"a":{"b":"secret(PW)"}}`: false,
 	} {
 		if _, faults := Parse([]byte("A=" + value)); bad != (len(faults) == 1) {
 			t.Errorf("%s: %+v", value, faults)

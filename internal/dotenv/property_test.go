@@ -52,7 +52,7 @@ func TestAnyValueIsWrittenOrRefused(t *testing.T) {
 		f := parse(t, []byte(shape.Draw(rt, "shape")))
 		v := []byte(value.Draw(rt, "value"))
 		for _, d := range dialects {
-			out, faults := Render(f, func(Ref) (dsv.Secret, bool) { return dsv.SecretOf(v), true }, Dialect{d, "env"})
+			out, faults := quoted(f, func(Ref) (dsv.Secret, bool) { return dsv.SecretOf(v), true }, Dialect{d, "env"})
 			if faults != nil {
 				if d == smart {
 					rt.Fatalf("smart refuses %q in %q: %+v", v, f.text, faults)

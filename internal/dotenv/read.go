@@ -64,7 +64,7 @@ func readDocker(text []byte) ([]entry, []dsv.Fault) {
 func readSystemd(text []byte) ([]entry, []dsv.Fault) {
 	var out []entry
 	var faults []dsv.Fault
-	r := systemdReader{text: text, line: 1}
+	r := systemdReader{cursor{text: text, line: 1}}
 	for r.pos < len(text) {
 		line := r.line
 		name, value, ok := r.assignment()
@@ -79,10 +79,7 @@ func readSystemd(text []byte) ([]entry, []dsv.Fault) {
 	return out, faults
 }
 
-type systemdReader struct {
-	text      []byte
-	pos, line int
-}
+type systemdReader struct{ cursor }
 
 func (r *systemdReader) next() byte {
 	c := r.text[r.pos]

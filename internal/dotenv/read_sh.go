@@ -11,13 +11,13 @@ import (
 // assignments, one a line, and export. Everything that would run something is
 // a fault; what a shell would replace is active.
 func readSh(text []byte) ([]entry, []dsv.Fault) {
-	r := &shReader{text: text, line: 1}
+	r := &shReader{cursor: cursor{text: text, line: 1}}
 	for r.pos < len(text) && len(r.faults) < maxShFaults {
 		line, from := r.line, r.pos
 		if what := r.statement(); what != "" {
 			r.faults = append(r.faults, invalid(line, "", what))
 			r.pos, r.line = from, line
-			r.skipLine()
+			r.nextLine()
 		}
 	}
 	return r.out, r.faults
@@ -28,10 +28,9 @@ func readSh(text []byte) ([]entry, []dsv.Fault) {
 const maxShFaults = 100
 
 type shReader struct {
-	text      []byte
-	pos, line int
-	out       []entry
-	faults    []dsv.Fault
+	cursor
+	out    []entry
+	faults []dsv.Fault
 }
 
 // peek is the next byte, or a line end at the end.
@@ -42,42 +41,19 @@ func (r *shReader) peek() byte {
 	return '\n'
 }
 
-func (r *shReader) skipLine() {
-	if i := bytes.IndexByte(r.text[r.pos:], '\n'); i >= 0 {
-		r.pos += i + 1
-		r.line++
-		return
-	}
-	r.pos = len(r.text)
-}
-
-func (r *shReader) blanks() {
-	for r.pos < len(r.text) && blank(r.text[r.pos]) {
-		r.pos++
-	}
-}
-
-func (r *shReader) word() string {
-	from := r.pos
-	for r.pos < len(r.text) && wordByte(r.text[r.pos]) {
-		r.pos++
-	}
-	return string(r.text[from:r.pos])
-}
-
 // statement reads one line, or more; it returns a fault or "".
 func (r *shReader) statement() string {
 	r.blanks()
 	if c := r.peek(); c == '\n' || c == '#' {
-		r.skipLine()
+		r.nextLine()
 		return ""
 	}
 	line, export := r.line, false
-	name := r.word()
+	name := r.word(wordByte)
 	if name == "export" && blank(r.peek()) {
 		export = true
 		r.blanks()
-		name = r.word()
+		name = r.word(wordByte)
 	}
 	if !shellName(name) {
 		return "it has a name that no shell variable has, or none"
@@ -97,7 +73,7 @@ func (r *shReader) statement() string {
 	if blank(r.peek()) {
 		r.blanks()
 		if r.peek() == '#' {
-			r.skipLine()
+			r.nextLine()
 			r.out = append(r.out, e)
 			return ""
 		}
@@ -105,7 +81,7 @@ func (r *shReader) statement() string {
 	if r.peek() != '\n' {
 		return "a shell would run what stands behind the value"
 	}
-	r.skipLine()
+	r.nextLine()
 	r.out = append(r.out, e)
 	return ""
 }

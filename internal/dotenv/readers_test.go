@@ -71,7 +71,7 @@ func renderAll(t *testing.T, dialect string, values []string, shapes []struct{ l
 			line := fmt.Appendf(nil, shape.line+"\n", name)
 			given[name] = dsv.SecretOf([]byte(v))
 			want := fmt.Sprintf(shape.want, v)
-			if _, faults := Render(parse(t, line), lookup(given), d); faults != nil {
+			if _, faults := quoted(parse(t, line), lookup(given), d); faults != nil {
 				out.refused[name] = want
 				for _, f := range faults {
 					if f.Code != dsv.CodeUnprocessable || f.Name != name || v != "" && len(v) > 3 && strings.Contains(f.Detail, v) {
@@ -86,7 +86,7 @@ func renderAll(t *testing.T, dialect string, values []string, shapes []struct{ l
 	}
 	f := parse(t, text.Bytes())
 	var faults []dsv.Fault
-	if out.text, faults = Render(f, lookup(given), d); faults != nil {
+	if out.text, faults = quoted(f, lookup(given), d); faults != nil {
 		t.Fatalf("%s: lines that render alone do not together: %+v", dialect, faults)
 	}
 	return out

@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bytes"
 	"errors"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -31,6 +32,7 @@ type Ref struct {
 	Key     dsv.Key
 	Version uint64    // 0: not asked for
 	At      time.Time // UTC, zero: not asked for
+	Encoded bool      // urlencode(...): its value as it stands in a URL
 	at      span      // in the text
 	name    string    // of a variable, which has no Key
 }
@@ -54,19 +56,31 @@ func (r Ref) ID() string {
 
 // String is the reference as it is written in a file, but for a literal.
 func (r Ref) String() string {
-	switch r.Kind {
-	case Secret:
+	switch {
+	case r.Encoded:
+		return encodes + r.ID() + ")"
+	case r.Kind == Secret:
 		return "secret(" + r.ID() + ")"
-	case varRef:
+	case r.Kind == varRef:
 		return "${" + r.name + "}"
 	}
 	return "enc(" + r.ID() + ")"
 }
 
+// fill is what stands in the place of r if v is its secret.
+func (r Ref) fill(v dsv.Secret) []byte {
+	if r.Encoded {
+		return []byte(strings.ReplaceAll(url.QueryEscape(string(v.Reveal())), "+", "%20"))
+	}
+	return v.Reveal()
+}
+
 var heads = [...]struct {
 	text []byte
 	kind Kind
-}{{[]byte("secret("), Secret}, {[]byte("enc("), Enc}}
+}{{[]byte("secret("), Secret}, {[]byte(encodes), Secret}, {[]byte("enc("), Enc}}
+
+const encodes = "urlencode("
 
 // nextRef finds the first reference in b: its kind, where it begins, and where
 // its inside begins.
@@ -99,7 +113,7 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			end++
 		}
 		pos = end
-		r, err := Ref{}, errNotClosed
+		r, err := Ref{}, errNotAName
 		switch {
 		case end < len(raw) && raw[end] == ')':
 			r, err = parseRef(kind, string(raw[inside:end]))
@@ -112,12 +126,13 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			continue
 		}
 		r.Line, r.at = line, span{at + from, at + pos}
+		r.Encoded = bytes.HasPrefix(raw[from:], []byte(encodes))
 		out = append(out, r)
 	}
 }
 
 var (
-	errNotClosed    = errors.New("is not closed, or has a character that no name has")
+	errNotAName     = errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
 	errLiteralPlace = errors.New("a literal must be the whole, unquoted value of its line")
 	errEncNamespace = errors.New("stores in the request's own namespace: leave the namespace out")
 	errEncVersion   = errors.New("stores a new secret: leave the version out")

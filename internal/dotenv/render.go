@@ -24,18 +24,21 @@ import (
 // output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
 	full, all := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
-	if _, faults := full.lookup(all); len(faults) > 0 {
+	_, faults := full.lookup(all)
+	if faults = append(faults, full.misfits...); len(faults) > 0 {
 		return nil, faults
 	}
+	return write(f, full, all, to)
+}
+
+// write writes f, of which full has the variables filled in.
+func write(f, full *File, all func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
 	for i := range full.items {
 		if !slices.ContainsFunc(full.items[i].refs, func(r Ref) bool { return r.at.of(f.text)[0] == '$' && !to.of().fillsIn(r.at.of(f.text)) }) {
 			full.items[i] = f.items[i] // the reader fills it in
 		}
 	}
-	values, faults := full.lookup(all)
-	if len(faults) > 0 {
-		return nil, faults
-	}
+	values, _ := full.lookup(all)
 	if to.of().read == nil {
 		return to.document(full, values)
 	}
@@ -52,14 +55,7 @@ func (f *File) lookup(lookup func(Ref) (dsv.Secret, bool)) ([][][]byte, []dsv.Fa
 			if !ok {
 				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.ID(), Code: dsv.CodeNotFound, Detail: "has no value"})
 			}
-			out[i] = append(out[i], v.Reveal())
-		}
-	}
-	for i := range f.items {
-		for n, r := range f.items[i].refs {
-			if f.items[i].elsewhere(f.text, out[i], n) {
-				faults = append(faults, invalid(r.Line, f.items[i].name, "is a URL whose host "+r.String()+" would change: store that with %2F for / and %40 for @, or the whole URL as one secret"))
-			}
+			out[i] = append(out[i], r.fill(v))
 		}
 	}
 	return out, byLine(faults)
@@ -170,6 +166,8 @@ func (d *dialect) refuses(value []byte) string {
 		return "it has a NUL byte"
 	case d.name == "powershell" && len(value) == 0:
 		return "an empty value removes the variable"
+	case d.name == "github" && bytes.IndexByte(value, '\r') >= 0:
+		return "a runner may take its CR for a line end"
 	case d.utf8 && !utf8.Valid(value):
 		return "it is not UTF-8"
 	}

@@ -25,7 +25,7 @@ func TestRenderGolden(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, faults := Render(f, lookup(given), d)
+		out, faults := quoted(f, lookup(given), d)
 		for _, fault := range faults {
 			out = fmt.Appendf(out, "%d %s %s: %s\n", fault.Line, fault.Name, fault.Code, fault.Detail)
 		}
@@ -125,7 +125,7 @@ func TestRenderRefuses(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		out, faults := Render(parse(t, []byte(c.in)), lookup(secrets("S", c.value)), d)
+		out, faults := quoted(parse(t, []byte(c.in)), lookup(secrets("S", c.value)), d)
 		var got []string
 		for _, f := range faults {
 			got = append(got, fmt.Sprint(f.Line, " ", f.Name, " ", f.Code))
@@ -282,7 +282,7 @@ func TestReadingCatchesABrokenEncoder(t *testing.T) {
 		broken.escapes = `\"`
 		broken.bare = func([]byte, bool) bool { return true }
 		for _, value := range []string{"'$(id)", "'${X}", "'$X", "'\n\"x\nB=1 $Y"} {
-			out, faults := Render(parse(t, []byte("A=\"secret(S)\"\n")), lookup(secrets("S", value)), Dialect{d: &broken})
+			out, faults := quoted(parse(t, []byte("A=\"secret(S)\"\n")), lookup(secrets("S", value)), Dialect{d: &broken})
 			if faults == nil {
 				t.Errorf("%s wrote %q for %q", good.name, out, value)
 			}

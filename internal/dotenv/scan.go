@@ -17,6 +17,7 @@ type grammar struct {
 	template     bool   // enc("...") is a value of its own
 	tabComment   bool   // a tab before # begins a comment, not only a space
 	hashValue    bool   // "A= # x" is "# x", not empty
+	bareDollar   bool   // \$ without quotes is a $ that nobody fills in
 	singleEscape bool   // \' inside single quotes is a quote
 	dollarPair   bool   // $$ outside single quotes is one $
 	noTicks      bool   // back-ticks are never active
@@ -30,8 +31,8 @@ const (
 )
 
 var (
-	smartGrammar    = grammar{tabComment: true, escapes: commonEscapes + "``"}
-	templateGrammar = grammar{template: true, tabComment: true, escapes: commonEscapes + "``"}
+	smartGrammar    = grammar{tabComment: true, bareDollar: true, escapes: commonEscapes + "``"}
+	templateGrammar = grammar{template: true, tabComment: true, bareDollar: true, escapes: commonEscapes + "``"}
 	composeGrammar  = grammar{hashValue: true, singleEscape: true, dollarPair: true, noTicks: true, keepsCR: true, escapes: commonEscapes + "a\ab\bf\fv\v"}
 )
 
@@ -50,18 +51,46 @@ type statement struct {
 	literal bool
 }
 
+// cursor is a place in a text.
+type cursor struct {
+	text      []byte
+	pos, line int
+}
+
+func (c *cursor) blanks() {
+	for c.pos < len(c.text) && blank(c.text[c.pos]) {
+		c.pos++
+	}
+}
+
+// word reads the bytes that are part of one.
+func (c *cursor) word(part func(byte) bool) string {
+	from := c.pos
+	for c.pos < len(c.text) && part(c.text[c.pos]) {
+		c.pos++
+	}
+	return string(c.text[from:c.pos])
+}
+
+func (c *cursor) nextLine() {
+	if i := bytes.IndexByte(c.text[c.pos:], '\n'); i >= 0 {
+		c.pos += i + 1
+		c.line++
+		return
+	}
+	c.pos = len(c.text)
+}
+
 type scanner struct {
 	grammar
-	text   []byte
-	pos    int
-	line   int
+	cursor
 	out    []statement
 	faults []dsv.Fault
 }
 
 // scan reads the whole text. The values are not decoded.
 func (g grammar) scan(text []byte) ([]statement, []dsv.Fault) {
-	s := &scanner{grammar: g, text: text, line: 1}
+	s := &scanner{grammar: g, cursor: cursor{text: text, line: 1}}
 	if bytes.HasPrefix(text, []byte(bom)) {
 		s.pos = len(bom)
 	}
@@ -69,6 +98,15 @@ func (g grammar) scan(text []byte) ([]statement, []dsv.Fault) {
 		s.statement()
 	}
 	return s.out, s.faults
+}
+
+// nextLine refuses a CR alone, where some programs begin a line and others read on.
+func (s *scanner) nextLine() {
+	line, _, _ := bytes.Cut(s.text[s.pos:], []byte{'\n'})
+	if i := bytes.IndexByte(line, '\r'); i >= 0 && i < len(line)-1 {
+		s.faults = append(s.faults, invalid(s.line, "", "has a CR that is no part of a line end: save the file with LF or CR LF as line ends"))
+	}
+	s.cursor.nextLine()
 }
 
 func (s *scanner) statement() {
@@ -107,25 +145,17 @@ func faultName(st statement) string {
 
 // name reads an optional export and the name.
 func (s *scanner) name() (name string, export bool) {
-	name = s.word()
+	name = s.word(nameByte)
 	if name != "export" || s.pos >= len(s.text) || !blank(s.text[s.pos]) {
 		return name, false
 	}
 	behind := s.pos
 	s.blanks()
-	if next := s.word(); next != "" {
+	if next := s.word(nameByte); next != "" {
 		return next, true
 	}
 	s.pos = behind // a variable called export
 	return name, false
-}
-
-func (s *scanner) word() string {
-	from := s.pos
-	for s.pos < len(s.text) && nameByte(s.text[s.pos]) {
-		s.pos++
-	}
-	return string(s.text[from:s.pos])
 }
 
 // assignment reads from behind the name up to the line end; "" or the fault.
@@ -164,7 +194,7 @@ func (s *scanner) assignment(st *statement) string {
 
 func (s *scanner) bare(st *statement) {
 	from := s.pos
-	for !s.atEnd() {
+	for !s.atEnd() && s.text[s.pos] != '\r' {
 		if s.text[s.pos] == '#' && s.pos > from && s.commentBlank(s.text[s.pos-1]) {
 			break
 		}
@@ -242,24 +272,9 @@ func (s *scanner) literal(st *statement) string {
 
 func blank(c byte) bool { return c == ' ' || c == '\t' }
 
-func (s *scanner) blanks() {
-	for s.pos < len(s.text) && blank(s.text[s.pos]) {
-		s.pos++
-	}
-}
-
 // atEnd reports the end of the line: LF, CR LF, a CR that ends the text, or
 // the end of the text.
 func (s *scanner) atEnd() bool {
 	rest := s.text[s.pos:]
 	return len(rest) == 0 || rest[0] == '\n' || rest[0] == '\r' && (len(rest) == 1 || rest[1] == '\n')
-}
-
-func (s *scanner) nextLine() {
-	if i := bytes.IndexByte(s.text[s.pos:], '\n'); i >= 0 {
-		s.pos += i + 1
-		s.line++
-		return
-	}
-	s.pos = len(s.text)
 }

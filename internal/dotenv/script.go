@@ -47,49 +47,10 @@ func (s *script) write(_ string, all []entry) []byte {
 	return out
 }
 
-func (s *script) read(_ string, text []byte) (all []entry, ok bool) {
-	text = bytes.TrimPrefix(text, []byte(bom))
-	for len(text) > 0 {
-		rest, head := bytes.CutPrefix(text, []byte(s.head))
-		name, rest, equals := bytes.Cut(rest, []byte(s.equals))
-		e := entry{name: string(name)}
-		e.value = []byte{}
-		for {
-			r, n := utf8.DecodeRune(rest)
-			next, m := utf8.DecodeRune(rest[n:])
-			escaped := strings.ContainsRune(s.quotes, next) && m > 0
-			switch {
-			case n == 0:
-				return all, false
-			case s.escape == "" && strings.ContainsRune(s.quotes, r) && escaped: // the first of two counts
-				e.value, rest = append(e.value, rest[:n]...), rest[n+m:]
-				continue
-			case s.escape != "" && string(r) == s.escape && escaped:
-				e.value, rest = append(e.value, rest[n:n+m]...), rest[n+m:]
-				continue
-			case strings.ContainsRune(s.quotes, r) && string(r) != s.escape:
-				rest = rest[n:]
-			default:
-				e.value, rest = append(e.value, rest[:n]...), rest[n:]
-				continue
-			}
-			break
-		}
-		rest, end := bytes.CutPrefix(rest, []byte{'\n'})
-		if !head || !equals || !end {
-			return all, false
-		}
-		all, text = append(all, e), rest
-	}
-	return all, true
-}
-
-// githubLayout is the file that GITHUB_ENV names: NAME<<END, the value, END.
-type githubLayout struct{}
-
 const githubEnd = "DSV_END"
 
-func (githubLayout) write(_ string, all []entry) []byte {
+// writeGitHub writes the file that GITHUB_ENV names: NAME<<END, the value, END.
+func writeGitHub(_ string, all []entry) []byte {
 	var out []byte
 	for _, e := range all {
 		end := githubEnd
@@ -100,19 +61,6 @@ func (githubLayout) write(_ string, all []entry) []byte {
 		out = append(out, "\n"+end+"\n"...)
 	}
 	return out
-}
-
-func (githubLayout) read(_ string, text []byte) (all []entry, ok bool) {
-	for len(text) > 0 {
-		line, rest, _ := bytes.Cut(text, []byte{'\n'})
-		name, end, ok := bytes.Cut(line, []byte("<<"))
-		value, rest, found := bytes.Cut(rest, append(append([]byte{'\n'}, end...), '\n'))
-		if !ok || !found || bytes.IndexByte(value, '\r') >= 0 { // a runner may take it for a line end
-			return all, false
-		}
-		all, text = append(all, entry{name: string(name), reading: reading{value: bytes.Clone(value)}}), rest
-	}
-	return all, true
 }
 
 // githubName reports a name that a step may set.

@@ -168,7 +168,7 @@ func (t *templater) assignment(name string) (value []byte, ok bool) {
 func (t *templater) unused() {
 	for _, name := range slices.Sorted(maps.Keys(t.values)) {
 		if _, ok := t.stores[name]; !ok {
-			t.fault(0, name, "a value was given for it, but no enc() asks for it")
+			t.fault(0, name, "a value was given for it, but no enc() asks for it: store it with dsvctl secret create")
 		}
 	}
 }

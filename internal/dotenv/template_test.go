@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -148,9 +149,36 @@ func TestMark(t *testing.T) {
 	if diff := cmp.Diff([]string{"5E", "6.F", "7G"}, left); diff != "" {
 		t.Error(diff)
 	}
+	if !strings.Contains(m.Left[1].Detail, "write enc(OTHER_NAME)") {
+		t.Error(m.Left[1].Detail)
+	}
 	if _, faults := parse(t, []byte("A=1\nB=2\nA=2\nB='2'\n")).Mark(nil, true); len(faults) != 1 || faults[0].Line != 3 {
 		t.Errorf("two values: %+v", faults)
 	}
+}
+
+// What other values are made of stays where it is, if as a secret it would not fit there.
+func TestMarkKeepsParts(t *testing.T) {
+	in := "APP_URL=http://shop.example\nASSETS=\"${APP_URL}/assets\"\nNAME='My Shop'\nMAIL=\"$NAME\"\nPASSWORD_RESET=$APP_URL/reset\nUSERNAME=app\n" +
+		"DB_PASSWORD=a!b\nPIN=c!d\nDB=postgres://${USERNAME}:${DB_PASSWORD}@db/app\nCREDS=me:s3cret\nBOTH=me:12345\nY=http://${BOTH}@h/\nDBPASS=e!f\nDSN=host=db password=${DBPASS}\nX=https://$CREDS@h/\nREDIS=redis://:$PIN@${RHOST}/0\nRHOST=redis:6379\nHOOK=https://chat.example/1/Zm9vYmFyYmF6cXV4\nSAY=$HOOK/text\n"
+	m, faults := parse(t, []byte(in)).Mark(nil, false)
+	if faults != nil {
+		t.Fatal(faults)
+	}
+	if got := strings.Join(slices.Sorted(maps.Keys(m.Values)), " "); got != "BOTH CREDS DBPASS DB_PASSWORD HOOK NAME PIN USERNAME" {
+		t.Errorf("stored are %s", got)
+	}
+	if m, _ := parse(t, []byte(in)).Mark(func(n string) bool { return n == "APP_URL" }, false); len(m.Values) != 1 {
+		t.Error("one that was asked for is left")
+	}
+}
+
+// ordinary lines have no quotes, and a shell stumbles over them: only other programs read them.
+var ordinary = []string{
+	"My Shop", " My Shop", "Don't panic", "Shop <me@shop.example>", "a, b; c", "*/5 * * * *", "~/data", "abcd efgh ijkl mnop", "-Xms512m -Dapp.name=x", "Hello (world) | more",
+	"postgres://app:pw@db/app?sslmode=require&pool=5", "root:pw@tcp(db:3306)/app?charset=utf8mb4&parseTime=True", "host=db user=app password=pw",
+	"jdbc:h2:mem:test;DB_CLOSE_DELAY=-1;MODE=MySQL", "Server=db;Database=app;User Id=sa;Password=pw", "Data Source=db;Initial Catalog=app",
+	`CORP\svc_app`, `C:\data\new`, `C:\My Files\`, `\\host\share`, `^\d+\.example$`, `{"a":true,"b":["c d"]}`, "['a','b']", "default-src 'self' 'unsafe-inline'", `%d{HH:mm} [%t] %msg%n`, "a=b,c:d@e/f?g*h%i+j!k[l]{m}",
 }
 
 // TestTwoWays: what two programs read as two values is stored only where somebody
@@ -162,6 +190,10 @@ func TestTwoWays(t *testing.T) {
 		"pa$WORD_99": "pa$WORD_99", "pa$word": "pa$word", "pa$$word": "pa$$word", `"x${Y}"`: "x${Y}", "$(id)": "$(id)", "a`b`": "a`b`",
 		"`correct horse`": "`correct horse`", "abc#def": "abc#def", "#fff": "#fff", "http://h/#frag": "http://h/#frag", "x$PASS" + hash: "x$PASS" + hash,
 		`"ab\tcd"`: "ab\tcd", `"C:\\dir"`: `C:\dir`, `'\\host\dir'`: `\\host\dir`,
+		`pa\$word`: "pa$word", `'pa\$word'`: `pa\$word`, "'x${X}'\nX=1": "x${X}",
+		// written for a shell
+		"x; export A": "x; export A", "x1 B_PASSWORD=y": "x1 B_PASSWORD=y", " B_PASSWORD=y": "B_PASSWORD=y", "x && B=y": "x && B=y", "x;": "x;",
+		"abc\\\nB=1": `abc\`, `two\ words`: `two\ words`, `a\&b`: `a\&b`, `CORP\\me`: `CORP\\me`, `a"b"c`: `a"b"c`, `-Da="b c"`: `-Da="b c"`,
 	} {
 		if _, faults := parse(t, []byte("A="+line)).Mark(all, false); len(faults) != 1 || !strings.Contains(faults[0].Detail, "--literal") {
 			t.Errorf("%s: %+v", line, faults)
@@ -174,8 +206,18 @@ func TestTwoWays(t *testing.T) {
 		}
 	}
 	for _, line := range []string{hash, "'pa$WORD'", `"pa\$WORD"`, "US$", "'a`b`'", "'a#b'", "{bcrypt}" + hash, "pbkdf2_sha256$600000$kQ2w9Zp1$Y2Fmb3JtYWxseWhhc2hlZA==", "$argon2id$v=19$m=65536,t=3,p=4$c2FsdA$SGFzaA", "a # b",
-		`"say \"hi\""`, `"C:\dir"`, `'C:\dir'`, `\\host\dir`, `"-----BEGIN KEY-----\nAAA=\n"`, `"{\"key\":\"-----BEGIN KEY-----\\nAAA=\"}"`} {
+		`"say \"hi\""`, `"C:\dir"`, `'C:\dir'`, "'x; export A'", `"-----BEGIN KEY-----\nAAA=\n"`, `"{\"key\":\"-----BEGIN KEY-----\\nAAA=\"}"`} {
 		if m, faults := parse(t, []byte("A="+line)).Mark(all, false); faults != nil || len(m.Values) != 1 {
+			t.Errorf("%s: %+v", line, faults)
+		}
+	}
+	for _, line := range ordinary {
+		if m, faults := parse(t, []byte("A="+line+"\nB=1")).Mark(all, false); faults != nil || string(m.Values["A"].Reveal()) != strings.TrimSpace(line) {
+			t.Errorf("%s: %+v", line, faults)
+		}
+	}
+	for _, line := range []string{"export A=two words", "export A=b;C=d"} { // a shell takes half of it, and says nothing
+		if _, faults := parse(t, []byte(line)).Mark(all, false); len(faults) != 1 {
 			t.Errorf("%s: %+v", line, faults)
 		}
 	}
@@ -201,43 +243,31 @@ func TestBrokenValue(t *testing.T) {
 	}
 }
 
+// What stays and has text of its own is named, whatever it looks like.
 func TestPlain(t *testing.T) {
-	in := "APP=demo\nPW=secret(PW)\nAPI_KEY='abc def' # was: OLD_TOKEN=abcdef\n# DB_PASSWORD=hunter2\n#PORT=80\n\n## export  SECRET_KEY = x1\n" +
-		"URL=http://u:hunter2@h/secret(PW)\nDB=postgres://u:secret(PW)@h/db\nEMPTY=\nTOKEN_TTL=3600\nALONE\n# PASSWORD=secret(PW)\n# STRIPE=sk_live_abc\n" +
-		"# old password: hunter2\n# see postgres://u:hunter2@h/d?ssl=1\n# token: ask Bea\nhunter2\nhttp_proxy\nDB=postgres://u:${DB_PASSWORD}@h/db\n"
-	var got []string
-	for _, p := range parse(t, []byte(in)).Plain() {
-		got = append(got, fmt.Sprint(p.Line, " ", p.Name, " ", p.Comment, p.Credential))
-	}
-	if diff := cmp.Diff([]string{"1 APP false false", "3 API_KEY false true", "3 OLD_TOKEN true true", "4 DB_PASSWORD true true", "7 SECRET_KEY true true",
-		"8 URL false true", "11 TOKEN_TTL false false", "14 STRIPE true true",
-		"15 password true true", "16  true true", "18  false true", "20 DB false false"}, got); diff != "" {
-		t.Error(diff)
-	}
-}
-
-// TestCredentials has lines of real files: a password that is not told is committed, and
-// a warning at each AUTHOR is read by nobody.
-func TestCredentials(t *testing.T) {
-	for want, lines := range map[bool][]string{
-		true: {"DB=jdbc:mysql://h/db?user=root&password=root", "DB=Server=db;User Id=sa;Password=Strong(!)1;", "DSN=root:pw@tcp(127.0.0.1:3306)/db", `JSON={"spring":{"password":"x"}}`,
-			"HOOK=https://hooks.slack.com/services/T0/B0/XX", "PW=abc", "BASIC_AUTH=me:x", "STORE=DefaultEndpointsProtocol=https;AccountName=a;AccountKey=Zm9v"},
-		false: {"AUTHOR=Jane", "AUTH_PROVIDER=google", "TOKEN_LIFETIME=15m", "SECRET_NAME=prod-db", "PUBLIC_KEY=abc", "# API_KEY=<your api key>", "# TOKEN=xxxx", "# PASSWORD=********",
-			"URL=https://h/?password=", "RESET=https://h/password/reset", "# PASSWORD=null"},
+	for text, want := range map[string]string{
+		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "", "hunter2": "a word", "http_proxy": "",
+		"URL=http://u:hunter2@h/secret(PW)": "URL", "DB=p://u:secret(PW)@h": "DB", "X='${A}'": "X", "X=$A$HOME": "", "X=\"${A}\"": "", "X=$ecret": "X",
+		"CMD=\"redis-cli -h ${A} -a hunter2\"": "CMD", "LOGIN=${A}:hunter2": "LOGIN", "X=${A}hunter2": "X", "X=${A:-hunter2}": "X", "X=${A:-}": "",
+		"PW=secret(PW) #rest": "comments", "PW=secret(PW) # was: hunter": "comments", "# mysql -u root -phunter shop": "comments", "##\n#": "", "#secret(PW)": "",
 	} {
-		for _, line := range lines {
-			if got := slices.ContainsFunc(parse(t, []byte(line)).Plain(), func(p Plaintext) bool { return p.Credential }); got != want {
-				t.Errorf("%s: a credential is %v", line, got)
-			}
+		if want != "" {
+			want += " (line 2)"
+		}
+		if got := strings.Join(parse(t, []byte("A=secret(A)\n"+text+"\n")).Plain(), " "); got != want {
+			t.Errorf("%s: %q", text, got)
 		}
 	}
+	if got := parse(t, []byte("#a\n#b\n#c\n\n#d\nA= # e\n\n\n#f")).Plain(); !slices.Equal(got, []string{"comments (line 1-3, 5-6, 9)"}) {
+		t.Errorf("%q", got)
+	}
 }
 
-// TestMadeOfVariables: --all leaves what other programs fill in, and never a password.
+// TestMadeOfVariables: --all leaves what other programs fill in.
 func TestMadeOfVariables(t *testing.T) {
 	for line, left := range map[string]bool{
-		"DIR=${DATA:-./data}": true, `DIR="$HOME/.cache"`: true, "V=$npm_package_version": true, "MAIL=admin@${DOMAIN}": true, "V=$A/x": true,
-		"PASSWORD=${OLD:-changeme}": false, "PASSWORD=x${OLD}": false, "V=a$b": false, "URL=p://u:${X:-hunter2}@h": false, "V=$(cat x)": false,
+		"DIR=${DATA:-./data}": true, `DIR="$HOME/.cache"`: true, "V=$npm_package_version": true, "MAIL=admin@${DOMAIN}": true, "V=$A/x": true, "URL=p://u:hunter2@$A": true,
+		"V=a$b": false, "V=$A$b": false, "V=$(cat x)": false,
 	} {
 		m, faults := parse(t, []byte("A=1\n"+line)).Mark(nil, false)
 		if left != (len(m.Left) == 1) || left != (faults == nil) {

@@ -34,6 +34,9 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 				c = e
 				i++
 			}
+		case c == '\\' && next == '$' && g.bareDollar:
+			c = '$'
+			i++
 		case c == '$' && next == '$' && g.dollarPair:
 			i++
 		case c == '$' || c == '`' && !g.noTicks:

@@ -26,6 +26,12 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 	if len(faults) > 0 {
 		return f, lookup
 	}
+	full, all := f.fillIn(values, lookup, getenv)
+	full.misfits = f.beside(lookup)
+	return full, all
+}
+
+func (f *File) fillIn(values [][][]byte, lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) (*File, func(Ref) (dsv.Secret, bool)) {
 	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[int]dsv.Secret{}, map[string]int{}, maxFilled}
 	all := func(r Ref) (dsv.Secret, bool) {
 		if value, ok := v.made[r.at.from]; ok && r.Kind == varRef {
@@ -58,7 +64,7 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 			values[i] = nil
 			for _, r := range it.refs {
 				value, _ := all(r)
-				values[i] = append(values[i], value.Reveal())
+				values[i] = append(values[i], r.fill(value))
 			}
 		}
 		v.above[it.name] = append([]byte{}, it.filledIn(f.text, values[i]).value...)
@@ -84,57 +90,26 @@ func (f *File) Needs(names []string) []string {
 	return out
 }
 
-// Unfilled lists the names whose value has a variable that nobody fills in: it has no value
-// in f, and the reader of to does not fill it in.
-func (f *File) Unfilled(lookup func(Ref) (dsv.Secret, bool), to Dialect) []string {
-	var out []string
-	full, _ := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
-	for i := range full.items {
-		it := &full.items[i]
-		if slices.ContainsFunc(full.variables(it), func(m [][]byte) bool { return !to.of().fillsIn(m[0]) }) {
-			out = append(out, it.name)
-		}
-	}
-	return out
-}
-
-// Replaced lists the names whose value has a $ or back-tick that may be part of a password,
-// as in pa$word: Variables leaves it, and the reader of to puts something else there.
-func (f *File) Replaced(to Dialect) []string {
-	var out []string
-	for i := range f.items {
-		it := &f.items[i]
-		if it.alone || it.literal || len(f.variables(it)) > 0 {
-			continue
-		}
-		own, _ := it.fill(f.text, func(int) []byte { return nil })
-		if own.expands() && len(to.of().activeAt(own)) > 0 {
-			out = append(out, it.name)
-		}
-		clear(own.value)
-	}
-	return out
-}
-
-// variables lists the variables of it as filledIn takes them apart; none if a $ may be part
-// of a password. Nobody has ${NAME} in one, but $NAME may be.
+// variables lists the variables of it as filledIn takes them apart; none if one of them is not
+// certain: a $ may be part of a password, but not ${NAME}, nor $NAME where the file has a NAME
+// and no letter or digit stands before it.
 func (f *File) variables(it *item) [][][]byte {
 	if it.alone || it.literal {
 		return nil
 	}
 	own, _ := it.fill(f.text, func(int) []byte { return nil }) // without the secrets
+	if !own.expands() {
+		return nil
+	}
 	var out [][][]byte
-	braces := true
+	behind := 0 // the variable before
 	for _, a := range own.active {
 		m := filledIn.FindSubmatch(a.of(own.value))
-		if m == nil {
+		if m == nil || len(m[4]) > 0 && (!f.assigned(string(m[4])) && !alwaysSet.Match(m[4]) || a.from > behind && wordByte(own.value[a.from-1]) && own.value[a.from-1] != '_') {
 			return nil
 		}
-		braces = braces && len(m[1]) > 0
 		out = append(out, m)
-	}
-	if !braces && !f.derived(it, own) {
-		return nil
+		behind = a.to
 	}
 	return out
 }
@@ -184,11 +159,15 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 	return found, len(found) == len(want)
 }
 
-// value finds a variable in it. or is what stands before the text for an empty one.
+// value finds a variable in it. or is what stands before the text for an empty one: of all
+// that a shell knows there, other readers know only :-.
 func (v *variables) value(it *item, name, or string, text []byte) (value []byte, ref Ref, ok bool) {
 	value, above := v.above[name]
 	switch {
-	case or != "" && v.assigned(name+or+string(text)): // ${my-var}, which a shell reads as "var"
+	case or != "" && (or != ":-" || v.assigned(name+or+string(text))): // ${my-var}, which a shell reads as "var"
+		if strings.HasSuffix(or, "=") {
+			v.above[name] = nil // a shell assigns it, others do not
+		}
 		return nil, Ref{}, false
 	case above && (name == it.name || v.seen[name] == len(v.names[name])): // else readers differ about which is meant
 		ref, ok = v.refs[name], value != nil
@@ -196,20 +175,12 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 		return nil, Ref{}, false
 	default:
 		var s string
-		s, ok = v.getenv(name)
-		value = []byte(s)
-	}
-	set := ok && (len(value) > 0 || !strings.HasPrefix(or, ":"))
-	switch kind := strings.TrimPrefix(or, ":"); {
-	case above && !ok:
-		return nil, Ref{}, false
-	case kind == "+" && !set:
-		return nil, Ref{}, true
-	case kind == "+", (kind == "-" || kind == "=") && !set:
-		if kind == "=" {
-			v.above[name] = nil // a shell assigns it, others do not
+		if s, ok = v.getenv(name); ok {
+			value = []byte(s)
 		}
-		return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // else readers differ
 	}
-	return value, ref, set
+	if or == "" || len(value) > 0 || above && !ok {
+		return value, ref, ok
+	}
+	return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // else readers differ
 }

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv"
 )
 
 // What run passes, and what a reader gets that fills in no variables.
@@ -12,22 +14,23 @@ func TestVariablesInValues(t *testing.T) {
 	for _, c := range []struct{ text, want string }{
 		{"V=db${N}.example", "db1.example"}, // behind a letter: no reference could stand there
 		{`V="line\n${N}"`, "line\n1"},
-		{"V=${A}x$N", "a bx1"},
-		{"V=x${S}y$S", "x" + secret + "y" + secret},
+		{"V=${A}x-$N", "a bx-1"},
+		{"V=x${S}y-$S", "x" + secret + "y-" + secret},
 		{"V='x${S}'", "x${S}"},
 		{"V=$2b$10$N9qo8uLOickgx2ZMRZoMye", "$2b$10$N9qo8uLOickgx2ZMRZoMye"},
-		{"PASSWORD=x$N", "x$N"},
+		{"V=x$N", "x$N"}, {"V=x_$N", "x_1"}, // so are passwords made, and names
 		{"V=postgres://app:pw@${A}/db", "postgres://app:pw@a b/db"}, // has a password, and a variable
 		{"PASSWORD=${PASSWORD:-changeme}", "changeme"},
 		{`V="${NO:-say \"hi\"}"`, `say "hi"`},
 		{"V=/a\nV=$V:/b\nV=$V:/c", "/a:/b:/c"},
 		{"W=${NO}\nV=x${W}", "x${W}"},
 		{"W=1\nW=2\nV=x${W}", "x2"},
-		{"V=${N:?no}${N:+s}${E:+s}${E+t}${NO+t}${NO:=d}", "1std"},
-		{"V=${E:?no}", "${E:?no}"},
+		{"V=${N:-x}${E:-x}", "1x"},
+		{"V=${N:+s}", "${N:+s}"}, // of what a shell knows, others take only :-
+		{"V=${NO=d}", "${NO=d}"},
+		{"V=${N:?no}", "${N:?no}"},
 		{"V=${NO:-$N}", "${NO:-$N}"}, // a shell puts 1 there, others $N
 		{"V=\"${NO:-$(id)}\"", "${NO:-$(id)}"},
-		{"V=\"${N:+`id`}\"", "${N:+`id`}"},
 		{"V=${NO:-\"x\"}", `${NO:-"x"}`},
 		{"V=${N:-$NO}", "1"},
 		{"W=${E:=d}\nV=x${E}", "x${E}"},
@@ -38,6 +41,7 @@ func TestVariablesInValues(t *testing.T) {
 	} {
 		f := parse(t, []byte("N=1\nE=\nA=a b\nS=secret(S)\n"+c.text+"\n"))
 		full, all := f.WithVariables(lookup(secrets("S", secret)), func(name string) (string, bool) { return "out", name == "INHERITED" })
+		full.misfits = nil
 		got, faults := full.Variables(all)
 		if last := got[len(got)-1]; len(faults) > 0 || string(last.Value.Reveal()) != c.want {
 			t.Errorf("%q: %q %v", c.text, last.Value.Reveal(), faults)
@@ -45,7 +49,7 @@ func TestVariablesInValues(t *testing.T) {
 		if strings.Contains(c.want, "\n") || strings.Contains(c.text, "INHERITED") {
 			continue // docker has no value of many lines, and render no environment
 		}
-		text, faults := Render(f, lookup(secrets("S", secret)), Dialect{d: docker})
+		text, faults := quoted(f, lookup(secrets("S", secret)), Dialect{d: docker})
 		if !strings.HasSuffix(strings.TrimRight(string(text), "\r\n"), "="+c.want) {
 			t.Errorf("%q: %q %v", c.text, text, faults)
 		}
@@ -71,20 +75,33 @@ func TestVariablesAreBounded(t *testing.T) {
 	if sum > maxFilled+len(text) {
 		t.Errorf("%d bytes", sum)
 	}
-	if names := parse(t, []byte(text)).Unfilled(lookup(nil), Dialect{d: docker}); len(names) < 30 {
-		t.Errorf("told are only %v", names)
+	if told := full.TwoWays(Dialect{d: docker}); len(told) < 30 {
+		t.Errorf("told are only %v", told)
 	}
 }
 
-// python-dotenv fills ${NAME} in, takes $NAME for text, and gives "" for ${E:-x} and ${N-x}.
+// python-dotenv fills ${NAME} in, takes $NAME for text, and gives "" for ${E:-x}.
 func TestVariablesForPython(t *testing.T) {
-	f := parse(t, []byte("N=1\nE=\nV=a-$N\nW=a-${N}\nX=$HOME/x\nY=${E:-x}${N-x}\n"))
+	f := parse(t, []byte("N=1\nE=\nV=a-$N\nW=a-${N}\nX=$HOME/x\nY=${E:-x}\n"))
 	python := Dialect{d: python}
-	if text, faults := Render(f, lookup(nil), python); string(text) != "N=1\nE=\nV=a-1\nW=a-${N}\nX=$HOME/x\nY=x1\n" {
+	if text, faults := Render(f, lookup(nil), python); string(text) != "N=1\nE=\nV=a-1\nW=a-${N}\nX=$HOME/x\nY=x\n" {
 		t.Errorf("%s %v", text, faults)
 	}
-	if names := f.Unfilled(lookup(nil), python); !slices.Equal(names, []string{"X"}) {
+	full, _ := f.WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
+	if names := namesOf(full.TwoWays(python)); !slices.Equal(names, []string{"X"}) {
 		t.Errorf("told are %v", names)
+	}
+}
+
+// A $ behind a back-slash, as the pages about Next.js write a password hash, is a $ to every reader.
+func TestDollarsBehindBackSlashes(t *testing.T) {
+	f := parse(t, []byte("B=1\nP=pa\\$B\nH=\\$2b\\$10\\$x\n"))
+	for d, want := range map[*dialect]string{
+		next: "B=1\nP=pa\\$B\nH=\\$2b\\$10\\$x\n", sh: "B=1\nP=pa\\$B\nH=\\$2b\\$10\\$x\n", compose: "B=1\nP='pa$B'\nH='$2b$10$x'\n", docker: "B=1\nP=pa$B\nH=$2b$10$x\n",
+	} {
+		if text, faults := Render(f, lookup(nil), Dialect{d: d}); string(text) != want {
+			t.Errorf("%s: %s %v", d.name, text, faults)
+		}
 	}
 }
 
@@ -101,11 +118,27 @@ func TestHashesKeepTheirDollars(t *testing.T) {
 	}
 }
 
-func TestReplaced(t *testing.T) {
-	f := parse(t, []byte("N=1\nPASSWORD=pa$N\nQ='pa$N'\nH=$2b$10$N\nW=x${N}\nC=$(date)\n"))
-	for d, want := range map[*dialect][]string{sh: {"PASSWORD", "C"}, compose: {"PASSWORD", "C"}, node: nil, docker: nil, python: nil} {
-		if got := f.Replaced(Dialect{d: d}); !slices.Equal(got, want) {
-			t.Errorf("%s: %v", d.name, got)
+func namesOf(faults []dsv.Fault) (out []string) {
+	for _, f := range faults {
+		out = append(out, f.Name)
+	}
+	return out
+}
+
+// What the writer of a file may have meant in another way than the reader gets it.
+func TestLinesToTell(t *testing.T) {
+	f := parse(t, []byte("N=1\nPASSWORD=pa$N\nQ='pa$N'\nH=$2b$10$N\nW=x${N}\nC=$(date)\nS='x${N}'\nT=${N}-$NO\nD=\"C:\\temp\"\nF=a#b\nO=${N:+x}\nE=\"${N}\\t\"\nG=x y;z\nX=secret(S)&& export X\n"))
+	full, _ := f.WithVariables(lookup(secrets("S", "x")), func(string) (string, bool) { return "", false })
+	for d, want := range map[*dialect]string{
+		dialects[12]: "PASSWORD C S T D F O E X", // json, and run
+		docker:       "PASSWORD C S T D O E X", next: "PASSWORD C S T D F O E X", sh: "PASSWORD C T D E X", python: "PASSWORD C S T O E X", node: "PASSWORD C T D F O E X",
+	} {
+		told := full.TwoWays(Dialect{d: d})
+		if got := strings.Join(namesOf(told), " "); got != want {
+			t.Errorf("%s: %s", d.name, got)
+		}
+		if second := strings.Contains(told[0].Detail, "gets the second"); second != (d == sh) {
+			t.Errorf("%s: %s", d.name, told[0].Detail)
 		}
 	}
 }
@@ -114,7 +147,7 @@ func TestReplaced(t *testing.T) {
 // pa$word became pa.
 func TestNextKeepsSecrets(t *testing.T) {
 	f := parse(t, []byte("P=secret(S)\nU=\"x:${P}@h\"\nH='$2b$10$N9qo'\nN=${NO}\n"))
-	text, faults := Render(f, lookup(secrets("S", `pa$word\$x`)), Dialect{d: next})
+	text, faults := quoted(f, lookup(secrets("S", `pa$word\$x`)), Dialect{d: next})
 	if string(text) != `P='pa\$word\\$x'`+"\n"+`U='x:pa\$word\\$x@h'`+"\n"+`H='\$2b\$10\$N9qo'`+"\n"+`N='\${NO}'`+"\n" || len(faults) > 0 {
 		t.Errorf("%s %v", text, faults)
 	}

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"maps"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +14,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/wire"
 )
+
+// maxSoftware is the most bytes of a State's software.
+const maxSoftware = 128
 
 // delegate is what memberlist calls. Some of its methods run under memberlist's
 // lock, so none of them calls memberlist.
@@ -28,7 +29,9 @@ func (d *delegate) NodeMeta(int) []byte { return d.g.cfg.Incarnation[:] }
 
 // NotifyAlive refuses the alive messages of strangers.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
-	if !slices.Contains(d.g.cfg.Members, dsv.NodeID(n.Name)) || len(n.Meta) != len(dsv.Incarnation{}) {
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	if id := dsv.NodeID(n.Name); id != d.g.cfg.Self && d.g.members[id] == nil || len(n.Meta) != len(dsv.Incarnation{}) {
 		return errStranger
 	}
 	return nil
@@ -36,8 +39,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.about(n.Name, func(m *member) {
-		if !bytes.Equal(m.incarnation, n.Meta) {
-			m.process = newProcess(n.Meta)
+		if !bytes.Equal(m.said.GetIncarnation(), n.Meta) {
+			m.said = &wire.State{Incarnation: n.Meta}
 		}
 		m.addr, m.alive, m.seen = n.FullAddress(), true, time.Now()
 	})
@@ -66,18 +69,24 @@ func (d *delegate) about(name string, f func(*member)) {
 
 // NotifyMsg takes a State that another node has sent.
 func (d *delegate) NotifyMsg(b []byte) {
+	if b, err := d.g.seal.Open(nil, nil, b, nil); err == nil {
+		d.hear(b)
+	}
+}
+
+func (d *delegate) hear(b []byte) {
 	s := new(wire.State)
-	if wire.Unmarshal(b, s, maxPositions+maxChanges) != nil || !d.g.wellFormed(s) {
+	strange := func(r rune) bool { return r < ' ' || r > '~' }
+	if wire.Unmarshal(b, s, 0) != nil || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
 		return
 	}
 	d.about(s.Node, func(m *member) {
-		if m.seen.IsZero() || !bytes.Equal(m.incarnation, s.Incarnation) {
+		if s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation) {
 			return
 		}
-		if s.Counter > m.counter && m.alive {
+		if m.said = s; m.alive { // that it leaves may come late
 			m.seen = time.Now()
 		}
-		m.merge(s)
 	})
 }
 
@@ -85,14 +94,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState is this node's half of a push/pull.
-func (d *delegate) LocalState(bool) []byte {
-	d.g.mu.Lock()
-	defer d.g.mu.Unlock()
-	s := d.g.own.state(d.g.cfg.Self)
-	s.Positions = slices.Collect(maps.Values(d.g.own.positions))
-	s.Changes = slices.Collect(maps.Values(d.g.own.changes))
-	return wire.Marshal(s)
-}
+func (d *delegate) LocalState(bool) []byte { return d.g.state() }
 
 // MergeRemoteState takes the other's half.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }

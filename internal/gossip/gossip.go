@@ -2,6 +2,7 @@ package gossip
 
 import (
 	"context"
+	"crypto/cipher"
 	"errors"
 	"fmt"
 	"log"
@@ -20,7 +21,7 @@ import (
 
 const (
 	probeEvery   = time.Second // one other node is probed each
-	tellEvery    = 500 * time.Millisecond
+	tellEvery    = time.Second
 	rejoinEvery  = 5 * time.Second
 	pushPullTime = 2 * time.Second // limit of one exchange
 )
@@ -33,15 +34,16 @@ type Config struct {
 	Self        dsv.NodeID
 	Incarnation dsv.Incarnation // of this process
 	Software    string
-	Members     []dsv.NodeID // what is said of anybody else is dropped
-	Partitions  int          // of the log; likewise
+	Sealed      func() bool // asked each time that this node tells of itself
+	// Empty reports whether this node began with an empty disk, and does not have its shards yet. nil: never.
+	Empty func() bool
 	// Bind is the IP address and port to listen on, UDP and TCP.
 	Bind string
 	// Advertise is the host:port that others reach this node at; "" takes
 	// Bind's, or a private address of the machine if that is 0.0.0.0.
 	Advertise string
 	Key       dsv.Secret // 32 bytes, the same on all nodes
-	Join      []string   // host:port of others, asked until as many are alive
+	LogKey    dsv.Secret // seals what nodes say: only who has it, too, is believed
 	Transport Transport  // nil is UDP and TCP
 	Logger    *slog.Logger
 }
@@ -53,23 +55,44 @@ type Gossip struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 	ml   *memberlist.Memberlist // set by Start
+	seal cipher.AEAD            // of States; it has a random nonce
 
 	mu      sync.Mutex
-	own     *process
-	pending map[any]int // keys of own items, and in how many rounds each is still to be told
+	own     *wire.State
 	members map[dsv.NodeID]*member
+	join    []string // host:port of others, asked until as many are alive
 }
 
 // New makes a Gossip; nothing is opened before Start.
 func New(cfg Config) *Gossip {
-	g := &Gossip{cfg: cfg, own: newProcess(cfg.Incarnation[:]), pending: map[any]int{}, members: map[dsv.NodeID]*member{}}
-	for _, id := range cfg.Members {
-		if id != cfg.Self {
-			g.members[id] = &member{process: newProcess(nil)}
-		}
-	}
+	g := &Gossip{cfg: cfg, seal: newSeal(cfg.LogKey), members: map[dsv.NodeID]*member{},
+		own: &wire.State{Node: string(cfg.Self), Incarnation: cfg.Incarnation[:], Software: cfg.Software}}
 	g.ctx, g.stop = context.WithCancel(context.Background())
 	return g
+}
+
+// SetMembers says who the members are, and at which host:port to ask for them. What is said of
+// anybody else is dropped.
+func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	old := g.members
+	g.members, g.join = map[dsv.NodeID]*member{}, nil
+	for id, addr := range members {
+		if id == g.cfg.Self {
+			continue
+		}
+		if g.members[id] = old[id]; old[id] == nil {
+			g.members[id] = new(member)
+		}
+		g.join = append(g.join, addr)
+	}
+}
+
+func (g *Gossip) toJoin() []string {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.join
 }
 
 // Start opens the port and begins to spread and to join, until Close. The error
@@ -142,8 +165,8 @@ func (g *Gossip) joinLoop() {
 		case <-g.ctx.Done():
 			return
 		}
-		if len(g.alive()) < len(g.cfg.Join) {
-			for _, addr := range g.cfg.Join {
+		if join := g.toJoin(); len(g.alive()) < len(join) {
+			for _, addr := range join {
 				if _, err := g.ml.Join([]string{addr}); g.ctx.Err() != nil {
 					return
 				} else if err != nil {
@@ -155,15 +178,46 @@ func (g *Gossip) joinLoop() {
 	}
 }
 
+// state is what this node says of itself now.
+func (g *Gossip) state() []byte {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.own.Counter++
+	g.own.Sealed = g.cfg.Sealed()
+	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
+	return g.sealed(g.own)
+}
+
+func (g *Gossip) tell() {
+	b := g.state()
+	for _, to := range g.alive() {
+		if err := g.ml.SendToAddress(to, b); err != nil && g.ctx.Err() == nil {
+			g.cfg.Logger.Debug("gossip: send", "to", to.Name, "err", err)
+		}
+	}
+}
+
+func (g *Gossip) tellLoop() {
+	t := time.NewTicker(tellEvery)
+	defer t.Stop()
+	for {
+		select {
+		case <-t.C:
+			g.tell()
+		case <-g.ctx.Done():
+			return
+		}
+	}
+}
+
 // Leave tells the others that this node stops on purpose. It takes at most
 // limit. Call it after Start and before Close.
 func (g *Gossip) Leave(limit time.Duration) error {
 	g.mu.Lock()
-	g.own.counter++
-	g.own.leaving = true
-	b := wire.Marshal(g.own.state(g.cfg.Self))
+	g.own.Leaving = true
 	g.mu.Unlock()
-	g.tell([][]byte{b, b}) // one may be lost
+	g.tell()
+	g.tell() // one may be lost
 	return g.ml.Leave(limit)
 }
 

@@ -7,82 +7,36 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"google.golang.org/protobuf/testing/protocmp"
-
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
-var key = dsv.SecretOf(bytes.Repeat([]byte{7}, 32))
+var key, logKey = dsv.SecretOf(bytes.Repeat([]byte{7}, 32)), dsv.SecretOf(bytes.Repeat([]byte{9}, 32))
 
 type group struct {
 	t    *testing.T
 	net  *memnet.Net
 	ids  []dsv.NodeID
 	live map[dsv.NodeID]*Gossip
+	open sync.Map // ids that are not sealed
 	key  func(dsv.NodeID) dsv.Secret
 	log  *slog.Logger
 }
 
 func host(id dsv.NodeID) string { return "10.0.0." + string(id[1:]) }
 
-// local is what SetLocal takes.
-type local struct {
-	sealed    bool
-	positions []*wire.Position
-	changes   []*wire.Change
-}
-
-func localOf(id dsv.NodeID, offset int64) (l local) {
-	for p := range int64(12) {
-		l.positions = append(l.positions, &wire.Position{Partition: uint32(p), Offset: offset + p, DigestOffset: offset &^ 255, Digest: make([]byte, 32)})
-	}
-	for i := range int64(20) {
-		l.changes = append(l.changes, &wire.Change{Namespace: "team/" + string(id), Key: fmt.Sprint("KEY_", i), Version: uint64(i), ValidFromUs: 100 + i, Offset: offset + i})
-	}
-	return l
-}
-
-func (l local) set(g *Gossip) { g.SetLocal(l.sealed, l.positions, l.changes) }
-
-// knownBy reports whether another node knows all of it.
-func (l local) knownBy(g *Gossip, id dsv.NodeID) bool {
-	m := g.Member(id)
-	slices.SortFunc(m.Positions, func(a, b *wire.Position) int { return int(a.Partition) - int(b.Partition) })
-	if m.Sealed != l.sealed || m.Software != "dsv test" || cmp.Diff(l.positions, m.Positions, protocmp.Transform()) != "" {
-		return false
-	}
-	return !slices.ContainsFunc(l.changes, func(x *wire.Change) bool { return cmp.Diff(x, g.Newest(path(x)), protocmp.Transform()) != "" })
-}
-
-func path(x *wire.Change) dsv.Path {
-	p, err := dsv.ParsePath(x.Namespace, x.Key)
-	if err != nil {
-		panic(err)
-	}
-	return p
-}
-
 func (g *group) config(id dsv.NodeID) Config {
-	c := Config{Self: id, Incarnation: dsv.NewIncarnation(), Software: "dsv test", Members: g.ids, Partitions: 12, Bind: host(id) + ":7946", Key: g.key(id), Logger: g.log}
-	for _, x := range g.ids {
-		if x != id {
-			c.Join = append(c.Join, host(x)+":7946")
-		}
-	}
-	return c
+	return Config{Self: id, Incarnation: dsv.NewIncarnation(), Software: "dsv test", Bind: host(id) + ":7946", Key: g.key(id), LogKey: logKey, Logger: g.log,
+		Sealed: func() bool { _, open := g.open.Load(id); return !open }}
 }
 
-func (g *group) start(id dsv.NodeID, l local) {
+func (g *group) start(id dsv.NodeID) {
 	g.t.Helper()
 	c := g.config(id)
 	var err error
@@ -90,7 +44,11 @@ func (g *group) start(id dsv.NodeID, l local) {
 		g.t.Fatal(err)
 	}
 	x := New(c)
-	l.set(x)
+	members := map[dsv.NodeID]string{}
+	for _, m := range g.ids {
+		members[m] = host(m) + ":7946"
+	}
+	x.SetMembers(members)
 	if err := x.Start(g.t.Context()); err != nil {
 		g.t.Fatal(err)
 	}
@@ -147,22 +105,16 @@ func bubble(t *testing.T, n int, f func(t *testing.T, g *group)) {
 
 func TestConverge(t *testing.T) {
 	bubble(t, 5, func(t *testing.T, g *group) {
-		said := map[dsv.NodeID]local{}
 		for _, id := range g.ids {
-			said[id] = localOf(id, 1000)
-			said[id] = local{true, said[id].positions, said[id].changes}
-			g.start(id, said[id])
+			g.start(id)
 		}
-		all := func(at, about dsv.NodeID, m Member) bool {
-			return m.Status == Alive && said[about].knownBy(g.live[at], about)
+		all := func(_, about dsv.NodeID, m Member) bool {
+			_, open := g.open.Load(about)
+			return m.Status == Alive && m.Software == "dsv test" && m.Sealed == !open
 		}
 		g.within(15*time.Second, "what they began with", all)
-
-		said["n2"] = localOf("n2", 2000) // open now, and further
-		said["n2"].set(g.live["n2"])
+		g.open.Store(dsv.NodeID("n2"), true)
 		g.within(3*time.Second, "a change", all)
-
-		localOf("n2", 10).set(g.live["n2"]) // nothing goes back
 		time.Sleep(30 * time.Second)
 		g.within(0, "no change", all)
 	})
@@ -171,9 +123,9 @@ func TestConverge(t *testing.T) {
 func TestLeaveDieAndReturn(t *testing.T) {
 	bubble(t, 5, func(t *testing.T, g *group) {
 		for _, id := range g.ids {
-			g.start(id, localOf(id, 1000))
+			g.start(id)
 		}
-		g.within(15*time.Second, "all alive", alive)
+		g.within(15*time.Second, "all heard", func(_, _ dsv.NodeID, m Member) bool { return m.Status == Alive && m.Software != "" })
 
 		start := time.Now()
 		if err := g.live["n4"].Leave(time.Second); err != nil {
@@ -185,17 +137,14 @@ func TestLeaveDieAndReturn(t *testing.T) {
 		g.within(40*time.Second, "left and dead", func(_, about dsv.NodeID, m Member) bool {
 			return m.Status == map[dsv.NodeID]Status{"n1": Alive, "n2": Alive, "n3": Alive, "n4": Left, "n5": Dead}[about]
 		})
-		if m := g.live["n1"].Member("n5"); len(m.Positions) != 12 {
+		if m := g.live["n1"].Member("n5"); m.Software == "" {
 			t.Errorf("what the dead one said last is gone: %+v", m)
 		}
-
-		fresh := localOf("n5", 5) // a new process, far behind: the old one's offsets must not stand
-		g.start("n5", fresh)
-		g.start("n4", localOf("n4", 2000))
+		g.open.Store(dsv.NodeID("n5"), true)
+		g.start("n5")
+		g.start("n4")
 		g.within(20*time.Second, "back again", alive)
-		g.within(10*time.Second, "what the new process says", func(at, about dsv.NodeID, m Member) bool {
-			return about != "n5" || fresh.knownBy(g.live[at], about)
-		})
+		g.within(10*time.Second, "what the new process says", func(_, about dsv.NodeID, m Member) bool { return about != "n5" || !m.Sealed })
 	})
 }
 
@@ -204,7 +153,7 @@ func TestLeaveDieAndReturn(t *testing.T) {
 func TestCutAndHeal(t *testing.T) {
 	bubble(t, 5, func(t *testing.T, g *group) {
 		for _, id := range g.ids {
-			g.start(id, localOf(id, 1000))
+			g.start(id)
 		}
 		g.within(15*time.Second, "all alive", alive)
 		for _, id := range g.ids[1:] {
@@ -243,7 +192,7 @@ func TestWrongKeyNeverJoins(t *testing.T) {
 			return key
 		}
 		for _, id := range g.ids {
-			g.start(id, localOf(id, 1000))
+			g.start(id)
 		}
 		time.Sleep(2 * time.Minute)
 		g.within(0, "n3 stays outside", func(at, about dsv.NodeID, m Member) bool {
@@ -264,16 +213,15 @@ func TestWrongKeyNeverJoins(t *testing.T) {
 // The same over UDP and TCP on the loopback.
 func TestRealNetwork(t *testing.T) {
 	var nodes []*Gossip
-	ids := []dsv.NodeID{"n1", "n2"}
-	var join []string
-	for _, id := range ids {
-		x := New(Config{Self: id, Incarnation: dsv.NewIncarnation(), Software: "dsv test", Members: ids, Partitions: 12, Bind: "127.0.0.1:0", Key: key, Join: join, Logger: slog.New(slog.DiscardHandler)})
-		localOf(id, 1000).set(x)
+	members := map[dsv.NodeID]string{"n1": "127.0.0.1:1", "n2": "127.0.0.1:1"}
+	for _, id := range []dsv.NodeID{"n1", "n2"} {
+		x := New(Config{Self: id, Incarnation: dsv.NewIncarnation(), Software: "dsv test", Sealed: func() bool { return id == "n2" }, Bind: "127.0.0.1:0", Key: key, LogKey: logKey, Logger: slog.New(slog.DiscardHandler)})
+		x.SetMembers(members)
 		if err := x.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = x.Close() }()
-		nodes, join = append(nodes, x), append(join, x.ml.LocalNode().Address())
+		nodes, members[id] = append(nodes, x), x.ml.LocalNode().Address()
 	}
 	until := func(what string, ok func() bool) {
 		t.Helper()
@@ -288,11 +236,11 @@ func TestRealNetwork(t *testing.T) {
 		}
 	}
 	until("know each other", func() bool {
-		return localOf("n2", 1000).knownBy(nodes[0], "n2") && localOf("n1", 1000).knownBy(nodes[1], "n1")
+		return nodes[0].Member("n2").Sealed && nodes[1].Member("n1").Software != ""
 	})
 	var first net.Conn
 	for i := range maxStreams + 10 { // strangers who say nothing
-		c, err := net.Dial("tcp", join[0])
+		c, err := net.Dial("tcp", members["n1"])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -304,6 +252,19 @@ func TestRealNetwork(t *testing.T) {
 	_ = first.SetReadDeadline(time.Now().Add(pushPullTime / 2))
 	if _, err := first.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the first of too many connections is still open: %v", err)
+	}
+	// One who says much is cut off before it fills memory: nothing is decrypted before its end.
+	loud, err := net.Dial("tcp", members["n1"])
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer loud.Close()
+	const encrypted = 10
+	if _, err = loud.Write([]byte{encrypted, 1, 0, 0, 0}); err == nil { // 16 MiB follow
+		_, err = loud.Write(make([]byte, 16*maxStream-1))
+	}
+	if err == nil {
+		t.Error("16 MiB of a stranger were taken")
 	}
 	if err := nodes[1].Leave(5 * time.Second); err != nil {
 		t.Error(err)

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"errors"
 	"net"
 	"sync"
 
@@ -9,9 +10,11 @@ import (
 	"github.com/dsvault/dsv/internal/crowd"
 )
 
-// maxStreams is how many connections may be open that others made. A member needs one
-// every now and then.
-const maxStreams = 256
+// Limits of the connections that others make. A member needs one every now and then.
+const (
+	maxStreams = 16      // at a time
+	maxStream  = 1 << 20 // bytes that come over one; a list of 255 members has less than half of it
+)
 
 // transport is that of memberlist, which alone takes connections without end from anybody.
 type transport struct {
@@ -45,7 +48,7 @@ func (t *transport) admit() {
 			from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 			t.crowd.Enter(conn, from, maxStreams)
 			select {
-			case t.streams <- &stream{conn, &t.crowd}:
+			case t.streams <- &stream{conn, &t.crowd, maxStream}:
 			case <-t.closing:
 				_ = conn.Close()
 			}
@@ -72,6 +75,18 @@ func (t *transport) Shutdown() (err error) {
 type stream struct {
 	net.Conn
 	crowd *crowd.Crowd
+	left  int // bytes
+}
+
+var errLong = errors.New("more than a member says")
+
+func (s *stream) Read(b []byte) (int, error) {
+	if s.left == 0 {
+		return 0, errLong
+	}
+	n, err := s.Conn.Read(b[:min(len(b), s.left)])
+	s.left -= n
+	return n, err
 }
 
 func (s *stream) Close() error {

@@ -142,7 +142,7 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 }
 
 // Save writes the CA into an existing directory and replaces one that is there. If it is cut
-// short, LoadCA finds the CA from before, with the new one as another that is trusted.
+// short, LoadCA finds one of the two.
 func (ca *CA) Save(dir string) error {
 	der, err := x509.MarshalPKCS8PrivateKey(ca.key)
 	if err != nil {
@@ -150,10 +150,7 @@ func (ca *CA) Save(dir string) error {
 	}
 	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	defer clear(key)
-	if err := WriteWhole(filepath.Join(dir, CACertFile), ca.PEM(), 0o644); err != nil {
-		return err
-	}
-	return WriteWhole(filepath.Join(dir, CAKeyFile), key, 0o600)
+	return writePair(filepath.Join(dir, CACertFile), ca.PEM(), filepath.Join(dir, CAKeyFile), key)
 }
 
 // LoadCA reads what Save wrote and checks that the parts fit.

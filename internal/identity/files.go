@@ -17,6 +17,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // KeySize is the length of a shared key in bytes.
@@ -78,9 +79,18 @@ func ReadPasswordFile(path string) (dsv.Secret, error) {
 
 // WriteFiles writes the three files of an identity (each PEM), the key with mode 0600, and
 // replaces those that are there. Who reads them meanwhile, or after a crash, finds one of the
-// two identities whole: until the new certificate is there, the key file has both keys.
+// two identities whole.
 func WriteFiles(f Files, ca, cert, key []byte) error {
-	old, _ := os.ReadFile(f.Key)
+	if err := WriteWhole(f.CA, ca, 0o644); err != nil {
+		return err
+	}
+	return writePair(f.Cert, cert, f.Key, key)
+}
+
+// writePair replaces a certificate and its key. Until the new certificate is there, the key
+// file has both keys.
+func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
+	old, _ := os.ReadFile(keyPath)
 	defer clear(old)
 	both := slices.Concat(key, old)
 	defer clear(both)
@@ -88,7 +98,7 @@ func WriteFiles(f Files, ca, cert, key []byte) error {
 		path string
 		data []byte
 		mode fs.FileMode
-	}{{f.CA, ca, 0o644}, {f.Key, both, 0o600}, {f.Cert, cert, 0o644}, {f.Key, key, 0o600}} {
+	}{{keyPath, both, 0o600}, {certPath, cert, 0o644}, {keyPath, key, 0o600}} {
 		if err := WriteWhole(w.path, w.data, w.mode); err != nil {
 			return err
 		}
@@ -101,7 +111,7 @@ func WriteFiles(f Files, ca, cert, key []byte) error {
 func WriteWhole(path string, data []byte, mode fs.FileMode) error {
 	err := renameio.WriteFile(path, data, mode, renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
 	if err == nil {
-		err = syncDir(filepath.Dir(path))
+		err = disk.SyncDir(filepath.Dir(path))
 	}
 	return cannotWrite(path, err)
 }
@@ -114,7 +124,7 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	}
 	_, err = f.Write(data)
 	if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
-		err = syncDir(filepath.Dir(path))
+		err = disk.SyncDir(filepath.Dir(path))
 	}
 	if err != nil {
 		_ = os.Remove(path)
@@ -131,14 +141,6 @@ func cannotWrite(path string, err error) error {
 		err = p.Err
 	}
 	return fmt.Errorf("%s cannot be written: %w", path, err)
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }
 
 func readFile(what, path string, private bool) ([]byte, error) {

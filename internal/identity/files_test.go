@@ -2,6 +2,7 @@ package identity
 
 import (
 	"encoding/base64"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -47,6 +48,23 @@ func TestCASaveLoad(t *testing.T) {
 	}
 	if _, err := Load(issueFiles(t, again, ca, RoleNode, "n1", time.Hour)); err != nil {
 		t.Errorf("issued after a reload: %v", err)
+	}
+	next, err := ca.Successor(time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key := filepath.Join(dir, CAKeyFile)
+	if err := errors.Join(os.Rename(key, key+".kept"), os.MkdirAll(filepath.Join(key, "no file"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if next.Save(dir) == nil {
+		t.Error("a key was written over a folder")
+	}
+	if err := errors.Join(os.RemoveAll(key), os.Rename(key+".kept", key)); err != nil {
+		t.Fatal(err)
+	}
+	if old, err := LoadCA(dir); err != nil || !old.Alone() {
+		t.Errorf("a successor without its key is trusted, %v", err)
 	}
 	if _, _, err := ca.Issue(RoleNode, "N 1", nil, time.Hour); err == nil {
 		t.Error("a bad name was issued")

@@ -19,17 +19,16 @@ const (
 	RoleNode     Role = "node"
 	RoleKeeper   Role = "keeper"
 	RoleOperator Role = "operator"
-	RoleServer   Role = "api" // a process that only serves the HTTP API (a node's own certificate serves it too)
 	RoleBroker   Role = "broker"
 )
 
-var roles = []Role{RoleNode, RoleKeeper, RoleOperator, RoleServer, RoleBroker}
+var roles = []Role{RoleNode, RoleKeeper, RoleOperator, RoleBroker}
 
 // Why a peer is refused. Errors of handshakes and of PeerID wrap one of these.
 var (
 	ErrNoCertificate = errors.New("identity: the peer showed no certificate")
 	ErrNoID          = errors.New("identity: the certificate carries no single DSV SPIFFE ID")
-	ErrUntrusted     = errors.New("identity: the certificate is not of our CA")
+	ErrUntrusted     = errors.New("identity: the certificate is not trusted")
 	ErrWrongPeer     = errors.New("identity: the peer is another one than wanted")
 	ErrNotAllowed    = errors.New("identity: the peer is not allowed here")
 )
@@ -54,7 +53,7 @@ func NewID(trustDomain, cluster string, role Role, name string) (ID, error) {
 		return ID{}, dsv.Invalid("cluster", "is not 1 to 63 characters of [a-z0-9-]")
 	}
 	if !slices.Contains(roles, role) {
-		return ID{}, dsv.Invalid("role", "is not node, keeper, operator, api or broker")
+		return ID{}, dsv.Invalid("role", "is not node, keeper, operator or broker")
 	}
 	if _, err := dsv.ParseNodeID(name); err != nil {
 		return ID{}, dsv.Invalid("name", "is not 1 to 64 characters of [a-z0-9-]")

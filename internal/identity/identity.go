@@ -11,9 +11,15 @@ import (
 	"time"
 )
 
-// Files are the paths of an identity: the CA's certificate, the process's own
-// certificate (with intermediates, leaf first) and its private key.
-type Files struct{ CA, Cert, Key string }
+// Files are the paths of an identity.
+type Files struct {
+	// Certificate of the CA, PEM.
+	CA string `yaml:"ca,omitempty"`
+	// Certificate, PEM, leaf first.
+	Cert string `yaml:"cert,omitempty"`
+	// Private key, PEM, mode 0600.
+	Key string `yaml:"key,omitempty"`
+}
 
 // Identity is who this process is and which authorities it trusts. The ID never
 // changes; certificate, key and authorities do while Watch runs, and the TLS

@@ -21,7 +21,9 @@ const (
 	// for less than three times as long, in the last third of its life.
 	warnBefore = 30 * 24 * time.Hour
 
-	lookEvery  = 5 * time.Second  // at the files
+	// LookEvery is how often files are looked at that may have changed.
+	LookEvery = 5 * time.Second
+
 	forgetSeen = 10 * time.Minute // a peer whose certificate was not checked since
 )
 
@@ -92,7 +94,7 @@ func (s *source) replace(own, id ID, m *material) (bool, error) {
 // Watch looks at the files every 5 s and reloads them when they change, until ctx
 // ends. It warns of certificates that end soon or have ended: each day and each hour.
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
-	t := time.NewTicker(lookEvery)
+	t := time.NewTicker(LookEvery)
 	defer t.Stop()
 	var last, told string // faults
 	warned := map[string]time.Time{}

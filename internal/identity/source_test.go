@@ -84,7 +84,7 @@ func TestReloadRefuses(t *testing.T) {
 		{"half of two authorities", short, "is cut off after 1 certificates"},
 		{"the key from before", oldKey, "is not the key of certificate"},
 		{"another node", issueFiles(t, ca, ca, RoleNode, "n3", time.Hour), "this process is spiffe://vault/dsv/vault/node/n1"},
-		{"an authority without the certificate", issueFiles(t, ca, other, RoleNode, "n1", time.Hour), "not of our CA"},
+		{"an authority without the certificate", issueFiles(t, ca, other, RoleNode, "n1", time.Hour), "not trusted"},
 		{"ended", issueFiles(t, ca, ca, RoleNode, "n1", -time.Minute), "before the one in use"},
 	} {
 		put(t, f, c.f)
@@ -191,7 +191,7 @@ func TestWatch(t *testing.T) {
 			t.Errorf("told %d times of the wrong files:\n%s", n, &log)
 		}
 		put(t, f, issueFiles(t, ca, ca, RoleNode, "n1", 2*time.Hour))
-		time.Sleep(lookEvery)
+		time.Sleep(LookEvery)
 		if n := said("are in use"); n != 1 || own.Ends()[0].Warning() != "" {
 			t.Errorf("new files are not in use:\n%s", &log)
 		}

@@ -109,7 +109,7 @@ func PeerID(cs *tls.ConnectionState) (ID, error) {
 // HTTPServerTLS is the server side of the public HTTP API. It asks for no client
 // certificate: callers show a token.
 func (i *Identity) HTTPServerTLS() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: i.show, NextProtos: []string{"h2", "http/1.1"}}
+	return &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: i.show, NextProtos: []string{"http/1.1"}}
 }
 
 // HTTPClientTLS is the client side of the public HTTP API: host names are

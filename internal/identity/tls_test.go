@@ -274,7 +274,7 @@ func TestLoadRefuses(t *testing.T) {
 		{"ended", issueFiles(t, ca, ca, RoleOperator, "alice", -time.Minute), []string{"ended at"}},
 		{"ended long ago", issueFiles(t, ca, ca, RoleNode, "n1", -Grace-time.Minute), []string{"ended at"}},
 		{"no SPIFFE ID", Files{good.CA, filepath.Join(caDir, CACertFile), filepath.Join(caDir, CAKeyFile)}, []string{"no single DSV SPIFFE ID"}},
-		{"other CA", issueFiles(t, ca, other, RoleNode, "n1", time.Hour), []string{"not of our CA"}},
+		{"other CA", issueFiles(t, ca, other, RoleNode, "n1", time.Hour), []string{"not trusted"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, err := Load(c.f)
@@ -321,7 +321,7 @@ func TestFromPEM(t *testing.T) {
 		{"nothing", nil, nil, nil, "no PEM certificate"},
 		{"no key", ca.PEM(), cert, cert, "no usable key"},
 		{"key of another", ca.PEM(), cert, foreignKey, "is not the key of certificate"},
-		{"other CA", other.PEM(), cert, key, "not of our CA"},
+		{"other CA", other.PEM(), cert, key, "not trusted"},
 	} {
 		if _, err := FromPEM(c.ca, c.cert, c.key); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)

@@ -76,6 +76,38 @@ func TestBootstrapGivesUp(t *testing.T) {
 	}
 }
 
+// restless is a keeper's answer that tells of another claim each time.
+type restless struct {
+	http.ResponseWriter
+	claimed uint64
+}
+
+func (a restless) WriteHeader(status int) {
+	a.Header().Set(headClaimed, fmt.Sprint(a.claimed))
+	a.ResponseWriter.WriteHeader(status)
+}
+
+// A keeper that lies about another process does not hold a new node up for ever.
+func TestBootstrapBesideAnInventedOne(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		var asked atomic.Uint64
+		w.wrap = func(_ dsv.NodeID, h http.Handler) http.Handler {
+			return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodGet {
+					rw = restless{rw, asked.Add(1)}
+				}
+				h.ServeHTTP(rw, r)
+			})
+		}
+		w.restart(1)
+		time.AfterFunc(time.Hour, w.k[0].stop) // else it would never end
+		if took, err := w.bootstrap(); err != nil || took > time.Minute {
+			t.Errorf("%v after %v", err, took)
+		}
+	})
+}
+
 // A keeper that comes up late is reached by the next attempt.
 func TestBootstrapReachesLateKeepers(t *testing.T) {
 	bubble(t, func(t *testing.T) {

@@ -42,7 +42,8 @@ func sound(views []view) bool {
 }
 
 // patient reports whether no other process is making a key: none has touched a
-// keeper, or what an earlier one left has not changed for three attempts.
+// keeper, or what an earlier one left has not changed for three attempts. A key is
+// made in less than Limits.Timeout: what still changes then is a keeper that lies.
 func (o *obtain) patient(views []view) bool {
 	state, untouched, newest := "", true, uint64(0)
 	for _, v := range views {
@@ -52,11 +53,12 @@ func (o *obtain) patient(views []view) bool {
 	}
 	if state != o.quiet {
 		o.quiet, o.since = state, time.Now()
-		if !untouched {
+		if !untouched && o.first.IsZero() {
+			o.first = o.since
 			o.log.Info("another process of this node is making its root key, or was cut short: waiting for it", "process", maker(views, newest))
 		}
 	}
-	return untouched || time.Since(o.since) >= 3*o.cfg.Bootstrap.attempt()
+	return untouched || time.Since(o.since) >= 3*o.cfg.Bootstrap.attempt() || time.Since(o.first) >= o.cfg.Bootstrap.Timeout
 }
 
 // newWord is a random word for claims, of at most 64 characters. It begins with the

@@ -83,6 +83,7 @@ type obtain struct {
 
 	quiet string    // the partial state seen last, see patient
 	since time.Time // when it was first seen
+	first time.Time // when the first one was
 	try   attempts
 }
 

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -9,44 +10,46 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Errors of Apply besides those of the store. Each stops the partition.
+// Errors of Apply besides those of the store, and ErrTooOld. Each stops the partition.
 var (
 	ErrGap    = errors.New("meta: a record is missing")
 	ErrBroken = errors.New("meta: the metadata contradict themselves")
 )
 
 // MaxStep is the most that one record moves E, in microseconds. It is shorter than
-// every deadline on E (MaxSkew and dsv.DefaultTTLMicros are 10 s), so one record
-// after a quiet hour, or after a jump of the broker's clock, expires nothing that
-// is new.
+// the life of a transaction (MaxSkew), so one record after a quiet hour, or after a jump
+// of the broker's clock, ends nothing that is new.
 const MaxStep = 5 * dsv.MicrosPerSecond
 
-// MaxSkew is the greatest distance between E and the T0 of a valid PREPARE, in
-// microseconds.
+// MaxSkew is how long after its T0 a transaction can commit, in microseconds of E. Holders
+// also refuse a T0 that is further ahead.
 const MaxSkew = 10 * dsv.MicrosPerSecond
 
 const (
 	keepFor   = 24 * 3600 * dsv.MicrosPerSecond // outcomes are kept until E > T0 + keepFor
-	maxAppend = 1 << 62                         // the greatest append time, µs
+	maxAppend = 1 << 57                         // the greatest append time, µs; JSON has no form for years above 9999
 )
+
+// AppendTime is the time that a record counts with: a broker can say any.
+func AppendTime(said int64) int64 { return min(max(said, 0), maxAppend) }
 
 // Input is one record as it lies in the log.
 type Input struct {
-	Partition   dsv.Partition
-	Offset      int64
-	AppendTime  int64 // the broker's, µs
-	Incarnation dsv.Incarnation
-	Record      *metapb.Record // nil: it cannot be read, and is void
+	Partition  dsv.Partition
+	Offset     int64
+	AppendTime int64          // the broker's, µs
+	Record     *metapb.Record // nil: it cannot be read, and is void
+	Commit     *Commit        // of a COMMIT, if it was read already
 }
 
 // Effects are what a record did. Slices are the caller's.
 type Effects struct {
-	Head      Head       // after the record
-	Void      string     // why the record had no effect; "" if it had one
-	Prepared  *dsv.TxID  // the transaction that became pending
-	Decisions []Decision // expired ones first, by deadline; then the record's own
-	Join      *Join      // a store id came into force
-	Config    *Config    // the partition was configured
+	Head    Head      // after the record
+	Void    string    // why the record had no effect; "" if it had one
+	Decided *Decision // a transaction committed or was rejected
+	Join    *Join     // a store id came into force
+	Config  *Config   // the partition was configured
+	Before  Config    // and this was in force before that, the zero Config if nothing was
 }
 
 // Join says that a node's store is now StoreID. Replaces is the id before, zero for
@@ -64,6 +67,10 @@ type Head struct {
 	Void       uint64   // how many records had no effect
 	Digest     [32]byte // state digest, all rows and this head; zero before the first record
 	Configured bool
+	// Owners is the offset of the newest change of owners, 0 before one: a CONFIG after the first,
+	// or a JOIN that replaces a store whose directory is lost.
+	Owners int64
+	At     int64 // append time of the newest applied record, µs; 0 if it has none that could be true
 }
 
 // ReadHead returns the head of a partition.
@@ -85,7 +92,8 @@ func (m *machine) headNow() Head {
 	sum.add(m.sum)
 	return Head{
 		Partition: p, Offset: h.GetOffset(), T: h.GetTUs(), E: h.GetEUs(),
-		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(),
+		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), Owners: h.GetOwnersOffset(),
+		At: h.GetLastAppendUs() % maxAppend,
 	}
 }
 
@@ -109,12 +117,12 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	if err != nil {
 		return Effects{}, err
 	}
-	if in.Offset != m.head.GetOffset()+1 || in.Offset < 0 {
+	if !Follows(m.head.GetOffset(), in.Offset) {
 		return Effects{}, fmt.Errorf("%w: partition %d has %d, got %d", ErrGap, in.Partition, m.head.GetOffset(), in.Offset)
 	}
-	m.in, m.eff, m.cleanups = in, Effects{}, cleanupsPerRecord
+	m.in, m.eff = in, Effects{}
 	m.advance()
-	for _, step := range [...]func() error{m.expire, m.sweep, m.applyBody} {
+	for _, step := range [...]func() error{m.sweep, m.applyBody} {
 		if err := step(); err != nil {
 			return Effects{}, err
 		}
@@ -125,6 +133,10 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	m.eff.Head = m.headNow()
 	return m.eff, nil
 }
+
+// Follows reports whether a record at a place can be the next one behind another place: nothing is
+// between them, or it begins a log that was made anew.
+func Follows(before, at int64) bool { return at == before+1 || at > before && at%dsv.LogPlaces == 0 }
 
 // machine returns the state of a partition in this run, and reads its head when
 // it is first needed.
@@ -155,7 +167,7 @@ func (r *Run) Flush() error {
 
 // advance moves position and clocks.
 func (m *machine) advance() {
-	h, at := m.head, min(max(m.in.AppendTime, 0), maxAppend)
+	h, at := m.head, AppendTime(m.in.AppendTime)
 	if h.GetOffset() >= 0 {
 		h.EUs += min(max(at-h.GetLastAppendUs(), 0), MaxStep)
 	}
@@ -171,26 +183,30 @@ func (m *machine) applyBody() error {
 	if rec == nil {
 		return m.void(VoidUnreadable)
 	}
-	if rec.GetVersion() != RecordVersion {
-		return m.void(VoidVersion)
-	}
 	if c, ok := rec.GetBody().(*metapb.Record_Config); ok {
 		return m.applyConfig(c.Config)
 	}
 	if !m.head.GetConfigured() {
 		return m.void(VoidUnconfigured)
 	}
+	if v := rec.GetVersion(); v != 1 {
+		if c, err := m.config(); err != nil || v < 1 || v > c.Level {
+			return cmp.Or(err, m.void(VoidVersion))
+		}
+	}
 	switch b := rec.GetBody().(type) {
-	case *metapb.Record_Prepare:
-		return m.prepare(b.Prepare)
 	case *metapb.Record_Commit:
 		return m.commit(b.Commit)
-	case *metapb.Record_Abort:
-		return m.abort(b.Abort)
 	case *metapb.Record_Join:
 		return m.join(b.Join)
-	case *metapb.Record_Tick, *metapb.Record_Checkpoint:
+	case *metapb.Record_Tick:
 		return nil
+	case *metapb.Record_Mark:
+		return m.mark(b.Mark)
+	case *metapb.Record_Confirm:
+		return m.confirm(b.Confirm)
+	case *metapb.Record_State:
+		return m.state(b.State)
 	}
 	return m.void(VoidKind)
 }

@@ -8,10 +8,9 @@ import (
 )
 
 // change writes what a committed transaction changes. It adds one result for each
-// operation to out, and returns the share sets that each operation removed.
-func (m *machine) change(t *pending, states []*opState, out *metapb.TxRow) ([][]GoneSet, error) {
+// operation to out.
+func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) error {
 	out.State = metapb.TxState_COMMITTED
-	gone := make([][]GoneSet, len(states))
 	for i, s := range states {
 		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind()}
 		var err error
@@ -23,22 +22,24 @@ func (m *machine) change(t *pending, states []*opState, out *metapb.TxRow) ([][]
 		case metapb.OpKind_UNDELETE:
 			err = m.reopen(s, res)
 		case metapb.OpKind_DESTROY:
-			gone[i], err = m.destroy(s, res)
-		case metapb.OpKind_REPAIR:
-			gone[i], err = m.repair(t, s, i, res)
+			err = m.destroy(s, res)
+		case metapb.OpKind_KEEP:
+			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
+			out.Results = append(out.Results, res)
+			continue
 		default:
 			err = fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		s.secret.row.ChangedOffset = m.in.Offset
 		if err := m.put(s.secret.key, s.secret.old, s.secret.row); err != nil {
-			return nil, err
+			return err
 		}
 		out.Results = append(out.Results, res)
 	}
-	return gone, nil
+	return nil
 }
 
 // boundary returns the time at which an interval of the secret begins or ends now.
@@ -48,8 +49,8 @@ func (m *machine) boundary(s *opState) int64 {
 
 // addVersion adds the next version. The interval of the one before ends where the new
 // one begins.
-func (m *machine) addVersion(t *pending, s *opState, i int, res *metapb.OpResult) error {
-	from, p, row := m.boundary(s), t.row.GetPrepare(), s.secret.row
+func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
+	from, p, row := m.boundary(s), t.Msg, s.secret.row
 	if row.GetLive() {
 		if err := m.closeAt(s, nil, from); err != nil {
 			return err
@@ -59,7 +60,7 @@ func (m *machine) addVersion(t *pending, s *opState, i int, res *metapb.OpResult
 	row.Live, row.BoundaryUs = true, from
 	res.Version, res.ValidFromUs = row.GetLastVersion(), from
 	return m.put(versionKey(m.p, s.path, row.GetLastVersion()), nil, &metapb.VersionRow{
-		ShareSet:        dsv.ShareSet{Tx: t.id, Op: uint16(i)}.Bytes(),
+		ShareSet:        dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}.Bytes(),
 		Interval:        &metapb.Interval{FromUs: from},
 		RequestedAtUs:   p.GetRequestedAtUs(),
 		Author:          p.GetCaller(),
@@ -67,7 +68,7 @@ func (m *machine) addVersion(t *pending, s *opState, i int, res *metapb.OpResult
 		Digests:         s.op.GetDigests(),
 		CommittedOffset: m.in.Offset,
 		ShareSetEUs:     m.head.GetEUs(),
-		Acks:            t.acks,
+		Holders:         t.acked,
 		CommittedAtUs:   m.head.GetTUs(),
 	})
 }
@@ -114,43 +115,35 @@ func (m *machine) reopen(s *opState, res *metapb.OpResult) error {
 	return m.put(v.key, v.old, v.row)
 }
 
-// destroy marks versions as destroyed. They keep their intervals, but not their
-// digests and acknowledgements. If the live version is one of them, its interval ends.
-func (m *machine) destroy(s *opState, res *metapb.OpResult) ([]GoneSet, error) {
-	last := s.secret.row.GetLastVersion()
-	res.Version = last
-	if named := s.op.GetVersions(); len(named) > 0 {
-		res.Version = named[len(named)-1]
+// destroy marks versions as destroyed: one number in the secret's row for all of them, or a mark
+// in the row of each that is named. These lose their digests and acknowledgements. If the live
+// version is one of them, its interval ends.
+func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
+	row := s.secret.row
+	res.Version = row.GetLastVersion()
+	if s.op.GetAll() {
+		s.goneAfter, row.DestroyedTo = row.GetDestroyedTo(), row.GetLastVersion()
+		if row.GetLive() {
+			return m.closeLive(s, nil, res)
+		}
+		return nil
 	}
-	gone := make([]GoneSet, 0, len(s.toDestroy))
+	res.Version = s.op.GetVersions()[len(s.op.GetVersions())-1]
 	for _, v := range s.toDestroy {
 		set, err := dsv.ShareSetFromBytes(v.row.GetShareSet())
 		if err != nil {
-			return nil, corrupt(v.key, err)
+			return corrupt(v.key, err)
 		}
-		gone = append(gone, GoneSet{s.path, v.n, set})
-		v.row.Destroyed, v.row.Digests, v.row.Acks = true, nil, nil
-		if v.n == last && s.secret.row.GetLive() {
-			if err := m.closeLive(s, v, res); err != nil {
-				return nil, err
-			}
-		} else if err := m.put(v.key, v.old, v.row); err != nil {
-			return nil, err
+		s.gone = append(s.gone, GoneSet{s.path, v.n, set})
+		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil
+		if v.n == row.GetLastVersion() && row.GetLive() {
+			err = m.closeLive(s, v, res)
+		} else {
+			err = m.put(v.key, v.old, v.row)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return gone, nil
-}
-
-// repair gives a version the share set of this transaction. Number, intervals, author
-// and size stay.
-func (m *machine) repair(t *pending, s *opState, i int, res *metapb.OpResult) ([]GoneSet, error) {
-	v := s.target
-	from, err := dsv.ShareSetFromBytes(v.row.GetShareSet())
-	if err != nil {
-		return nil, corrupt(v.key, err)
-	}
-	v.row.ShareSet = dsv.ShareSet{Tx: t.id, Op: uint16(i)}.Bytes()
-	v.row.Digests, v.row.Acks, v.row.ShareSetEUs = s.op.GetDigests(), t.acks, m.head.GetEUs()
-	res.Version = v.n
-	return []GoneSet{{s.path, v.n, from}}, m.put(v.key, v.old, v.row)
+	return nil
 }

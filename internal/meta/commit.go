@@ -2,66 +2,96 @@ package meta
 
 import (
 	"cmp"
+	"crypto/ed25519"
+	"encoding/binary"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 )
 
 // CodeDuplicate rejects a transaction whose idempotency key already has an outcome,
 // of the same request. TxStatus.DuplicateOf names the transaction that answers it.
 const CodeDuplicate dsv.Code = "duplicate"
 
-// pending is a pending transaction that is about to be decided.
-type pending struct {
-	id   dsv.TxID
-	key  []byte // of its row
-	old  []byte // its row as it was read
-	row  *metapb.TxRow
-	ns   dsv.Namespace
-	acks []*metapb.Ack // those that count, by rank
+// preimageSize is the length of Commit.Preimage in bytes.
+const preimageSize = 32
+
+// Commit is a COMMIT as it was read, without the acknowledgements that are not well signed.
+type Commit struct {
+	*Prepare
+	preimage []byte
+	acks     []*metapb.Ack // by rank
 }
 
-// findPending returns the pending transaction that a COMMIT or ABORT is about,
-// or the reason why the record is void.
-func (m *machine) findPending(txid []byte) (*pending, string, error) {
-	id, err := dsv.TxIDFromBytes(txid)
-	if err != nil {
-		return nil, VoidMalformed, nil
-	}
-	if id.Partition != m.p {
-		return nil, VoidPartition, nil
-	}
-	t, err := m.loadPending(id)
-	if err != nil {
-		return nil, "", err
-	}
-	if t == nil || hasExpired(t.row, m.head.GetEUs()) {
-		return nil, VoidNotPending, nil
-	}
-	if string(t.row.GetIncarnation()) != string(m.in.Incarnation[:]) {
-		return nil, VoidCoordinator, nil
-	}
-	return t, "", nil
+// Root is the root of a tree of acknowledgements that a store has signed.
+type Root struct {
+	Store     dsv.StoreID
+	Size      uint32
+	Hash      [32]byte
+	Signature [ed25519.SignatureSize]byte
 }
 
-// loadPending returns nil for a transaction that is not pending.
-func (m *machine) loadPending(id dsv.TxID) (*pending, error) {
-	t := &pending{id: id, key: txKey(id), row: new(metapb.TxRow)}
-	var err error
-	t.old, err = get(m.tx, t.key, t.row)
-	if err != nil || t.old == nil || t.row.GetState() != metapb.TxState_PENDING {
-		return nil, err
+// Signed reports whether the store signed it.
+func (r Root) Signed(cluster string) bool {
+	return proof.Verify(r.Store[:], r.Signature[:], proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(r.Size)), r.Hash[:])
+}
+
+// Acknowledge returns what a store acknowledges PREPAREs with, by their SHA-256: one signature
+// for all. The ranks are left to the coordinator.
+func Acknowledge(cluster string, s proof.Store, prepares ...[32]byte) []*metapb.Ack {
+	size := uint32(len(prepares))
+	root, paths := proof.Tree(prepares)
+	signature := proof.Sign(s.Sign, proof.Stage, cluster, binary.BigEndian.AppendUint64(nil, uint64(size)), root[:])
+	out := make([]*metapb.Ack, size)
+	for i := range out {
+		out[i] = &metapb.Ack{StoreId: s.ID[:], Index: uint32(i), Size: size, Path: paths[i], Signature: signature}
 	}
-	if t.ns, err = dsv.ParseNamespace(t.row.GetPrepare().GetNamespace()); err != nil {
-		return nil, corrupt(t.key, err)
+	return out
+}
+
+// RootOf returns the root that an acknowledgement of a PREPARE leads to, false if it is
+// malformed.
+func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
+	if len(a.GetStoreId()) != len(r.Store) || len(a.GetSignature()) != len(r.Signature) {
+		return r, false
 	}
-	return t, nil
+	r.Size, r.Store, r.Signature = a.GetSize(), dsv.StoreID(a.GetStoreId()), [ed25519.SignatureSize]byte(a.GetSignature())
+	r.Hash, ok = proof.RootOf(prepare, a.GetIndex(), a.GetSize(), a.GetPath())
+	return r, ok
+}
+
+// ReadCommit reads a COMMIT. signed must be Root.Signed, or remember what that said: one root
+// stands under many acknowledgements.
+func ReadCommit(c *metapb.Commit, signed func(Root) bool) *Commit {
+	out := &Commit{Prepare: ReadPrepare(c.GetPrepare()), preimage: c.GetPreimage()}
+	for i, a := range c.GetAcks() {
+		if i > 0 && a.GetHolder() <= c.GetAcks()[i-1].GetHolder() || a.GetHolder() >= maxMembers {
+			out.void = cmp.Or(out.void, VoidMalformed)
+		}
+	}
+	if out.void != "" {
+		return out
+	}
+	for _, a := range c.GetAcks() {
+		if root, ok := RootOf(a, out.Digest); ok && signed(root) {
+			out.acks = append(out.acks, a)
+		}
+	}
+	return out
+}
+
+// transaction is one that is about to be decided.
+type transaction struct {
+	*Prepare
+	config *Config  // in force
+	acked  []uint32 // ranks whose acknowledgements count
 }
 
 // commit applies a COMMIT. It is void, or commits or rejects the transaction.
 func (m *machine) commit(c *metapb.Commit) error {
-	t, reason, err := m.findPending(c.GetTxid())
+	t, reason, err := m.readCommit(c)
 	if err != nil {
 		return err
 	}
@@ -72,13 +102,6 @@ func (m *machine) commit(c *metapb.Commit) error {
 	if done, err := m.answered(t, out); err != nil || done {
 		return m.finish(t, out, nil, err)
 	}
-	if t.acks, err = m.countAcks(t, c.GetAcks()); err != nil {
-		return err
-	}
-	if len(t.acks) < int(t.row.GetPrepare().GetW()) {
-		reject(out, dsv.CodeWriteQuorum, 0)
-		return m.finish(t, out, nil, nil)
-	}
 	states, code, failed, err := m.preconditions(t)
 	if err != nil {
 		return err
@@ -87,8 +110,43 @@ func (m *machine) commit(c *metapb.Commit) error {
 		reject(out, code, failed)
 		return m.finish(t, out, nil, nil)
 	}
-	gone, err := m.change(t, states, out)
-	return m.finish(t, out, gone, err)
+	return m.finish(t, out, states, m.change(t, states, out))
+}
+
+// readCommit returns the transaction of a COMMIT, or the reason why it is void. E and
+// the epoch only rise, so a COMMIT that came too late for them is void for ever. One with too
+// few acknowledgements can become good when others are added.
+func (m *machine) readCommit(c *metapb.Commit) (*transaction, string, error) {
+	conf, err := m.config()
+	if err != nil {
+		return nil, "", err
+	}
+	p := m.in.Commit
+	if p == nil {
+		p = ReadCommit(c, func(r Root) bool { return r.Signed(conf.ClusterID) })
+	}
+	void := p.Void(conf)
+	switch {
+	case void != "":
+		return nil, void, nil
+	case p.Tx.Partition != m.p:
+		return nil, VoidPartition, nil
+	case len(p.preimage) != preimageSize || dsv.TxIDOf(m.p, p.Tx.T0, dsv.NodeID(p.Msg.GetCoordinator()), p.preimage) != p.Tx:
+		return nil, VoidPreimage, nil
+	case p.Msg.GetEpoch() != conf.Epoch:
+		return nil, VoidEpoch, nil
+	case m.head.GetEUs() > p.Tx.T0+MaxSkew:
+		return nil, VoidLate, nil
+	}
+	if old, err := get(m.tx, txKey(p.Tx), nil); err != nil || old != nil {
+		return nil, VoidSeen, err
+	}
+	t := &transaction{Prepare: p.Prepare, config: &conf}
+	t.acked, err = m.countAcks(conf.Holders(p.NS), p.acks)
+	if len(t.acked) < conf.Q.W {
+		return nil, VoidAcks, err
+	}
+	return t, "", err
 }
 
 func reject(out *metapb.TxRow, code dsv.Code, failed int) {
@@ -97,8 +155,8 @@ func reject(out *metapb.TxRow, code dsv.Code, failed int) {
 
 // answered reports whether the transaction's idempotency key has a kept outcome, and
 // then writes the rejection to out.
-func (m *machine) answered(t *pending, out *metapb.TxRow) (bool, error) {
-	p := t.row.GetPrepare()
+func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
+	p := t.Msg
 	if p.GetIdempotencyKey() == "" {
 		return false, nil
 	}
@@ -118,10 +176,18 @@ func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	out := make([]*metapb.OpShape, len(ops))
 	for i, op := range ops {
 		out[i] = &metapb.OpShape{
-			Key: op.GetKey(), Kind: op.GetKind(), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
+			Key: op.GetKey(), Kind: askedKind(op), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
 		}
 	}
 	return out
+}
+
+// askedKind is the kind of operation that the caller asked for.
+func askedKind(op *metapb.Op) metapb.OpKind {
+	if op.GetKind() == metapb.OpKind_KEEP {
+		return op.GetAsked()
+	}
+	return op.GetKind()
 }
 
 func sameShape(a, b *metapb.OpShape) bool {
@@ -130,9 +196,8 @@ func sameShape(a, b *metapb.OpShape) bool {
 		slices.Equal(a.GetVersions(), b.GetVersions())
 }
 
-// countAcks returns the acknowledgements that count, by rank: one of each holder that
-// gave it under its current store id.
-func (m *machine) countAcks(t *pending, acks []*metapb.Ack) ([]*metapb.Ack, error) {
+// countAcks returns the ranks of the holders that have acknowledged under their current store.
+func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {
 	if m.stores == nil {
 		row := new(metapb.StoresRow)
 		if _, err := get(m.tx, storesKey(m.p), row); err != nil {
@@ -140,19 +205,15 @@ func (m *machine) countAcks(t *pending, acks []*metapb.Ack) ([]*metapb.Ack, erro
 		}
 		m.stores = row
 	}
-	holders := t.row.GetPrepare().GetHolders()
-	var seen [256]bool // n is 255 at most
-	out := make([]*metapb.Ack, 0, len(holders))
+	out := make([]uint32, 0, len(holders))
 	for _, a := range acks {
-		r := int(a.GetHolder())
-		if r >= len(holders) || seen[r] {
+		r := a.GetHolder()
+		if int(r) >= len(holders) {
 			continue
 		}
-		if id := storeOf(m.stores, holders[r]); id != nil && string(id) == string(a.GetStoreId()) {
-			seen[r] = true
-			out = append(out, a)
+		if id := storeOf(m.stores, string(holders[r])); id != nil && string(id) == string(a.GetStoreId()) {
+			out = append(out, r)
 		}
 	}
-	slices.SortFunc(out, func(a, b *metapb.Ack) int { return cmp.Compare(a.GetHolder(), b.GetHolder()) })
 	return out, nil
 }

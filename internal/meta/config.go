@@ -2,84 +2,203 @@ package meta
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
+	"fmt"
 	"slices"
 	"unicode/utf8"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Config is the CONFIG record in force in a partition.
+// Config is what a CONFIG says. All partitions have the same.
 type Config struct {
-	ClusterID  string
+	Cluster    string       // its name
+	Epoch      uint64       // 1 for the first CONFIG, then one more each time
 	Members    []dsv.NodeID // sorted, distinct
+	MemberKeys [][]byte     // of each member: the Ed25519 key that signs its JOIN
+	Operators  [][]byte     // Ed25519 keys; any of them signs the next CONFIG
 	Q          dsv.Quorum
 	Partitions int
+	Generation int     // of the log: 0 is the first
+	Places     []Place // where a later generation goes on: of each partition, and behind them of the control topic; else nil
+	Closed     bool    // this generation ends with this CONFIG
+	Level      uint32  // of records that may stand behind it
+	Software   string  // the version of DSV that raised the level, for people
+
+	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
+	Next      [][]dsv.NodeID // the same once everybody has the shards that he is to take over; nil if nobody is
+	Removed   []dsv.NodeID   // who was a member; sorted, distinct
+	Stolen    []dsv.NodeID   // those of Removed whose machine was stolen; sorted, distinct
+	Addresses []Address      // of members that came after the first CONFIG, sorted
+
+	ClusterID string            // SHA-256 of the first CONFIG, in hex
+	Sum       [sha256.Size]byte // SHA-256 of this one
 }
 
-// Limits of a CONFIG. With them the row of the members' store ids fits the store.
+// Place is the state of a partition at which a log made anew goes on.
+type Place struct {
+	Next int64             // offset of the log's first record
+	Sum  [sha256.Size]byte // of the state before it, see package replica
+}
+
+// Address is where a member is reached, as host:port.
+type Address struct {
+	Member            dsv.NodeID
+	Peer, Gossip, API string
+}
+
+// Limits of a CONFIG. With them the row of the members' stores fits the store.
 const (
-	maxClusterID = 128 // bytes
+	maxCluster   = 128 // bytes
 	maxMembers   = 255
+	maxRemoved   = 1000
+	maxOperators = 8
 )
 
-// Record returns the record that configures a partition with c.
-func (c Config) Record() *metapb.Config {
-	pb := &metapb.Config{
-		ClusterId: c.ClusterID, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W),
-		Partitions: uint32(c.Partitions),
+// Sign returns the record of c, which is to follow before, the zero Config for the first. It
+// sets what follows from that: Epoch, ClusterID and Sum, and the Owners of the first. A new cluster
+// begins with the highest level.
+func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Config, error) {
+	c.Epoch = before.Epoch + 1
+	if before.Epoch == 0 {
+		c.Level = Level
 	}
-	for _, m := range c.Members {
-		pb.Members = append(pb.Members, string(m))
+	if c.Generation <= before.Generation {
+		c.Generation, c.Places = before.Generation, nil
+	} else {
+		c.Closed = false
 	}
-	return pb
+	if c.Owners == nil {
+		c.Owners = c.spread()
+	}
+	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: nodeNames(c.Members), MemberKeys: c.MemberKeys,
+		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
+		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software,
+		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: nodeNames(c.Removed), Stolen: nodeNames(c.Stolen)}
+	for _, p := range c.Places {
+		doc.Places = append(doc.Places, &metapb.Place{Next: p.Next, Sum: p.Sum[:]})
+	}
+	for _, a := range c.Addresses {
+		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
+	}
+	b, err := deterministic.Marshal(doc)
+	if err != nil {
+		return nil, err
+	}
+	c.identify(b, before)
+	return &metapb.Config{Document: b, Signature: proof.Sign(operator, proof.Config, c.ClusterID, before.sum(), b)}, nil
 }
 
-// Validate refuses a CONFIG that would be void.
-func (c Config) Validate() error {
-	if c.ClusterID == "" || len(c.ClusterID) > maxClusterID || !utf8.ValidString(c.ClusterID) {
-		return dsv.Invalid("cluster_id", "must be 1 to 128 bytes of UTF-8")
+func (c *Config) identify(doc []byte, before Config) {
+	c.Sum, c.ClusterID = sha256.Sum256(doc), before.ClusterID
+	if before.Epoch == 0 {
+		c.ClusterID = fmt.Sprintf("%x", c.Sum)
 	}
-	for i, m := range c.Members {
-		if _, err := dsv.ParseNodeID(string(m)); err != nil {
-			return err
-		}
-		if i > 0 && c.Members[i-1] >= m {
-			return dsv.Invalid("members", "must be sorted, each once")
+}
+
+// sum is what a CONFIG signs of the one before it.
+func (c Config) sum() []byte {
+	if c.Epoch == 0 {
+		return nil
+	}
+	return c.Sum[:]
+}
+
+// Accept reads a CONFIG that follows before, the zero Config if it is the first. void says why
+// it has no effect, "" if it has one. The name, k, n, w and the number of partitions stay, and who
+// has shards of one rank never gets those of another. The level never falls. Of a CONFIG that only a
+// later version understands, void is VoidTooOld, and c.TooOld says which.
+func Accept(before Config, pb *metapb.Config) (c Config, void string) {
+	c, err := configOf(pb.GetDocument(), before)
+	tooOld := errors.Is(err, ErrTooOld)
+	if !tooOld && (err != nil || c.validate() != nil) {
+		return c, VoidMalformed
+	}
+	signers := before.Operators
+	if before.Epoch == 0 {
+		signers = c.Operators
+	}
+	switch {
+	case c.Epoch != before.Epoch+1:
+		return c, VoidEpoch
+	case tooOld: // the operator's signature is all that can be judged
+	case c.Level < before.Level:
+		return c, VoidConfigured
+	case before.Epoch > 0 && (c.Cluster != before.Cluster || c.Q != before.Q || c.Partitions != before.Partitions):
+		return c, VoidConfigured
+	case before.Epoch > 0 && !c.keepsRanks(before):
+		return c, VoidRank
+	case c.Generation < before.Generation, (c.Generation > before.Generation) != (c.Places != nil), c.Closed && c.Places != nil, before.Closed && c.Places == nil:
+		return c, VoidMalformed
+	}
+	signed := func(key []byte) bool {
+		return proof.Verify(key, pb.GetSignature(), proof.Config, c.ClusterID, before.sum(), pb.GetDocument())
+	}
+	if !slices.ContainsFunc(signers, signed) {
+		return c, VoidSignature
+	}
+	if tooOld {
+		return c, VoidTooOld
+	}
+	return c, ""
+}
+
+// TooOld says which version understands a CONFIG that this one does not.
+func (c Config) TooOld() error {
+	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: ErrTooOld,
+		Detail: fmt.Sprintf("the log goes on with records of level %d, which only %s and later versions understand", c.Level, c.Software)}
+}
+
+func (c Config) validate() error {
+	if c.Cluster == "" || len(c.Cluster) > maxCluster || !utf8.ValidString(c.Cluster) {
+		return dsv.Invalid("cluster", "must be 1 to 128 bytes of UTF-8")
+	}
+	for _, list := range [][]dsv.NodeID{c.Members, c.Removed, c.Stolen} {
+		for i, m := range list {
+			if _, err := dsv.ParseNodeID(string(m)); err != nil {
+				return err
+			}
+			if i > 0 && list[i-1] >= m {
+				return dsv.Invalid("members", "must be sorted, each once")
+			}
 		}
 	}
 	if err := c.Q.Validate(); err != nil {
 		return err
 	}
-	if len(c.Members) < c.Q.N || len(c.Members) > maxMembers {
-		return dsv.Invalid("members", "must be n to 255")
+	if len(c.Members) < c.Q.N || len(c.Members) > maxMembers || len(c.MemberKeys) != len(c.Members) {
+		return dsv.Invalid("members", "must be n to 255, each with a key")
+	}
+	if len(c.Operators) < 1 || len(c.Operators) > maxOperators {
+		return dsv.Invalid("operators", "must be 1 to 8")
+	}
+	for _, key := range slices.Concat(c.MemberKeys, c.Operators) {
+		if len(key) != ed25519.PublicKeySize {
+			return dsv.Invalid("keys", "must have 32 bytes")
+		}
+	}
+	if c.Level < 1 {
+		return dsv.Invalid("level", "must be 1 at least")
 	}
 	if c.Partitions < 1 || c.Partitions > maxPartitions {
 		return dsv.Invalid("partitions", "must be 1 to 65535")
 	}
-	return nil
+	if c.Places != nil && len(c.Places) != c.Partitions+1 {
+		return dsv.Invalid("places", "must be one for each partition and one for the control topic")
+	}
+	return c.checkOwners()
 }
 
-// Holders returns the n members that hold shards of a namespace, in rank order
-// (rank = shard index). It costs one SHA-256 per member.
+// Holders returns the n members that hold shards of a namespace, in rank order.
 func (c Config) Holders(ns dsv.Namespace) []dsv.NodeID {
-	type scored struct {
-		score [sha256.Size]byte
-		node  dsv.NodeID
-	}
-	scores := make([]scored, len(c.Members))
-	buf := append(append([]byte("dsv-holder\x00"), ns.String()...), 0)
-	for i, m := range c.Members {
-		scores[i] = scored{sha256.Sum256(append(buf, m...)), m}
-	}
-	slices.SortFunc(scores, func(a, b scored) int { return bytes.Compare(b.score[:], a.score[:]) })
-	out := make([]dsv.NodeID, min(c.Q.N, len(scores)))
-	for i := range out {
-		out[i] = scores[i].node
-	}
-	return out
+	return c.Owners[PartitionOf(ns, c.Partitions)]
 }
 
 // PartitionOf is the partition of a namespace among that many: SHA-256 of the
@@ -97,21 +216,66 @@ func PartitionOf(ns dsv.Namespace, partitions int) dsv.Partition {
 
 // ReadConfig returns the CONFIG in force in a partition; false before one.
 func ReadConfig(tx store.Txn, p dsv.Partition) (Config, bool, error) {
-	pb := new(metapb.Config)
-	b, err := get(tx, configKey(p), pb)
+	row := new(metapb.ConfigRow)
+	b, err := get(tx, configKey(p), row)
 	if err != nil || b == nil {
 		return Config{}, false, err
 	}
-	return configOf(pb), true, nil
+	c, err := configOf(row.GetDocument(), Config{ClusterID: row.GetClusterId(), Epoch: 1})
+	if errors.Is(err, ErrTooOld) {
+		return c, false, err
+	}
+	if err != nil {
+		return c, false, corrupt(configKey(p), err)
+	}
+	return c, true, nil
 }
 
-func configOf(pb *metapb.Config) Config {
-	return Config{
-		ClusterID:  pb.GetClusterId(),
-		Members:    nodeIDs(pb.GetMembers()),
-		Q:          dsv.Quorum{K: int(pb.GetK()), N: int(pb.GetN()), W: int(pb.GetW())},
-		Partitions: int(pb.GetPartitions()),
+func configOf(document []byte, before Config) (c Config, err error) {
+	doc := new(metapb.ConfigDocument)
+	if err := proto.Unmarshal(document, doc); err != nil || unknown(doc) && doc.GetLevel() <= Level {
+		return c, fmt.Errorf("%w: not a CONFIG of this version: %w", ErrRecord, err)
 	}
+	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: nodeIDs(doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
+		Operators: doc.GetOperators(), Q: dsv.Quorum{K: int(doc.GetK()), N: int(doc.GetN()), W: int(doc.GetW())}, Partitions: int(doc.GetPartitions()),
+		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: doc.GetLevel(), Software: doc.GetSoftware()}
+	c.identify(document, before)
+	if c.Level > Level {
+		return c, c.TooOld()
+	}
+	if len(doc.GetRemoved()) > 0 {
+		c.Removed = nodeIDs(doc.GetRemoved())
+	}
+	if len(doc.GetStolen()) > 0 {
+		c.Stolen = nodeIDs(doc.GetStolen())
+	}
+	if c.Owners, err = c.decodeOwners(doc.GetOwners()); err == nil {
+		c.Next, err = c.decodeOwners(doc.GetNext())
+	}
+	if err != nil {
+		return c, err
+	}
+	for _, a := range doc.GetAddresses() {
+		if unknown(a) {
+			return c, fmt.Errorf("%w: an address is malformed", ErrRecord)
+		}
+		c.Addresses = append(c.Addresses, Address{dsv.NodeID(a.GetMember()), a.GetPeer(), a.GetGossip(), a.GetApi()})
+	}
+	for _, p := range doc.GetPlaces() {
+		if len(p.GetSum()) != sha256.Size || p.GetNext() < 1 || unknown(p) {
+			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)
+		}
+		c.Places = append(c.Places, Place{p.GetNext(), [sha256.Size]byte(p.GetSum())})
+	}
+	return c, nil
+}
+
+func nodeNames(ids []dsv.NodeID) []string {
+	out := make([]string, len(ids))
+	for i, id := range ids {
+		out[i] = string(id)
+	}
+	return out
 }
 
 func nodeIDs(names []string) []dsv.NodeID {
@@ -120,6 +284,42 @@ func nodeIDs(names []string) []dsv.NodeID {
 		out[i] = dsv.NodeID(s)
 	}
 	return out
+}
+
+// JudgeRow returns an error for a row of a state that gives a CONFIG or a member that the cluster does not
+// have. Nodes take a state as it is, and judge everybody by the keys in it.
+func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Config) error {
+	switch {
+	case bytes.Equal(r.GetKey(), configKey(p)):
+		row := new(metapb.ConfigRow)
+		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != now.ClusterID || !HasConfig(configs, row.GetDocument()) {
+			return errors.New("it has a CONFIG that never counted")
+		}
+	case bytes.Equal(r.GetKey(), storesKey(p)):
+		row := new(metapb.StoresRow)
+		if err := proto.Unmarshal(r.GetValue(), row); err != nil {
+			return err
+		}
+		for _, s := range row.GetStores() {
+			if node := dsv.NodeID(s.GetNode()); !slices.Contains(now.Members, node) && !slices.Contains(now.Removed, node) {
+				return fmt.Errorf("it has a store of %q, which never was a member", node)
+			}
+		}
+	}
+	return nil
+}
+
+// HasConfig reports whether one of configs has this document.
+func HasConfig(configs []*metapb.Config, document []byte) bool {
+	return slices.ContainsFunc(configs, func(c *metapb.Config) bool { return bytes.Equal(c.GetDocument(), document) })
+}
+
+// KeepConfig applies a CONFIG to the control topic, which has no rows of the machine but this one.
+// It returns nil if it has no effect.
+func KeepConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (*Config, error) {
+	m := machine{tx: tx, p: p, head: new(metapb.HeadRow), in: Input{Offset: offset}}
+	err := m.applyConfig(pb)
+	return m.eff.Config, err
 }
 
 // config returns the CONFIG of a partition that has one.
@@ -137,19 +337,47 @@ func (m *machine) config() (Config, error) {
 	return c, err
 }
 
-// applyConfig applies a CONFIG. Only the first valid one counts.
+// applyConfig applies a CONFIG. What Accept says decides, and one that makes a log counts in that log alone: that of
+// a log that was given up could divide the partitions here. The control topic counts as the last partition
+// that there can be.
 func (m *machine) applyConfig(pb *metapb.Config) error {
-	if m.head.GetConfigured() {
-		return m.void(VoidConfigured)
-	}
-	c := configOf(pb)
-	if c.Validate() != nil || int(m.p) >= c.Partitions {
-		return m.void(VoidMalformed)
-	}
-	if err := m.put(configKey(m.p), nil, pb); err != nil {
+	before, _, err := ReadConfig(m.tx, m.p)
+	if err != nil {
 		return err
 	}
+	c, void := Accept(before, pb)
+	if void == VoidTooOld {
+		return c.TooOld()
+	}
+	if void == "" && (c.Places != nil && int64(c.Generation) != m.in.Offset/dsv.LogPlaces || int(m.p) >= c.Partitions && m.p != maxPartitions) {
+		void = VoidMalformed
+	}
+	if void != "" {
+		return m.void(void)
+	}
+	old, err := get(m.tx, configKey(m.p), nil)
+	if err != nil {
+		return err
+	}
+	stolen, err := m.stolenBy(before, c)
+	if err != nil {
+		return err
+	}
+	if err := m.put(configKey(m.p), old, &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: stolen}); err != nil {
+		return err
+	}
+	if m.head.Configured {
+		m.head.OwnersOffset = m.in.Offset
+	}
+	if err := m.endStores(before, c); err != nil {
+		return err
+	}
+	if before.Epoch > 0 && (!slices.Equal(c.Members, before.Members) || !slices.EqualFunc(c.MemberKeys, before.MemberKeys, bytes.Equal)) {
+		if err := m.renewCheckpoint(); err != nil {
+			return err
+		}
+	}
 	m.head.Configured = true
-	m.eff.Config = &c
+	m.conf, m.eff.Config, m.eff.Before = &c, &c, before
 	return nil
 }

@@ -67,8 +67,8 @@ func headDigest(p dsv.Partition, h *metapb.HeadRow) digest {
 		configured = 1
 	}
 	b = binary.BigEndian.AppendUint64(b, configured)
-	b = binary.BigEndian.AppendUint64(b, uint64(h.GetNextDeadlineUs()))
 	b = binary.BigEndian.AppendUint64(b, uint64(h.GetClearedUs()))
+	b = binary.BigEndian.AppendUint64(b, uint64(h.GetOwnersOffset()))
 	return hashRow(b)
 }
 

@@ -22,25 +22,36 @@
 //
 // # What a record does
 //
-// Each record first moves the clocks. Then transactions whose deadline has passed
-// expire, and outcomes older than 24 h are removed. Then the record itself takes
-// effect. A void record changes only clocks, position and counters.
+// Each record first moves the clocks. Then outcomes older than 24 h are removed, 64 at most;
+// the records after it go on, and every reader ignores them already. Then the record itself
+// takes effect. A void record changes only clocks, position and counters.
 //
-// One record expires and removes at most 64 transactions together; the records
-// after it go on. Until then the rows are still there, but every reader treats
-// them by E: a pending transaction past its deadline as expired, an old outcome as
-// forgotten.
+// # Levels
+//
+// Nodes of two versions of DSV run side by side while a cluster is upgraded, and must decide alike. So
+// what is new about records (a kind, a field, a rule) has a level. CONFIG has the level in force, which an
+// operator raises once all members understand it (dsvctl log upgrade). Whoever adds something new
+//
+//   - raises Level by one,
+//   - has its record carry that level as its version, and counts it as void otherwise; a rule without a
+//     record asks for the level of the CONFIG in force,
+//   - writes it only where that level is in force,
+//   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
+//
+// A node stops in front of a CONFIG that the operator has signed and whose level is above its own
+// (ErrTooOld), and goes on from there once a later version runs. Nobody else can stop it so.
 //
 // # How a COMMIT is decided
 //
-// A COMMIT of a pending transaction by its own coordinator is always final: the
+// It is void if it is malformed, if its preimage does not give the txid, if its epoch is
+// not that of the CONFIG in force, if E is more than 10 s above T0, if the transaction has an outcome, or if fewer than w holders have acknowledged,
+// each under its current store id. A void COMMIT leaves no row. Otherwise it is final: the
 // transaction commits or is rejected. These are checked in turn:
 //
 //  1. Its idempotency key has no kept outcome. If it has, the code is CodeDuplicate,
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version
 //     or destroyed versions.
-//  2. At least w holders have acknowledged, each under its current store id.
-//  3. The precondition and if_version of each operation hold.
+//  2. The precondition and if_version of each operation hold.
 //
 // Operations count from 0 in dsv.ShareSet and DecidedOp.Op, and from 1 in
 // TxStatus.FailedOp.
@@ -54,13 +65,12 @@
 //
 //	h                           HeadRow: position, clocks, counters, digest
 //	c                           Config: the record in force
-//	j                           StoresRow: current store id of each node
-//	k storeid                   every store id ever in force; value: the node
-//	t T0 nonce                  TxRow: pending, or the kept outcome
-//	d deadline T0 nonce         pending transactions by deadline; empty value
+//	j                           StoresRow: the store of each node that is in force
+//	t T0 nonce                  TxRow: the outcome of a transaction
 //	i sha256(ns, caller, key)   idempotency key; value: the txid, 26 bytes
 //	s ns 00 key                 SecretRow
 //	v ns 00 key 00 number       VersionRow; number: 8 bytes, big endian
+//	k                           CheckpointRow: how far the state of the newest MARK is in the log
 //	n ns 00 key 00 number i     Interval: the i-th (4 bytes) of a version that has a later one
 //
 // The hash of an i row is over each part, preceded by its length (4 bytes).
@@ -80,7 +90,6 @@
 // # Where a namespace lies
 //
 // The partition is SHA-256(ns) as a big-endian number, modulo the number of
-// partitions. The holders are the n members with the greatest
-// SHA-256("dsv-holder", 00, ns, 00, member), greatest first. A holder's place in
-// that order is its rank, and the index of its shard.
+// partitions. CONFIG names the n owners of each partition. They hold the shards of its
+// namespaces. An owner's place in that list is its rank, and the index of its shard.
 package meta

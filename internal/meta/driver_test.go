@@ -29,7 +29,7 @@ type driver struct {
 	*rand.Rand
 	w    *twin // knows what is worth naming
 	cfg  Config
-	ids  []dsv.TxID
+	old  []*metapb.Commit
 	gone []dsv.ShareSet
 	now  int64
 	seq  uint64
@@ -46,6 +46,7 @@ func (d *driver) odds(n int) bool { return d.IntN(n) == 0 }
 func generate(seed uint64) []Input {
 	d := &driver{Rand: rand.New(rand.NewPCG(seed, 0)), cfg: fiveOfThree, now: start}
 	d.cfg.Partitions = 3
+	first(&d.cfg)
 	d.w = newTwin(PartitionOf(ns("a"), 3))
 	joins := !d.odds(10)
 	for range 30 + d.IntN(170) {
@@ -54,9 +55,6 @@ func generate(seed uint64) []Input {
 			joins = false
 		}
 		d.add(d.next(int64(len(d.log))))
-		if d.w.cfg != nil && d.odds(800) {
-			d.crowd()
-		}
 		if d.w.cfg != nil && d.odds(2500) {
 			for range 24*3600/5 + 5 { // a day passes
 				d.now += 5 * second
@@ -67,21 +65,9 @@ func generate(seed uint64) []Input {
 	return d.log
 }
 
-// crowd makes more transactions that expire together than one record clears
-// away.
-func (d *driver) crowd() {
-	for range 100 + d.IntN(100) {
-		p := d.prepare()
-		p.TtlUs = 1000
-		d.add(Input{Partition: d.w.p, Offset: int64(len(d.log)), AppendTime: d.now, Incarnation: incarnation(1), Record: record(p)})
-	}
-	d.now += second
-}
-
 func (d *driver) add(in Input) {
 	d.log = append(d.log, in)
-	_, decided := d.w.apply(in)
-	for _, x := range decided {
+	if _, x := d.w.apply(in); x != nil {
 		for _, g := range x.gone {
 			d.gone = append(d.gone, g...)
 		}
@@ -93,37 +79,56 @@ func (d *driver) next(off int64) Input {
 	if d.odds(30) {
 		d.now += pick(d, int64(4*second), 11*second, 11*second, minute, 5*minute)
 	}
-	in := Input{Partition: d.w.p, Offset: off, AppendTime: d.now, Incarnation: incarnation(pick(d, byte(1), 1, 1, 1, 2))}
+	in := Input{Partition: d.w.p, Offset: off, AppendTime: d.now}
 	if off == 0 && !d.odds(10) {
-		in.Record = record(d.cfg.Record())
+		in.Record = record(first(&d.cfg))
 		return in
 	}
-	switch pick(d, "tx", "tx", "tx", "tx", "tx", "settle", "settle", "settle", "settle", "settle", "settle", "settle", "settle", "other", "rare") {
+	switch pick(d, "tx", "tx", "tx", "tx", "tx", "tx", "other", "rare") {
 	case "tx":
-		in.Record = record(d.prepare())
-	case "settle":
-		in.Record = record(d.settle(&in))
+		in.Record = record(d.commit())
 	case "rare":
 		if d.odds(2) {
 			in.Record = record(d.join())
 		}
 	default:
-		in.Record = record(pick[any](d, nil, &metapb.Tick{}, &metapb.Checkpoint{Offset: 1}, &metapb.Setting{Type: "x"},
-			d.cfg.Record(), &metapb.Config{ClusterId: "x"}))
+		in.Record = record(pick[any](d, nil, &metapb.Tick{}, &metapb.Setting{Type: "x"},
+			first(&d.cfg), &metapb.Config{Document: []byte("x")}))
 	}
 	return in
 }
 
-func (d *driver) prepare() *metapb.Prepare {
+// commit is the COMMIT of a new transaction, and now and then one that was there.
+func (d *driver) commit() *metapb.Commit {
+	if len(d.old) > 0 && d.odds(12) {
+		return proto.CloneOf(pick(d, d.old[max(0, len(d.old)-5):]...))
+	}
+	c := &metapb.Commit{Preimage: binary.BigEndian.AppendUint64(make([]byte, 24), d.seq)}
+	p := d.prepare(c.Preimage)
+	b, err := deterministic.Marshal(p)
+	if err != nil {
+		panic(err)
+	}
+	c.Prepare = b
+	if d.odds(40) {
+		c.Preimage[0]++
+	}
+	if n, err := dsv.ParseNamespace(p.GetNamespace()); err == nil {
+		c.Acks = d.acks(n)
+	}
+	c = signed(d.cfg.ClusterID, c)
+	d.old = append(d.old, c)
+	return c
+}
+
+func (d *driver) prepare(preimage []byte) *metapb.Prepare {
 	d.seq++
-	id := dsv.TxID{Partition: d.w.p, T0: d.w.e + pick(d, int64(0), 0, 0, -9*second, 9*second)}
-	binary.BigEndian.PutUint64(id.Nonce[8:], d.seq)
+	id := dsv.TxIDOf(d.w.p, d.w.e+pick(d, int64(0), 0, 0, -9*second, 9*second), "n1", preimage)
 	space := pick(d, spaces[0], spaces[0], spaces[0], spaces[0], spaces[0], spaces[1], spaces[2])
 	p := &metapb.Prepare{
-		Coordinator: "n1", TtlUs: pick(d, int64(10*second), 10*second, 10*second, 60*second, 60*second, 60*second, 60*second, 1000), Namespace: space,
-		Holders: nodeStrings(d.cfg.Holders(ns(space))), K: uint32(d.cfg.Q.K), N: uint32(d.cfg.Q.N), W: uint32(d.cfg.Q.W),
+		Coordinator: "n1", Namespace: space,
 		RequestedAtUs: int64(d.seq), Caller: pick(d, "alice", "bob"),
-		IdempotencyKey: pick(d, "", "", "", "k1", "k2"),
+		IdempotencyKey: pick(d, "", "", "", "k1", "k2"), Epoch: 1,
 	}
 	keys := []string{"A", "B", "A.B"}
 	i := d.IntN(3)
@@ -132,9 +137,7 @@ func (d *driver) prepare() *metapb.Prepare {
 		i++
 	}
 	if d.last != nil && d.odds(12) { // a caller repeats a request
-		id, ttl := p.GetTxid(), p.GetTtlUs()
 		p = proto.CloneOf(d.last)
-		p.Txid, p.TtlUs = id, ttl
 	}
 	if p.GetIdempotencyKey() != "" {
 		d.last = proto.CloneOf(p)
@@ -142,46 +145,35 @@ func (d *driver) prepare() *metapb.Prepare {
 	if d.odds(8) {
 		d.spoil(p, &id)
 	}
-	d.ids = append(d.ids, id)
 	p.Txid = id.Bytes()
 	return p
 }
 
 func (d *driver) spoil(p *metapb.Prepare, id *dsv.TxID) {
-	switch d.IntN(10) {
+	switch d.IntN(6) {
 	case 0:
-		id.T0 += 30 * second
-	case 1:
 		id.T0 -= 30 * second
-	case 2:
+	case 1:
 		id.Partition++
-	case 3:
-		p.TtlUs = pick(d, int64(0), -1, 60*second+1)
-	case 4:
-		p.W--
-	case 5:
-		p.Holders[0], p.Holders[1] = p.Holders[1], p.Holders[0]
-	case 6:
+	case 2:
 		p.Ops[0].Key = p.Ops[len(p.Ops)-1].GetKey()
-	case 7:
+	case 3:
 		p.Ops[0].Digests = append(p.Ops[0].Digests, make([]byte, 32))
-	case 8:
-		p.Namespace = pick(d, "", "a//b", "other") // "other" may be of this partition: then its holders differ
-	case 9:
-		if len(d.ids) > 0 {
-			*id = pick(d, d.ids...)
-		}
+	case 4:
+		p.Namespace = pick(d, "", "a//b", "other")
+	case 5:
+		id.Nonce[3]++
 	}
 }
 
 func (d *driver) op(space, key string) *metapb.Op {
 	at, _ := dsv.ParsePath(space, key)
 	s := d.w.secrets[at]
-	o := &metapb.Op{Key: key, Kind: pick(d, create, update, put, del, undelete, destroy, repair)}
+	o := &metapb.Op{Key: key, Kind: pick(d, create, update, put, del, undelete, destroy, keep)}
 	if likely := !d.odds(5); likely && s.live() > 0 {
-		o.Kind = pick(d, update, update, update, put, del, destroy, repair, repair)
+		o.Kind = pick(d, update, update, update, put, del, destroy, keep)
 	} else if likely {
-		o.Kind = pick(d, create, put, undelete, undelete, destroy, repair)
+		o.Kind = pick(d, create, put, undelete, undelete, destroy)
 	}
 	n := uint64(0)
 	if s != nil {
@@ -201,6 +193,8 @@ func (d *driver) op(space, key string) *metapb.Op {
 		}
 	}
 	switch o.Kind {
+	case keep:
+		o.Asked, o.KeptVersion = pick(d, update, put), d.Uint64N(n+2)
 	case destroy:
 		if o.All = d.odds(3); !o.All {
 			o.Versions = slices.Compact([]uint64{max(n, 1), max(n, 1) + pick(d, uint64(0), 0, 0, 1)})
@@ -208,52 +202,14 @@ func (d *driver) op(space, key string) *metapb.Op {
 				o.Versions = []uint64{d.Uint64N(n + 1)}
 			}
 		}
-	case repair:
-		from := dsv.ShareSet{}
-		if n > 0 {
-			o.RepairVersion = 1 + d.Uint64N(n)
-			from = s.versions[o.RepairVersion-1].ShareSet
-			if d.odds(8) {
-				o.RepairVersion = d.Uint64N(n + 2)
-			}
-		}
-		if len(d.gone) > 0 && d.odds(6) {
-			from = pick(d, d.gone...)
-		}
-		o.FromShareSet = from.Bytes()
 	}
 	return o
 }
 
-// settle is a COMMIT or ABORT, mostly of something that is pending.
-func (d *driver) settle(in *Input) any {
-	id := dsv.TxID{Partition: d.w.p}
-	if len(d.ids) > 0 {
-		id = pick(d, d.ids[max(0, len(d.ids)-3):]...)
-	}
-	for _, other := range d.w.order { // mostly the oldest that is pending
-		if d.w.txs[other].state == TxPending && d.odds(2) {
-			id = other
-			break
-		}
-	}
-	x := d.w.txs[id]
-	if x != nil && !d.odds(10) {
-		in.Incarnation = x.who
-	}
-	switch pick(d, "commit", "commit", "commit", "commit", "commit", "commit", "abort", "unchanged") {
-	case "abort":
-		return &metapb.Abort{Txid: id.Bytes(), Reason: metapb.AbortReason_REFUSED}
-	case "unchanged":
-		return &metapb.Abort{Txid: id.Bytes(), Reason: metapb.AbortReason_UNCHANGED, UnchangedVersion: 3}
-	}
-	c := &metapb.Commit{Txid: id.Bytes()}
-	if x == nil || d.w.cfg == nil {
-		return c
-	}
-	holders := d.cfg.Holders(ns(x.p.GetNamespace()))
-	for _, r := range pick(d, []int{0, 1, 2, 3}, []int{0, 1, 2, 3, 4}, []int{4, 3, 2, 1}, []int{0, 2, 3, 4}, []int{0, 1, 3, 4}, []int{0, 1, 2, 2}, []int{0, 0, 1, 2, 3, 9}) {
-		a := &metapb.Ack{Holder: uint32(r), StoreId: make([]byte, 16)}
+func (d *driver) acks(n dsv.Namespace) (out []*metapb.Ack) {
+	holders := d.cfg.Holders(n)
+	for _, r := range pick(d, []int{0, 1, 2, 3}, []int{0, 1, 2, 3, 4}, []int{1, 2, 3, 4}, []int{0, 2, 3, 4}, []int{0, 1, 3, 4}, []int{0, 1, 2, 2}, []int{0, 0, 1, 2, 3, 9}) {
+		a := &metapb.Ack{Holder: uint32(r), StoreId: make([]byte, 32)}
 		if ids := d.w.stores[holders[r%len(holders)]]; len(ids) > 0 {
 			id := ids[len(ids)-1]
 			if d.odds(40) {
@@ -261,9 +217,9 @@ func (d *driver) settle(in *Input) any {
 			}
 			a.StoreId = id[:]
 		}
-		c.Acks = append(c.Acks, a)
+		out = append(out, a)
 	}
-	return c
+	return out
 }
 
 func (d *driver) join() *metapb.Join {
@@ -272,18 +228,9 @@ func (d *driver) join() *metapb.Join {
 	if d.odds(10) {
 		node = "n9"
 	}
-	id := storeID(byte(d.seq))
-	id[14] = byte(d.seq >> 8)
-	ids := d.w.stores[node]
-	j := join(node, id, dsv.StoreID{})
-	if len(ids) > 0 {
-		j = join(node, id, ids[len(ids)-1])
-		if d.odds(4) {
-			j.StoreId = ids[0][:]
-		}
-	}
+	j := NewJoin(d.cfg.ClusterID, d.w.p, node, uint64(len(d.w.stores[node])+pick(d, 0, 1, 1, 1, 2)), storeKeys(int(d.seq)), keyOf(string(node)))
 	if d.odds(8) {
-		j.Replaces = id[:]
+		j.Signature = nil
 	}
 	return j
 }
@@ -291,8 +238,6 @@ func (d *driver) join() *metapb.Join {
 // joinAll makes the first JOIN of every member, so that commits can succeed.
 func (d *driver) joinAll() {
 	for i, m := range d.cfg.Members {
-		id := storeID(byte(i + 1))
-		id[0] = 1
-		d.add(Input{Partition: d.w.p, Offset: int64(len(d.log)), AppendTime: d.now, Record: record(join(m, id, dsv.StoreID{}))})
+		d.add(Input{Partition: d.w.p, Offset: int64(len(d.log)), AppendTime: d.now, Record: record(NewJoin(d.cfg.ClusterID, d.w.p, m, 1, storeKeys(i+1), keyOf(string(m))))})
 	}
 }

@@ -14,13 +14,12 @@ import (
 )
 
 // A fuzzed log is records one after the other: step of the append time
-// (varint), incarnation (1 byte), length (uvarint), body.
+// (varint), length (uvarint), body.
 func packLog(ins []Input) (b []byte) {
 	last := int64(start)
 	for _, in := range ins {
 		b = binary.AppendVarint(b, in.AppendTime-last)
 		last = in.AppendTime
-		b = append(b, in.Incarnation[0])
 		var body []byte
 		if in.Record != nil {
 			body, _ = Encode(in.Record)
@@ -37,11 +36,6 @@ func unpackRecord(b *bytes.Reader, in *Input) (body []byte, ok bool) {
 		return nil, false
 	}
 	in.AppendTime += step
-	who, err := b.ReadByte()
-	if err != nil {
-		return nil, false
-	}
-	in.Incarnation = incarnation(who)
 	n, err := binary.ReadUvarint(b)
 	if err != nil {
 		return nil, false
@@ -91,7 +85,7 @@ func FuzzDecodeApply(f *testing.F) {
 }
 
 func TestDecodeRefuses(t *testing.T) {
-	good := record(&metapb.Commit{Txid: make([]byte, 26), Acks: []*metapb.Ack{{Holder: 1, StoreId: make([]byte, 16)}}})
+	good := record(&metapb.Commit{Prepare: make([]byte, 26), Acks: []*metapb.Ack{{Holder: 1, StoreId: make([]byte, 32)}}})
 	b, err := Encode(good)
 	if err != nil {
 		t.Fatal(err)
@@ -113,13 +107,11 @@ func TestDecodeRefuses(t *testing.T) {
 		r.GetCommit().GetAcks()[0].ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
 		inAck = marshal(r)
 	}
-	inOp := record(&metapb.Prepare{Ops: []*metapb.Op{{Key: "A"}}})
-	inOp.GetPrepare().GetOps()[0].ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
 	inTick := record(&metapb.Tick{})
 	inTick.GetTick().ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
 	for name, b := range map[string][]byte{
 		"nothing": nil, "cut": b[:len(b)-1], "text": []byte("hello"), "unknown field": unknown, "in an ack": inAck,
-		"in an op": marshal(inOp), "in a tick": marshal(inTick), "another body": {0x08, 1, 0xa2, 0x06, 0},
+		"in a tick": marshal(inTick), "another body": {0x08, 1, 0xa2, 0x06, 0},
 		"no body": marshal(&metapb.Record{Version: 1}), "version 0": marshal(&metapb.Record{Body: good.Body}),
 		"version 2": marshal(&metapb.Record{Version: 2, Body: good.Body}),
 		"too long":  marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: &metapb.Setting{Value: make([]byte, MaxRecord)}}}),
@@ -129,7 +121,7 @@ func TestDecodeRefuses(t *testing.T) {
 		}
 	}
 	for name, r := range map[string]*metapb.Record{
-		"no body": {}, "bad text": record(&metapb.Prepare{Caller: "\xff"}),
+		"no body": {}, "bad text": record(&metapb.Join{Node: "\xff"}),
 		"too long": record(&metapb.Setting{Value: make([]byte, MaxRecord)}),
 	} {
 		if _, err := Encode(r); !errors.Is(err, ErrRecord) {
@@ -138,19 +130,28 @@ func TestDecodeRefuses(t *testing.T) {
 	}
 }
 
+// A field that this version does not know makes a PREPARE void: nodes of a later one
+// could decide otherwise.
+func TestUnknownFieldsOfAPrepare(t *testing.T) {
+	w := newWorld(t)
+	for _, in := range []func(*metapb.Prepare) proto.Message{
+		func(p *metapb.Prepare) proto.Message { return p },
+		func(p *metapb.Prepare) proto.Message { return p.GetOps()[0] },
+	} {
+		id := w.begin([]*metapb.Op{w.op(put, "A")})
+		in(w.txs[id].prepare).ProtoReflect().SetUnknown([]byte{0xa2, 0x06, 0x01, 'x'})
+		w.voided(VoidMalformed, w.commitOf(id))
+	}
+}
+
 // Records that no Decode gave are judged all the same.
 func TestApplyIsTotal(t *testing.T) {
 	w := newWorld(t)
 	bad := "\xff"
 	for _, rec := range []*metapb.Record{
-		{}, {Version: 1, Body: &metapb.Record_Prepare{}}, {Version: 1, Body: &metapb.Record_Commit{}}, {Version: 1, Body: &metapb.Record_Abort{}},
+		{}, {Version: 1, Body: &metapb.Record_Commit{}},
 		{Version: 1, Body: &metapb.Record_Join{}}, {Version: 1, Body: &metapb.Record_Config{}},
-		record(w.prepare(w.txid(), []*metapb.Op{nil, w.op(put, "A")})),
-		record(w.prepare(w.txid(), []*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) { p.Caller = bad })),
-		record(w.prepare(w.txid(), []*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) { p.RequestId = bad })),
-		record(w.prepare(w.txid(), []*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) { p.IdempotencyKey = bad })),
-		record(w.prepare(w.txid(), []*metapb.Op{w.op(put, "A")}, func(p *metapb.Prepare) { p.Coordinator = bad })),
-		record(&metapb.Config{ClusterId: bad, Members: []string{bad}}),
+		record(&metapb.Config{Document: []byte(bad)}),
 	} {
 		w.off++
 		w.write(func(tx store.Txn) {
@@ -160,7 +161,10 @@ func TestApplyIsTotal(t *testing.T) {
 		})
 	}
 	id := w.begin([]*metapb.Op{w.op(put, "A")})
-	if d := w.only(w.do(&metapb.Commit{Txid: id.Bytes(), Acks: append(w.acks(0, 1, 2, 3), nil)}), id); d.Status.State != TxCommitted {
+	c := w.commitOf(id)
+	c.Acks = w.acks(0, 1, 2, 3, 4)
+	c.Acks[0] = nil
+	if d := w.only(w.do(c), id); d.Status.State != TxCommitted {
 		t.Fatalf("got %+v", d.Status)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -24,15 +24,13 @@ import (
 // up to the next is what it did, written by the test (-update). Lines that
 // begin with "#" are prose.
 //
-//	> +DURATION WHO prepare NAME KIND:KEY[@VERSIONS][?IF] … [ttl=] [idem=] [caller=] [t0=±DURATION]
-//	> +DURATION WHO commit NAME [RANK[:STORE],…]     no list: ranks 0 to 3 under the current ids
-//	> +DURATION WHO abort NAME [unchanged=VERSION]
-//	> +DURATION WHO join NODE STORE [REPLACED]
-//	> +DURATION WHO config | tick | checkpoint | setting | garbage
+//	> +DURATION begin NAME KIND:KEY[@VERSIONS][?IF] … [idem=] [caller=] [t0=±DURATION]   no record
+//	> +DURATION commit NAME [RANK[:STORE],…]     no list: ranks 0 to 3 under the current ids
+//	> +DURATION join NODE STORE [REPLACED]
+//	> +DURATION config | tick | setting | garbage
 //	> rows                                           all rows of the partition
 //
-// VERSIONS of a DESTROY: all, or numbers; of a REPAIR: NUMBER=NAME, the share
-// set it starts from. Times are relative to the first record's append.
+// VERSIONS of a DESTROY: all, or numbers; of a KEEP: the one kept. Times are relative to the first record's append.
 var updateGolden = flag.Bool("update", false, "write the golden transcripts anew")
 
 func TestTranscripts(t *testing.T) {
@@ -61,7 +59,7 @@ func TestTranscripts(t *testing.T) {
 }
 
 func replayTranscript(t *testing.T, text string) string {
-	s := &script{world: bareWorld(t), txs: map[string]dsv.TxID{}}
+	s := &script{world: bareWorld(t), named: map[string]dsv.TxID{}}
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, "\n")
 		cmd, isCmd := strings.CutPrefix(line, "> ")
@@ -83,8 +81,8 @@ func replayTranscript(t *testing.T, text string) string {
 
 type script struct {
 	*world
-	out strings.Builder
-	txs map[string]dsv.TxID
+	out   strings.Builder
+	named map[string]dsv.TxID
 }
 
 func (s *script) duration(text string) int64 {
@@ -105,60 +103,48 @@ func (s *script) number(text string) uint64 {
 
 func (s *script) record(f []string) {
 	s.pass(s.duration(f[0]))
-	s.who = incarnation(f[1][0])
-	s.effects(s.do(s.body(f[2], f[3:])))
+	if f[1] == "begin" {
+		s.begin(f[2], f[3:])
+		return
+	}
+	s.effects(s.do(s.body(f[1], f[2:])))
 }
 
 func (s *script) body(verb string, args []string) any {
 	switch verb {
 	case "config":
-		return s.cfg.Record()
+		return first(&s.cfg)
 	case "tick":
 		return &metapb.Tick{}
-	case "checkpoint":
-		return &metapb.Checkpoint{}
 	case "setting":
 		return &metapb.Setting{Type: "token", Id: "x"}
 	case "garbage":
 		return nil
 	case "join":
-		j := join(dsv.NodeID(args[0]), s.store(args[1]), dsv.StoreID{})
+		number := s.stores()[dsv.NodeID(args[0])].Number + 1
 		if len(args) > 2 {
-			id := s.store(args[2])
-			j.Replaces = id[:]
+			number = s.number(args[2])
 		}
-		return j
-	case "prepare":
-		return s.prepareOf(args[0], args[1:])
+		return s.join(dsv.NodeID(args[0]), number, int(s.number(args[1][1:])))
 	case "commit":
-		id := s.id(args[0])
-		return &metapb.Commit{Txid: id.Bytes(), Acks: s.acksOf(args[1:])}
-	case "abort":
-		id := s.id(args[0])
-		a := &metapb.Abort{Txid: id.Bytes(), Reason: metapb.AbortReason_REFUSED}
-		if len(args) > 1 {
-			a.Reason, a.UnchangedVersion = metapb.AbortReason_UNCHANGED, s.number(strings.TrimPrefix(args[1], "unchanged="))
-		}
-		return a
+		c := s.commitOf(s.named[args[0]])
+		c.Acks = s.acksOf(args[1:])
+		return c
 	}
 	s.t.Fatalf("what is %q?", verb)
 	return nil
 }
 
-// id is the txid of a name, begun where the name is first used.
-func (s *script) id(name string) dsv.TxID {
-	if _, ok := s.txs[name]; !ok {
-		s.txs[name] = s.txid()
-	}
-	return s.txs[name]
-}
-
 // store reads "s7".
 func (s *script) store(text string) dsv.StoreID { return storeID(byte(s.number(text[1:]))) }
 
+func (s *script) stores() (in map[dsv.NodeID]Store) {
+	s.read(func(tx store.Txn) { in = must(Stores(tx, s.p))(s.t) })
+	return in
+}
+
 func (s *script) acksOf(args []string) (out []*metapb.Ack) {
-	var ids map[dsv.NodeID]dsv.StoreID
-	s.read(func(tx store.Txn) { ids = must(StoreIDs(tx, s.p))(s.t) })
+	in := s.stores()
 	ranks := "0,1,2,3"
 	if len(args) > 0 {
 		ranks = args[0]
@@ -166,7 +152,7 @@ func (s *script) acksOf(args []string) (out []*metapb.Ack) {
 	for part := range strings.SplitSeq(ranks, ",") {
 		rank, named, ok := strings.Cut(part, ":")
 		r := s.number(rank)
-		id := ids[s.cfg.Holders(ns(testNS))[r]]
+		id := in[s.cfg.Holders(ns(testNS))[r]].ID
 		if ok {
 			id = s.store(named)
 		}
@@ -175,27 +161,27 @@ func (s *script) acksOf(args []string) (out []*metapb.Ack) {
 	return out
 }
 
-func (s *script) prepareOf(name string, args []string) *metapb.Prepare {
-	id := s.id(name)
+func (s *script) begin(name string, args []string) {
+	id := s.txid()
 	var ops []*metapb.Op
 	var changes []func(*metapb.Prepare)
 	for _, a := range args {
 		key, value, isOption := strings.Cut(a, "=")
 		switch {
-		case isOption && key == "ttl":
-			changes = append(changes, func(p *metapb.Prepare) { p.TtlUs = s.duration(value) })
 		case isOption && key == "idem":
 			changes = append(changes, idem(value))
 		case isOption && key == "caller":
 			changes = append(changes, func(p *metapb.Prepare) { p.Caller = value })
 		case isOption && key == "t0":
+			begun := s.txs[id]
 			id.T0 += s.duration(value)
+			s.txs[id] = begun
 		default:
 			ops = append(ops, s.opOf(a))
 		}
 	}
-	s.txs[name] = id
-	return s.world.prepare(id, ops, changes...)
+	s.named[name] = id
+	s.prepare(id, ops, changes...)
 }
 
 func (s *script) opOf(text string) *metapb.Op {
@@ -207,9 +193,8 @@ func (s *script) opOf(text string) *metapb.Op {
 		ifv(s.number(ifVersion))(o)
 	}
 	switch {
-	case o.Kind == repair:
-		n, from, _ := strings.Cut(versions, "=")
-		o.RepairVersion, o.FromShareSet = s.number(n), dsv.ShareSet{Tx: s.txs[from]}.Bytes()
+	case o.Kind == keep:
+		o.Asked, o.KeptVersion = update, s.number(versions)
 	case versions == "all":
 		o.All = true
 	case versions != "":
@@ -233,7 +218,7 @@ func at(t int64) string {
 }
 
 func (s *script) name(id dsv.TxID) string {
-	for name, known := range s.txs {
+	for name, known := range s.named {
 		if known == id {
 			return name
 		}
@@ -247,17 +232,17 @@ func (s *script) effects(e Effects) {
 		s.say("void: %s", e.Void)
 	}
 	if e.Config != nil {
-		s.say("configured: %s %v %+v P=%d", e.Config.ClusterID, e.Config.Members, e.Config.Q, e.Config.Partitions)
+		s.say("configured: %s %v %+v P=%d", e.Config.Cluster, e.Config.Members, e.Config.Q, e.Config.Partitions)
 	}
 	if e.Join != nil {
-		s.say("joined: %s with s%d after s%d", e.Join.Node, e.Join.StoreID[15], e.Join.Replaces[15])
+		line := fmt.Sprintf("joined: %s with %s", e.Join.Node, s.bytes(e.Join.StoreID[:]))
+		if e.Join.Replaces != (dsv.StoreID{}) {
+			line += " after " + s.bytes(e.Join.Replaces[:])
+		}
+		s.say("%s", line)
 	}
-	for _, d := range e.Decisions {
-		s.decision(d)
-	}
-	if e.Prepared != nil {
-		row := s.txRow(*e.Prepared)
-		s.say("pending: %s until E=%gs, holders %v", s.name(*e.Prepared), float64(deadlineOf(row))/second, row.GetPrepare().GetHolders())
+	if e.Decided != nil {
+		s.decision(*e.Decided)
 	}
 }
 
@@ -287,6 +272,9 @@ func (s *script) decision(d Decision) {
 		s.say("%s", line)
 	}
 	for _, o := range d.Ops {
+		if o.AllGone {
+			s.say("  gone: %s above @%d up to @%d", o.Path.Key, o.GoneAfter, o.Version)
+		}
 		for _, g := range o.Gone {
 			s.say("  gone: %s@%d %s/%d", g.Path.Key, g.Version, s.name(g.ShareSet.Tx), g.ShareSet.Op)
 		}
@@ -306,7 +294,7 @@ func (s *script) rows() {
 			case kindHead:
 				s.row("head", it, new(metapb.HeadRow))
 			case kindConfig:
-				s.row("config", it, new(metapb.Config))
+				s.row("config", it, new(metapb.ConfigRow))
 			case kindStores:
 				s.row("stores", it, new(metapb.StoresRow))
 			case kindTx:
@@ -321,11 +309,6 @@ func (s *script) rows() {
 				i := len(it.Key) - 4
 				at, n, _ := versionOfKey(it.Key[:i])
 				s.row(fmt.Sprintf("interval %s@%d #%d", at, n, it.Key[i+3]), it, new(metapb.Interval))
-			case kindSeen:
-				s.say("seen s%d: %s", key[15], it.Value)
-			case kindDue:
-				deadline, id, _ := dueOfKey(s.p, it.Key)
-				s.say("due E=%gs %s", float64(deadline)/second, s.name(id))
 			case kindIdem:
 				id, _ := dsv.TxIDFromBytes(it.Value)
 				s.say("answered %.4x: %s", key, s.name(id))
@@ -387,11 +370,15 @@ func (s *script) bytes(b []byte) string {
 	case dsv.ShareSetSize:
 		set, _ := dsv.ShareSetFromBytes(b)
 		return fmt.Sprintf("%s/%d", s.name(set.Tx), set.Op)
-	case 16:
-		if slices.Max(b[1:15]) == 0 && b[0] == 0 {
-			return fmt.Sprintf("s%d", b[15])
-		}
+	case len(dsv.Incarnation{}):
 		return string(b[:1])
 	}
-	return fmt.Sprintf("%x", b[:8])
+	name := fmt.Sprintf("%x", b[:8])
+	keyring.Range(func(n, keys any) bool {
+		if id := keys.(proof.Store).ID; string(id[:]) == string(b) {
+			name = fmt.Sprintf("s%d", n)
+		}
+		return true
+	})
+	return name
 }

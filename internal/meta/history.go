@@ -12,6 +12,7 @@ type Secret struct {
 	Live          bool   // an interval, of LastVersion, is open
 	Boundary      int64  // the latest valid_from or valid_to, µs
 	ChangedOffset int64  // of the record that decided its newest change, of any kind
+	DestroyedTo   uint64 // versions up to this one are destroyed; later ones may be, too
 }
 
 // Version is one version of a secret.
@@ -27,8 +28,8 @@ type Version struct {
 	Destroyed       bool     // its share set is gone for good
 	CommittedOffset int64    // of its own COMMIT
 	CommittedAt     int64    // T there
-	ShareSetE       int64    // E at the COMMIT of ShareSet (a repair's moves it)
-	Acks            []Ack    // that COMMIT's; nil once destroyed
+	ShareSetE       int64    // E there
+	Holders         []uint32 // ranks that had acknowledged at that COMMIT; nil once destroyed
 }
 
 // Interval is [From, To) in µs; To 0 = open.
@@ -56,22 +57,30 @@ func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (Secret, bool, e
 	if err != nil || old == nil {
 		return Secret{}, false, err
 	}
-	return Secret{row.GetLastVersion(), row.GetLive(), row.GetBoundaryUs(), row.GetChangedOffset()}, true, nil
+	return Secret{row.GetLastVersion(), row.GetLive(), row.GetBoundaryUs(), row.GetChangedOffset(), row.GetDestroyedTo()}, true, nil
 }
 
 // LookupVersion returns a version, also a destroyed one; false if it never
 // existed.
 func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
+	s, ok, err := LookupSecret(tx, p, path)
+	if err != nil || !ok {
+		return Version{}, false, err
+	}
+	return s.version(tx, p, path, n)
+}
+
+func (s Secret) version(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
 	key, row := versionKey(p, path, n), new(metapb.VersionRow)
 	old, err := get(tx, key, row)
 	if err != nil || old == nil {
 		return Version{}, false, err
 	}
-	v, err := versionOf(tx, p, path, n, key, row)
+	v, err := s.versionOf(tx, p, path, n, key, row)
 	return v, err == nil, err
 }
 
-func versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, key []byte, row *metapb.VersionRow) (Version, error) {
+func (s Secret) versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, key []byte, row *metapb.VersionRow) (Version, error) {
 	set, err := dsv.ShareSetFromBytes(row.GetShareSet())
 	if err != nil {
 		return Version{}, corrupt(key, err)
@@ -79,13 +88,13 @@ func versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, key []byt
 	v := Version{
 		Path: path, Number: n, ShareSet: set, RequestedAt: row.GetRequestedAtUs(), Author: row.GetAuthor(),
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
-		CommittedOffset: row.GetCommittedOffset(), CommittedAt: row.GetCommittedAtUs(), ShareSetE: row.GetShareSetEUs(),
+		CommittedOffset: row.GetCommittedOffset(), CommittedAt: row.GetCommittedAtUs(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
+	}
+	if n <= s.DestroyedTo {
+		v.Destroyed, v.Digests, v.Holders = true, nil, nil
 	}
 	if v.Intervals, err = intervalsOf(tx, p, path, n, row); err != nil {
 		return Version{}, err
-	}
-	if len(row.GetAcks()) > 0 {
-		v.Acks = acksOf(row.GetAcks())
 	}
 	return v, nil
 }
@@ -121,7 +130,7 @@ func Newest(tx store.Txn, p dsv.Partition, path dsv.Path) (Version, bool, error)
 	if err != nil || !ok || !s.Live {
 		return Version{}, false, err
 	}
-	v, ok, err := LookupVersion(tx, p, path, s.LastVersion)
+	v, ok, err := s.version(tx, p, path, s.LastVersion)
 	if err == nil && !ok {
 		err = corrupt(versionKey(p, path, s.LastVersion), "missing")
 	}
@@ -142,7 +151,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 	lo, hi := uint64(0), s.LastVersion
 	for lo < hi {
 		mid := lo + (hi-lo+1)/2
-		v, ok, err := LookupVersion(tx, p, path, mid)
+		v, ok, err := s.version(tx, p, path, mid)
 		if err == nil && (!ok || len(v.Intervals) == 0) {
 			err = corrupt(versionKey(p, path, mid), "no version or interval")
 		}
@@ -164,15 +173,19 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 // History returns all versions of a secret, oldest first; none if it never
 // existed.
 func History(tx store.Txn, p dsv.Partition, path dsv.Path) (versions []Version, err error) {
+	s, ok, err := LookupSecret(tx, p, path)
+	if err != nil || !ok {
+		return nil, err
+	}
 	err = scan(tx, versionPrefix(p, path), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
-		v, err := versionOfRow(tx, p, it)
+		v, err := s.versionOfRow(tx, p, it)
 		versions = append(versions, v)
 		return true, err
 	})
 	return versions, err
 }
 
-func versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
+func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
 	path, n, ok := versionOfKey(it.Key)
 	if !ok {
 		return Version{}, corrupt(it.Key, "not a version")
@@ -181,5 +194,22 @@ func versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) 
 	if err := unmarshal(it, row); err != nil {
 		return Version{}, err
 	}
-	return versionOf(tx, p, path, n, it.Key, row)
+	return s.versionOf(tx, p, path, n, it.Key, row)
+}
+
+// ShareSets returns those of the versions of a secret above one, limit at most.
+func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit int) (sets []dsv.ShareSet, err error) {
+	items, _, err := tx.Scan(versionPrefix(p, path), store.Page{After: versionKey(p, path, after), Limit: limit})
+	for _, it := range items {
+		row := new(metapb.VersionRow)
+		if err := unmarshal(it, row); err != nil {
+			return nil, err
+		}
+		set, err := dsv.ShareSetFromBytes(row.GetShareSet())
+		if err != nil {
+			return nil, corrupt(it.Key, err)
+		}
+		sets = append(sets, set)
+	}
+	return sets, err
 }

@@ -39,19 +39,10 @@ func TestIdempotencyKeyAnswersOnce(t *testing.T) {
 		func(p *metapb.Prepare) { p.IdempotencyKey = "" },
 		func(p *metapb.Prepare) { p.IdempotencyKey = "" },
 		func(p *metapb.Prepare) {
-			p.IdempotencyKey, p.Namespace, p.Holders = "k", "team", nodeStrings(w.cfg.Holders(ns("team")))
+			p.IdempotencyKey, p.Namespace = "k", "team"
 		},
 	} {
-		id := w.begin([]*metapb.Op{w.op(put, "A")}, c)
-		commit := w.commitOf(id)
-		for i, h := range w.cfg.Holders(ns("team")) { // acks fit either namespace
-			for j, m := range w.cfg.Members {
-				if sid := storeID(byte(j + 1)); m == h {
-					commit.Acks = append(commit.Acks, &metapb.Ack{Holder: uint32(i), StoreId: sid[:]})
-				}
-			}
-		}
-		if d := w.only(w.do(commit), id); d.Status.State != TxCommitted {
+		if d := w.run([]*metapb.Op{w.op(put, "A")}, c); d.Status.State != TxCommitted {
 			t.Fatalf("got %+v", d.Status)
 		}
 	}
@@ -89,13 +80,6 @@ func TestRefusalsAreNotKept(t *testing.T) {
 	w := newWorld(t)
 	ops := func() []*metapb.Op { return []*metapb.Op{w.op(update, "A")} }
 	w.run(ops(), idem("k")) // 404
-	id := w.begin(ops(), idem("k"))
-	w.do(&metapb.Abort{Txid: id.Bytes(), Reason: metapb.AbortReason_DEADLINE})
-	id = w.begin(ops(), idem("k"))
-	w.do(&metapb.Commit{Txid: id.Bytes()}) // write_quorum
-	w.begin(ops(), idem("k"))
-	w.pass(11 * second)
-	w.do(nil) // expired
 	if _, _, ok := w.outcome("alice", "k"); ok {
 		t.Fatal("a refusal is kept")
 	}
@@ -110,11 +94,10 @@ func TestUnchangedIsKeptAndAnsweredOnce(t *testing.T) {
 	w.ok(create, "A")
 	unchanged := func(key string, v uint64) Decision {
 		t.Helper()
-		id := w.begin([]*metapb.Op{w.op(update, "A")}, idem(key))
-		return w.only(w.do(&metapb.Abort{Txid: id.Bytes(), Reason: metapb.AbortReason_UNCHANGED, UnchangedVersion: v}), id)
+		return w.run([]*metapb.Op{w.op(keep, "A", keeping(v))}, idem(key))
 	}
 	first := unchanged("k", 1)
-	if id, s, ok := w.outcome("alice", "k"); !ok || id != first.Tx || !s.Unchanged || s.Results[0].Version != 1 {
+	if id, s, ok := w.outcome("alice", "k"); !ok || id != first.Tx || !s.Results[0].Unchanged || s.Results[0].Version != 1 {
 		t.Fatalf("kept %v %+v", ok, s)
 	}
 	if s := unchanged("k", 1).Status; s.State != TxRejected || s.Code != CodeDuplicate || s.DuplicateOf != first.Tx {
@@ -127,7 +110,7 @@ func TestUnchangedIsKeptAndAnsweredOnce(t *testing.T) {
 	if s := unchanged("c", 2).Status; s.State != TxRejected || s.Code != CodeDuplicate || s.DuplicateOf != committed.Tx {
 		t.Fatalf("unchanged after commit: %+v", s)
 	}
-	// Two pending ones with one key: the first decision has it.
+	// Two at one time with one key: the first decision has it.
 	a := w.begin([]*metapb.Op{w.op(update, "A")}, idem("two"))
 	b := w.begin([]*metapb.Op{w.op(update, "A")}, idem("two"))
 	if d := w.end(b); d.Status.State != TxCommitted {
@@ -170,7 +153,7 @@ func TestOutcomesAreForgottenAfterADay(t *testing.T) {
 	if s := w.status(first.Tx); s.State != TxForgotten {
 		t.Fatalf("after T0 + 24 h: %v", s.State)
 	}
-	w.voided(VoidT0, w.prepare(first.Tx, []*metapb.Op{w.op(put, "A")}))
+	w.voided(VoidLate, w.commitOf(first.Tx))
 	w.quick = false
 	w.passE(3 * second)
 	rows := w.dump()
@@ -183,7 +166,7 @@ func TestOutcomesAreForgottenAfterADay(t *testing.T) {
 	w.passE(24 * hour)
 	w.passE(10 * second)
 	for k := range w.dump() {
-		if kind := k[3]; kind == kindTx || kind == kindIdem || kind == kindDue {
+		if kind := k[3]; kind == kindTx || kind == kindIdem {
 			t.Fatalf("left: %q", k)
 		}
 	}
@@ -261,13 +244,11 @@ type walked struct {
 	over    *int
 }
 
-func (t walked) Delete(keys ...[]byte) (int, error) {
-	for _, k := range keys {
-		if k[3] == kindTx {
-			*t.removed = append(*t.removed, string(k))
-		}
+func (t walked) Delete(key []byte) (int, error) {
+	if key[3] == kindTx {
+		*t.removed = append(*t.removed, string(key))
 	}
-	return t.Txn.Delete(keys...)
+	return t.Txn.Delete(key)
 }
 
 func (t walked) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
@@ -290,15 +271,15 @@ func TestSweepsDoNotWalkOverWhatIsRemoved(t *testing.T) {
 		for range 1000 { // 10 transactions a second
 			w.pass(second / 10)
 			id := w.txid()
-			for _, body := range []any{w.prepare(id, []*metapb.Op{w.op(put, "A")}), w.commitOf(id)} {
-				w.off++
-				w.write(func(tx store.Txn) {
-					in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Incarnation: w.who, Record: record(body)}
-					if eff := must(Apply(walked{tx, &removed, &over}, in))(t); eff.Void != "" {
-						t.Fatal(eff.Void)
-					}
-				})
-			}
+			w.prepare(id, []*metapb.Op{w.op(put, "A")})
+			w.off++
+			w.write(func(tx store.Txn) {
+				c := w.commitOf(id)
+				in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(c), Commit: ReadCommit(c, func(Root) bool { return true })}
+				if eff := must(Apply(walked{tx, &removed, &over}, in))(t); eff.Void != "" {
+					t.Fatal(eff.Void)
+				}
+			})
 		}
 	}
 	steady()

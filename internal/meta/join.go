@@ -1,55 +1,123 @@
 package meta
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/ed25519"
+	"encoding/binary"
 	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// join applies a JOIN. A store id can come into force only once: otherwise a repeated
-// old JOIN could make the acknowledgements of a lost store count again.
+// Store is the store of a node that is in force in a partition.
+type Store struct {
+	ID     dsv.StoreID
+	Number uint64   // of its JOIN: 1 for the node's first store, then one more each time
+	Mask   [32]byte // public X25519 key
+	// Since is the place of the change of owners that brought the store's directory into force,
+	// 0 for the node's first. A store that goes on in the directory of the one before, after a
+	// crash, changes no owner: no other process can have that directory open.
+	Since int64
+	// Ended tells that the node was removed, at Since. Then there is no ID.
+	Ended bool
+}
+
+// NewJoin returns the JOIN that brings a node's store into force, as its number-th in that
+// partition. member is the node's key in CONFIG.
+func NewJoin(cluster string, p dsv.Partition, node dsv.NodeID, number uint64, s proof.Store, member ed25519.PrivateKey) *metapb.Join {
+	j := &metapb.Join{Node: string(node), Number: number, StoreId: s.ID[:], MaskKey: s.Mask.PublicKey().Bytes()}
+	j.Signature = proof.Sign(s.Sign, proof.Join, cluster, joinFields(p, j)...)
+	j.MemberSignature = proof.Sign(member, proof.Join, cluster, joinFields(p, j)...)
+	return j
+}
+
+// GoOn says in a JOIN that the new store has the directory of the one before, which signs that.
+func GoOn(cluster string, p dsv.Partition, j *metapb.Join, before proof.Store) {
+	j.FormerSignature = proof.Sign(before.Sign, proof.Join, cluster, joinFields(p, j)...)
+}
+
+// joinFields are what is signed. With the partition among them, nobody can copy a JOIN to
+// another partition, where its number may still be free, and so replace the store there.
+func joinFields(p dsv.Partition, j *metapb.Join) [][]byte {
+	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), []byte(j.GetNode()),
+		binary.BigEndian.AppendUint64(nil, j.GetNumber()), j.GetStoreId(), j.GetMaskKey()}
+}
+
+// join applies a JOIN. Its number is one above the last, so an old JOIN that lands again
+// brings no lost store back, and no number is ever used up.
 func (m *machine) join(j *metapb.Join) error {
-	var id, replaces dsv.StoreID
-	if len(j.GetStoreId()) != len(id) || (len(j.GetReplaces()) != 0 && len(j.GetReplaces()) != len(id)) {
-		return m.void(VoidMalformed)
-	}
-	copy(id[:], j.GetStoreId())
-	copy(replaces[:], j.GetReplaces())
-	if id == (dsv.StoreID{}) {
+	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
 	}
 	c, err := m.config()
 	if err != nil {
 		return err
 	}
-	node := dsv.NodeID(j.GetNode())
-	if !slices.Contains(c.Members, node) {
+	member := slices.Index(c.Members, dsv.NodeID(j.GetNode()))
+	if member < 0 {
 		return m.void(VoidMember)
-	}
-	seen := seenKey(m.p, id)
-	if old, err := get(m.tx, seen, nil); err != nil {
-		return err
-	} else if old != nil {
-		return m.void(VoidStoreSeen)
 	}
 	stores := new(metapb.StoresRow)
 	old, err := get(m.tx, storesKey(m.p), stores)
 	if err != nil {
 		return err
 	}
-	if string(storeOf(stores, j.GetNode())) != string(j.GetReplaces()) {
-		return m.void(VoidReplaces)
+	i, ok := findStore(stores, j.GetNode())
+	if !ok {
+		stores.Stores = slices.Insert(stores.Stores, i, &metapb.StoreEntry{Node: j.GetNode()})
 	}
-	setStore(stores, j.GetNode(), id)
+	now := stores.Stores[i]
+	if j.GetNumber() != now.GetNumber()+1 {
+		return m.void(VoidNumber)
+	}
+	fields, goesOn := joinFields(m.p, j), len(j.GetFormerSignature()) > 0
+	if !proof.Verify(c.MemberKeys[member], j.GetMemberSignature(), proof.Join, c.ClusterID, fields...) ||
+		!proof.Verify(j.GetStoreId(), j.GetSignature(), proof.Join, c.ClusterID, fields...) ||
+		goesOn && !proof.Verify(now.GetStoreId(), j.GetFormerSignature(), proof.Join, c.ClusterID, fields...) {
+		return m.void(VoidSignature)
+	}
+	if now.GetNumber() > 0 && !goesOn {
+		now.Since, m.head.OwnersOffset = m.in.Offset, m.in.Offset
+	}
+	m.eff.Join = &Join{Node: dsv.NodeID(j.GetNode()), StoreID: dsv.StoreID(j.GetStoreId())}
+	copy(m.eff.Join.Replaces[:], now.GetStoreId())
+	now.Number, now.StoreId, now.MaskKey = j.GetNumber(), j.GetStoreId(), j.GetMaskKey()
 	m.stores = nil
-	if err := m.put(storesKey(m.p), old, stores); err != nil {
+	return m.put(storesKey(m.p), old, stores)
+}
+
+// endStores ends the stores of removed members. Rows of owners stay, without keys: somebody may still take
+// the answers of such a store. No reader asks who owned nothing.
+//
+// It forgets them, and those of members that get another key, where a log made anew gives other keys. That is
+// a cluster that was made again from backups. Nobody who has an old key can talk to its nodes, so the
+// old stores answer no read, and nobody has to wait for those that never come back.
+func (m *machine) endStores(before, now Config) error {
+	stores := new(metapb.StoresRow)
+	old, err := get(m.tx, storesKey(m.p), stores)
+	if err != nil || old == nil {
 		return err
 	}
-	m.eff.Join = &Join{Node: node, StoreID: id, Replaces: replaces}
-	return m.putRaw(seen, nil, []byte(node))
+	renewed := func(node dsv.NodeID) bool {
+		was, is := slices.Index(before.Members, node), slices.Index(now.Members, node)
+		return was >= 0 && is >= 0 && !bytes.Equal(before.MemberKeys[was], now.MemberKeys[is])
+	}
+	restored := now.Generation > before.Generation && slices.ContainsFunc(now.Members, renewed)
+	stores.Stores = slices.DeleteFunc(stores.Stores, func(s *metapb.StoreEntry) bool {
+		node := dsv.NodeID(s.GetNode())
+		stays := slices.Contains(now.Members, node)
+		if !stays && slices.Contains(before.Members, node) {
+			s.StoreId, s.MaskKey, s.Since = nil, nil, m.in.Offset
+			return restored || !slices.Contains(before.Owners[m.p], node)
+		}
+		return restored && (!stays || renewed(node))
+	})
+	m.stores = nil
+	return m.put(storesKey(m.p), old, stores)
 }
 
 func findStore(row *metapb.StoresRow, node string) (int, bool) {
@@ -66,39 +134,19 @@ func storeOf(row *metapb.StoresRow, node string) []byte {
 	return nil
 }
 
-func setStore(row *metapb.StoresRow, node string, id dsv.StoreID) {
-	i, ok := findStore(row, node)
-	if !ok {
-		row.Stores = slices.Insert(row.Stores, i, &metapb.StoreEntry{Node: node})
-	}
-	row.Stores[i].StoreId = id[:]
-}
-
-// StoreIDs returns the current store ids of all nodes that have joined.
-func StoreIDs(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]dsv.StoreID, error) {
+// Stores returns the newest stores of all nodes that have joined.
+func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
 	row := new(metapb.StoresRow)
 	if _, err := get(tx, storesKey(p), row); err != nil {
 		return nil, err
 	}
-	out := make(map[dsv.NodeID]dsv.StoreID, len(row.GetStores()))
+	out := make(map[dsv.NodeID]Store, len(row.GetStores()))
 	for _, e := range row.GetStores() {
-		var id dsv.StoreID
-		if len(e.GetStoreId()) != len(id) {
-			return nil, corrupt(storesKey(p), "not a store id")
+		s := Store{Number: e.GetNumber(), Since: e.GetSince(), Ended: len(e.GetStoreId()) == 0}
+		if !s.Ended && (copy(s.ID[:], e.GetStoreId()) != len(s.ID) || copy(s.Mask[:], e.GetMaskKey()) != len(s.Mask)) {
+			return nil, corrupt(storesKey(p), "not a store")
 		}
-		copy(id[:], e.GetStoreId())
-		out[dsv.NodeID(e.GetNode())] = id
+		out[dsv.NodeID(e.GetNode())] = s
 	}
 	return out, nil
-}
-
-// Replaced reports whether a store id was in force and no longer is. An id that never
-// joined is not replaced.
-func Replaced(tx store.Txn, p dsv.Partition, id dsv.StoreID) (bool, error) {
-	node, err := get(tx, seenKey(p, id), nil)
-	if err != nil || node == nil {
-		return false, err
-	}
-	ids, err := StoreIDs(tx, p)
-	return err == nil && ids[dsv.NodeID(node)] != id, err
 }

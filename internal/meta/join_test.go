@@ -1,10 +1,8 @@
 package meta
 
 import (
-	"fmt"
+	"slices"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -13,62 +11,119 @@ import (
 
 func TestJoin(t *testing.T) {
 	w := newWorld(t)
-	zero := dsv.StoreID{}
-	a, b, c := storeID(1), storeID(101), storeID(102)
-	eff := w.do(join("n1", b, a))
-	if eff.Void != "" || eff.Join == nil || *eff.Join != (Join{"n1", b, a}) {
+	first := w.join("n1", 2, 101)
+	if eff := w.do(first); eff.Void != "" || eff.Join == nil || *eff.Join != (Join{"n1", storeID(101), storeID(1)}) {
 		t.Fatalf("got %+v", eff)
 	}
-	w.voided(VoidStoreSeen, join("n1", b, a))          // the same JOIN lands twice
-	w.voided(VoidStoreSeen, join("n1", a, b))          // an old id never comes back (M18)
-	w.voided(VoidStoreSeen, join("n2", a, storeID(2))) // not at another node either
-	w.voided(VoidStoreSeen, join("n2", b, storeID(2))) // nor one in force elsewhere
-	w.voided(VoidReplaces, join("n1", c, a))           // replaces what is not current
-	w.voided(VoidReplaces, join("n1", c, zero))        // not its first
-	w.voided(VoidReplaces, join("n1", c, storeID(2)))  // another node's
-	w.voided(VoidMember, join("n9", c, zero))          // no member
-	w.voided(VoidMember, join("", c, zero))            // nobody
-	w.voided(VoidMalformed, join("n1", zero, b))       // no id
-	w.voided(VoidMalformed, &metapb.Join{Node: "n1", StoreId: c[:15], Replaces: b[:]})
-	w.voided(VoidMalformed, &metapb.Join{Node: "n1", StoreId: c[:], Replaces: b[:3]})
-	if eff := w.do(join("n1", c, b)); eff.Void != "" { // a void one leaves no trace
+	w.voided(VoidNumber, first)                // the same JOIN lands twice
+	w.voided(VoidNumber, w.join("n1", 1, 1))   // an old one never comes back (M18)
+	w.voided(VoidNumber, w.join("n1", 4, 102)) // not the next
+	w.voided(VoidNumber, w.join("n1", 1<<64-1, 102))
+	w.voided(VoidMember, w.join("n9", 1, 102)) // no member
+	w.voided(VoidMember, w.join("", 1, 102))   // nobody
+	for name, forge := range map[string]func(*metapb.Join){
+		"another node's":    func(j *metapb.Join) { j.Node = "n2"; j.Number = 2 },
+		"another number":    func(j *metapb.Join) { *j = *w.join("n1", 4, 102); j.Number = 3 },
+		"another store":     func(j *metapb.Join) { id := storeID(103); j.StoreId = id[:] },
+		"another mask key":  func(j *metapb.Join) { j.MaskKey = make([]byte, 32) },
+		"not by the store":  func(j *metapb.Join) { j.Signature = j.MemberSignature },
+		"not by the member": func(j *metapb.Join) { j.MemberSignature = j.Signature },
+		"by another member": func(j *metapb.Join) {
+			*j = *NewJoin(w.cfg.ClusterID, 0, "n1", 3, storeKeys(102), keyOf("n2"))
+		},
+		"another partition's": func(j *metapb.Join) { *j = *NewJoin(w.cfg.ClusterID, 1, "n1", 3, storeKeys(102), keyOf("n1")) },
+		"another cluster's":   func(j *metapb.Join) { *j = *NewJoin("other", 0, "n1", 3, storeKeys(102), keyOf("n1")) },
+	} {
+		t.Log(name)
+		j := w.join("n1", 3, 102)
+		forge(j)
+		w.voided(VoidSignature, j)
+	}
+	for _, cut := range []func(*metapb.Join){
+		func(j *metapb.Join) { j.StoreId = j.StoreId[1:] }, func(j *metapb.Join) { j.MaskKey = nil },
+	} {
+		j := w.join("n1", 3, 102)
+		cut(j)
+		w.voided(VoidMalformed, j)
+	}
+	if eff := w.do(w.join("n1", 3, 102)); eff.Void != "" { // a void one leaves no trace
 		t.Fatal(eff.Void)
 	}
 	w.read(func(tx store.Txn) {
-		for id, want := range map[dsv.StoreID]bool{a: true, b: true, c: false, storeID(2): false, storeID(200): false} {
-			if got := must(Replaced(tx, 0, id))(t); got != want {
-				t.Errorf("replaced %s: %v", id, got)
-			}
-		}
-		if ids := must(StoreIDs(tx, 0))(t); len(ids) != 6 || ids["n2"] != storeID(2) || ids["n1"] != c {
-			t.Errorf("ids %v", ids)
+		in := must(Stores(tx, 0))(t)
+		want := Store{ID: storeID(102), Number: 3, Mask: [32]byte(storeKeys(102).Mask.PublicKey().Bytes()), Since: w.off}
+		if len(in) != 6 || in["n1"] != want || in["n2"].ID != storeID(2) {
+			t.Errorf("stores %v", in)
 		}
 	})
 }
 
-func TestJoinDropsNoRow(t *testing.T) {
+// A new store changes the owners, unless it goes on in the directory of the one before, as that
+// one signs. A first store replaces nobody.
+func TestOwnersChange(t *testing.T) {
 	w := newWorld(t)
-	id := w.begin([]*metapb.Op{w.op(create, "A")})
-	w.do(join("n1", storeID(50), storeID(1)))
-	if s := w.status(id); s.State != TxPending {
-		t.Fatalf("got %v", s.State)
+	owners := func() (changed, since int64) {
+		w.read(func(tx store.Txn) {
+			changed, since = must(ReadHead(tx, 0))(t).Owners, must(Stores(tx, 0))(t)["n1"].Since
+		})
+		return changed, since
+	}
+	check := func(what string, changed, since int64) {
+		t.Helper()
+		if c, s := owners(); c != changed || s != since {
+			t.Errorf("%s: changed at %d, the directory since %d; want %d and %d", what, c, s, changed, since)
+		}
+	}
+	check("first stores", 0, 0)
+	next := func(number uint64, store, before int) *metapb.Join {
+		j := w.join("n1", number, store)
+		GoOn(w.cfg.ClusterID, 0, j, storeKeys(before))
+		return j
+	}
+	w.voided(VoidSignature, next(2, 101, 2)) // another node's store
+	w.do(next(2, 101, 1))
+	check("a store goes on", 0, 0)
+	w.voided(VoidSignature, next(3, 102, 1)) // not the one before
+	w.do(w.join("n1", 3, 102))
+	at := w.off
+	check("another directory", at, at)
+	w.do(next(4, 103, 102))
+	check("a store goes on there", at, at)
+	w.do(must(w.cfg.Sign(keyOf("operator-1"), w.cfg))(t))
+	check("the next CONFIG", w.off, at)
+}
+
+// A node that joins for ever leaves no more rows or bytes than one that joins once.
+func TestJoinsDoNotAddUp(t *testing.T) {
+	w := newWorld(t)
+	size := func() (rows, bytes int) {
+		for k, v := range w.dump() {
+			rows, bytes = rows+1, bytes+len(k)+len(v)
+		}
+		return rows, bytes
+	}
+	w.do(w.join("n1", 2, 102))
+	rows, bytes := size()
+	for i := range 100 {
+		w.do(w.join("n1", uint64(3+i), 101+i%2))
+	}
+	if r, b := size(); r != rows || b > bytes+4 { // numbers and offsets grow by a byte
+		t.Errorf("%d rows of %d bytes, were %d of %d", r, b, rows, bytes)
 	}
 }
 
 func TestFirstJoinReplacesNothing(t *testing.T) {
 	w := bareWorld(t)
-	w.do(w.cfg.Record())
-	w.voided(VoidReplaces, join("n1", storeID(1), storeID(9)))
-	if eff := w.do(join("n1", storeID(1), dsv.StoreID{})); eff.Void != "" || eff.Join.Replaces != (dsv.StoreID{}) {
+	w.do(first(&w.cfg))
+	w.voided(VoidNumber, w.join("n1", 2, 1))
+	if eff := w.do(w.join("n1", 1, 1)); eff.Void != "" || eff.Join.Replaces != (dsv.StoreID{}) {
 		t.Fatalf("got %+v", eff)
 	}
 }
 
 func TestBeforeConfigEverythingIsVoid(t *testing.T) {
 	w := bareWorld(t)
-	id := w.txid()
-	for _, body := range []any{&metapb.Tick{}, &metapb.Checkpoint{}, join("n1", storeID(1), dsv.StoreID{}), w.commitOf(id),
-		&metapb.Abort{Txid: id.Bytes()}, w.prepare(id, []*metapb.Op{w.op(put, "A")}), &metapb.Setting{}} {
+	for _, body := range []any{&metapb.Tick{}, w.join("n1", 1, 1), w.commitOf(w.begin([]*metapb.Op{w.op(put, "A")})), &metapb.Setting{}} {
 		w.voided(VoidUnconfigured, body)
 	}
 	w.voided(VoidUnreadable, nil)
@@ -85,47 +140,53 @@ func TestBeforeConfigEverythingIsVoid(t *testing.T) {
 	})
 }
 
-func TestOnlyTheFirstConfigCounts(t *testing.T) {
-	w := bareWorld(t)
-	for name, edit := range map[string]func(*metapb.Config){
-		"no cluster":  func(c *metapb.Config) { c.ClusterId = "" },
-		"no members":  func(c *metapb.Config) { c.Members = nil },
-		"few members": func(c *metapb.Config) { c.Members = c.Members[:4] },
-		"many members": func(c *metapb.Config) {
-			for i := range 250 {
-				c.Members = append(c.Members, fmt.Sprintf("x%03d", i))
-			}
-		},
-		"unsorted":     func(c *metapb.Config) { c.Members[0], c.Members[1] = c.Members[1], c.Members[0] },
-		"doubled":      func(c *metapb.Config) { c.Members[1] = c.Members[0] },
-		"bad member":   func(c *metapb.Config) { c.Members[0] = "N1" },
-		"k 1":          func(c *metapb.Config) { c.K = 1 },
-		"w = k":        func(c *metapb.Config) { c.W = 3 },
-		"w > n":        func(c *metapb.Config) { c.W = 6 },
-		"n huge":       func(c *metapb.Config) { c.N = 1<<32 - 1 },
-		"0 partitions": func(c *metapb.Config) { c.Partitions = 0 },
-		"65536":        func(c *metapb.Config) { c.Partitions = 65536 },
-	} {
-		c := w.cfg.Record()
-		edit(c)
-		t.Log(name)
-		w.voided(VoidMalformed, c)
-	}
-	eff := w.do(w.cfg.Record())
-	if eff.Void != "" || eff.Config == nil || !cmp.Equal(*eff.Config, w.cfg) || !eff.Head.Configured {
-		t.Fatalf("got %+v", eff)
-	}
-	w.voided(VoidConfigured, w.cfg.Record())
-	other := w.cfg
-	other.ClusterID = "other"
-	w.voided(VoidConfigured, other.Record())
-	w.read(func(tx store.Txn) {
-		if c, ok, err := ReadConfig(tx, 0); err != nil || !ok || !cmp.Equal(c, w.cfg) {
-			t.Fatalf("config %+v %v %v", c, ok, err)
+// An owner that was removed may still answer reads, so its row stays, also in a log made anew. Only a cluster
+// that is made again from backups forgets it.
+func TestStoresOfRemovedMembers(t *testing.T) {
+	w := newWorld(t)
+	change := func(next Config) {
+		t.Helper()
+		pb := must(next.Sign(keyOf("operator-1"), w.cfg))(t)
+		if eff := w.do(pb); eff.Void != "" {
+			t.Fatal(eff.Void)
 		}
-	})
-	// A partition that CONFIG does not count is never configured.
-	w = bareWorld(t)
-	w.p = 1
-	w.voided(VoidMalformed, w.cfg.Record())
+		w.cfg = next
+	}
+	stores := func() (s map[dsv.NodeID]Store) {
+		w.read(func(tx store.Txn) { s = must(Stores(tx, 0))(t) })
+		return s
+	}
+	anew := func(c Config) Config {
+		c.Generation, c.Places = c.Generation+1, make([]Place, c.Partitions+1)
+		for i := range c.Places {
+			c.Places[i].Next = 1
+		}
+		w.off = int64(c.Generation)*dsv.LogPlaces - 1
+		return c
+	}
+	owner := w.cfg.Owners[0][0]
+	spare := w.cfg.Members[slices.IndexFunc(w.cfg.Members, func(m dsv.NodeID) bool { return w.cfg.Rank(0, m) < 0 })]
+	next, _, err := w.cfg.Appoint(owner, spare)
+	if err != nil {
+		t.Fatal(err)
+	}
+	change(next)
+	change(w.cfg.Retire(owner))
+	gone := Store{Number: 1, Since: w.off, Ended: true}
+	if s := stores(); s[owner] != gone {
+		t.Errorf("removed: %+v", s[owner])
+	}
+	change(anew(w.cfg))
+	if s := stores(); s[owner] != gone || len(s) != len(w.cfg.Members)+1 {
+		t.Errorf("a log made anew: %+v", s)
+	}
+	restored := anew(w.cfg)
+	restored.MemberKeys = slices.Clone(restored.MemberKeys)
+	for i, m := range restored.Members {
+		restored.MemberKeys[i] = publicOf("new " + string(m))
+	}
+	change(restored)
+	if s := stores(); len(s) != 0 {
+		t.Errorf("made again from backups: %+v", s)
+	}
 }

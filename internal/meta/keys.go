@@ -12,13 +12,13 @@ const (
 	kindHead     = 'h'
 	kindConfig   = 'c'
 	kindStores   = 'j'
-	kindSeen     = 'k'
 	kindTx       = 't'
-	kindDue      = 'd'
 	kindIdem     = 'i'
 	kindSecret   = 's'
 	kindVersion  = 'v'
 	kindInterval = 'n'
+
+	kindCheckpoint = 'k'
 )
 
 const (
@@ -44,9 +44,7 @@ func headKey(p dsv.Partition) []byte   { return rowKey(p, kindHead, 0) }
 func configKey(p dsv.Partition) []byte { return rowKey(p, kindConfig, 0) }
 func storesKey(p dsv.Partition) []byte { return rowKey(p, kindStores, 0) }
 
-func seenKey(p dsv.Partition, id dsv.StoreID) []byte {
-	return append(rowKey(p, kindSeen, len(id)), id[:]...)
-}
+func checkpointKey(p dsv.Partition) []byte { return rowKey(p, kindCheckpoint, 0) }
 
 func txKey(id dsv.TxID) []byte {
 	b := appendTime(rowKey(id.Partition, kindTx, 24), id.T0)
@@ -61,22 +59,6 @@ func txOfKey(p dsv.Partition, key []byte) (dsv.TxID, bool) {
 	id := dsv.TxID{Partition: p, T0: timeAt(key[prefixLen:])}
 	copy(id.Nonce[:], key[prefixLen+8:])
 	return id, true
-}
-
-func dueKey(deadline int64, id dsv.TxID) []byte {
-	b := appendTime(rowKey(id.Partition, kindDue, 32), deadline)
-	b = appendTime(b, id.T0)
-	return append(b, id.Nonce[:]...)
-}
-
-// dueOfKey is the inverse of dueKey.
-func dueOfKey(p dsv.Partition, key []byte) (deadline int64, id dsv.TxID, ok bool) {
-	if len(key) != prefixLen+32 {
-		return 0, dsv.TxID{}, false
-	}
-	id = dsv.TxID{Partition: p, T0: timeAt(key[prefixLen+8:])}
-	copy(id.Nonce[:], key[prefixLen+16:])
-	return timeAt(key[prefixLen:]), id, true
 }
 
 func idemKey(p dsv.Partition, ns, caller, key string) []byte {

@@ -2,7 +2,6 @@ package meta
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
@@ -56,11 +55,9 @@ func (t *weighed) Put(key, value []byte) error {
 	return t.Txn.Put(key, value)
 }
 
-func (t *weighed) Delete(keys ...[]byte) (int, error) {
-	for _, k := range keys {
-		t.add(len(k))
-	}
-	return t.Txn.Delete(keys...)
+func (t *weighed) Delete(key []byte) (int, error) {
+	t.add(len(key))
+	return t.Txn.Delete(key)
 }
 
 func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
@@ -70,13 +67,20 @@ func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
 // each shard that it did not get.
 func (t *weighed) holder(d Decision) {
 	const shardKey, hole = 30, 4 + 519 + 1 + 128 + 1 + 8 + 37
+	left := uint64(MaxDestroyed)
 	t.add(shardKey)
 	for _, o := range d.Ops {
 		t.add(shardKey)
 		if d.Status.State == TxCommitted {
 			t.add(hole)
 		}
-		for range o.Gone {
+		all := uint64(0)
+		if o.AllGone {
+			all = min(o.Version-o.GoneAfter, left)
+			left -= all
+			t.add(hole) // how to go on
+		}
+		for range uint64(len(o.Gone)) + all {
 			t.add(shardKey)
 			t.add(hole)
 		}
@@ -87,7 +91,7 @@ func (t *weighed) holder(d Decision) {
 func (w *world) weigh(body any) (Effects, *weighed) {
 	w.t.Helper()
 	w.off++
-	in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Incarnation: w.who, Record: record(body)}
+	in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(body)}
 	var eff Effects
 	var tx *weighed
 	w.write(func(inner store.Txn) {
@@ -97,16 +101,15 @@ func (w *world) weigh(body any) (Effects, *weighed) {
 			w.t.Fatalf("Apply at %d: %v", in.Offset, err)
 		}
 	})
-	for _, d := range eff.Decisions {
-		tx.holder(d)
+	if eff.Decided != nil {
+		tx.holder(*eff.Decided)
 	}
 	return eff, tx
 }
 
-// Badger's limits of a transaction with a memtable of 16 MiB; the store has a
-// larger one.
+// Badger's limits of a transaction with the memtable that package store gives it.
 const (
-	txnBytes = 15 * (16 << 20) / 100
+	txnBytes = 15 * (24 << 20) / 100
 	txnRows  = txnBytes / 96
 )
 
@@ -116,17 +119,17 @@ const (
 func TestLargestRecordsFitATransaction(t *testing.T) {
 	w := bareWorld(t)
 	w.quick = true
-	w.cfg = Config{ClusterID: "test", Q: dsv.Quorum{K: 8, N: 16, W: 9}, Partitions: 1}
+	w.cfg = Config{Q: dsv.Quorum{K: 8, N: 16, W: 9}, Partitions: 1}
 	for i := range 16 {
 		w.cfg.Members = append(w.cfg.Members, dsv.NodeID(fmt.Sprintf("n%02d", i)))
 	}
-	w.do(w.cfg.Record())
+	w.do(first(&w.cfg))
 	for i, m := range w.cfg.Members {
-		w.do(join(m, storeID(byte(i+1)), dsv.StoreID{}))
+		w.do(w.join(m, 1, i+1))
 	}
 	space := strings.Repeat(strings.Repeat("s", dsv.MaxSegment)+"/", dsv.MaxSegments-1) + strings.Repeat("s", dsv.MaxSegment)
 	long := func(p *metapb.Prepare) {
-		p.Namespace, p.Holders = space, nodeStrings(w.cfg.Holders(ns(space)))
+		p.Namespace = space
 		p.Caller, p.RequestId = strings.Repeat("c", MaxCaller), strings.Repeat("r", MaxRequestID)
 	}
 	key := func(i int) string { return fmt.Sprintf("K%0*d", dsv.MaxKey-1, i) }
@@ -141,25 +144,28 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 		return ops
 	}
 	commit := func(id dsv.TxID) *metapb.Commit {
-		c := &metapb.Commit{Txid: id.Bytes()}
-		holders := w.cfg.Holders(ns(space))
-		for _, r := range ranks {
-			sid := storeID(byte(slices.Index(w.cfg.Members, holders[r]) + 1))
-			c.Acks = append(c.Acks, &metapb.Ack{Holder: uint32(r), StoreId: sid[:]})
-		}
-		return c
+		c := w.commitOf(id)
+		c.Acks = w.acksIn(space, ranks...)
+		return signed(w.cfg.ClusterID, c)
+	}
+	outcomes := func() (n int) {
+		w.read(func(tx store.Txn) { n = must(tx.Count(rowKey(0, kindTx, 0)))(t) })
+		return n
 	}
 	largest := func(name string, ops []*metapb.Op) (bytes int) {
 		t.Helper()
+		unique := func(p *metapb.Prepare) { p.IdempotencyKey = fmt.Sprintf("%0*d", dsv.MaxIdempotency, w.seq) }
 		for range cleanupsPerRecord {
 			w.now -= 1000
-			w.begin(batch(dsv.MaxBatchOps, del), long, func(p *metapb.Prepare) { p.TtlUs = 4 * second })
+			w.do(commit(w.begin([]*metapb.Op{w.op(put, "OTHER")}, long, unique)))
 		}
-		id := w.begin(ops, long, idem(fmt.Sprintf("%0*d", dsv.MaxIdempotency, w.seq)))
-		w.pass(MaxStep)
+		w.passE(24*hour - second)
+		id := w.begin(ops, long, unique)
+		w.pass(2 * second)
+		before := outcomes()
 		eff, tx := w.weigh(commit(id))
-		if n := len(eff.Decisions); n != cleanupsPerRecord+1 || eff.Decisions[n-1].Status.State != TxCommitted {
-			t.Fatalf("%s: %d decisions, void %q, the last %+v", name, n, eff.Void, eff.Decisions[n-1].Status)
+		if eff.Decided == nil || eff.Decided.Status.State != TxCommitted || outcomes() != before+1-cleanupsPerRecord {
+			t.Fatalf("%s: void %q, %v, %d outcomes of %d", name, eff.Void, eff.Decided != nil, outcomes(), before)
 		}
 		t.Logf("%s: %d rows, %d bytes of %d", name, tx.rows, tx.bytes, txnBytes)
 		if tx.rows >= txnRows || tx.bytes >= txnBytes {
@@ -183,4 +189,13 @@ func TestLargestRecordsFitATransaction(t *testing.T) {
 		w.do(commit(w.begin(batch(1, put), long)))
 	}
 	largest("destroy", batch(1, destroy, all))
+	var numbers []uint64
+	for range MaxDestroyed {
+		put := w.do(commit(w.begin(batch(1, put), long)))
+		numbers = append(numbers, put.Decided.Status.Results[0].Version)
+	}
+	for range 5 {
+		w.do(commit(w.begin(batch(dsv.MaxBatchOps, put)[1:], long)))
+	}
+	largest("destroy some of one, and all of others", append(batch(1, destroy, named(numbers...)), batch(dsv.MaxBatchOps, destroy, all)[1:]...))
 }

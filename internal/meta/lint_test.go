@@ -84,8 +84,8 @@ func exports(t *testing.T, dir string) importer.Lookup {
 
 func pureImports(t *testing.T, self source) {
 	allowed := []string{
-		"bytes", "cmp", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "unicode/utf8",
-		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/meta/metapb", rootPath + "/internal/store",
+		"bytes", "cmp", "crypto/ed25519", "crypto/sha256", "encoding/binary", "errors", "fmt", "math/bits", "slices", "unicode/utf8",
+		"google.golang.org/protobuf/proto", rootPath, rootPath + "/internal/meta/metapb", rootPath + "/internal/proof", rootPath + "/internal/store",
 	}
 	for _, f := range self.files {
 		for _, imp := range f.Imports {
@@ -101,7 +101,7 @@ func pureImports(t *testing.T, self source) {
 // what is used.
 func pureUses(t *testing.T, self source) {
 	ofStore := []string{"Txn", "Row", "Page", "ErrNotFound", "Get", "Put", "Scan", "Delete", "Count",
-		"Key", "Value", "After", "Limit", "KeysOnly", "From"}
+		"Key", "Value", "After", "Limit", "From"}
 	root := map[string]bool{} // by full name: the two loads have objects of their own
 	for id, obj := range self.info.Uses {
 		if obj.Pkg() == nil {

@@ -11,6 +11,7 @@ type Listed struct {
 	Key     dsv.Key
 	Version uint64 // the last one
 	Live    bool
+	Stolen  int // how many different shards of that version thieves have
 }
 
 // ListQuery selects the secrets of a List.
@@ -33,8 +34,12 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if q.After != "" {
 		page.After = append(secretPrefix(p, q.NS, len(q.After)), q.After...)
 	}
+	thefts, err := theftsOf(tx, p)
+	if err != nil {
+		return nil, false, err
+	}
 	err = scan(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
-		l, err := listed(it, len(base))
+		l, row, err := listed(it, len(base))
 		if err != nil || (!l.Live && !q.Deleted) {
 			return true, err
 		}
@@ -42,27 +47,27 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 			more = true
 			return false, nil
 		}
+		l.Stolen, err = thefts.of(tx, p, dsv.Path{NS: q.NS, Key: l.Key}, row)
 		names = append(names, l)
-		return true, nil
+		return true, err
 	})
 	return names, more, err
 }
 
-func listed(it store.Row, skip int) (Listed, error) {
+func listed(it store.Row, skip int) (Listed, *metapb.SecretRow, error) {
 	row := new(metapb.SecretRow)
 	if err := unmarshal(it, row); err != nil {
-		return Listed{}, err
+		return Listed{}, nil, err
 	}
 	k, err := dsv.ParseKey(string(it.Key[skip:]))
 	if err != nil {
-		return Listed{}, corrupt(it.Key, err)
+		return Listed{}, nil, corrupt(it.Key, err)
 	}
-	return Listed{k, row.GetLastVersion(), row.GetLive()}, nil
+	return Listed{Key: k, Version: row.GetLastVersion(), Live: row.GetLive()}, row, nil
 }
 
-// Versions returns one page of the undestroyed versions of a partition, old ones
-// too, in key order. It reads at most limit rows, so a page may have fewer
-// versions, even none. after is nil for the first page, then the next of the page
+// Versions returns one page of the versions of a partition, limit at most, old and
+// destroyed ones too, in key order. after is nil for the first page, then the next of the page
 // before; next is nil on the last page.
 func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Version, next []byte, err error) {
 	page := store.Page{Limit: limit, After: after}
@@ -70,14 +75,20 @@ func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Vers
 	if err != nil {
 		return nil, nil, err
 	}
+	var of dsv.Path
+	var s Secret
 	for _, it := range items {
-		v, err := versionOfRow(tx, p, it)
+		if path, _, _ := versionOfKey(it.Key); path != of {
+			if s, _, err = LookupSecret(tx, p, path); err != nil {
+				return nil, nil, err
+			}
+			of = path
+		}
+		v, err := s.versionOfRow(tx, p, it)
 		if err != nil {
 			return nil, nil, err
 		}
-		if !v.Destroyed {
-			vs = append(vs, v)
-		}
+		vs = append(vs, v)
 	}
 	if more {
 		next = items[len(items)-1].Key

@@ -12,19 +12,17 @@ import (
 // applied the same prefix.
 type TxState uint8
 
-// The states. Committed, Rejected, Aborted and Expired are final. Up to TxExpired the
-// numbers are those of metapb.TxState.
+// The states. Committed, Rejected and Expired are final. Up to TxRejected the numbers are
+// those of metapb.TxState.
 const (
-	TxNone      TxState = iota // no valid PREPARE yet; one may still come
-	TxPending                  // prepared and not decided
+	TxNone      TxState = iota // undecided: a COMMIT may still come
 	TxCommitted                // took effect
-	TxRejected                 // its COMMIT was refused: TxStatus.Code says why
-	TxAborted                  // ended by its coordinator
-	TxExpired                  // not decided in time, or no valid PREPARE can come any more
+	TxRejected                 // refused: TxStatus.Code says why
+	TxExpired                  // no COMMIT came in time; none can count any more
 	TxForgotten                // the outcome is no longer kept; it may have taken effect
 )
 
-var txStateNames = [...]string{"none", "pending", "committed", "rejected", "aborted", "expired", "forgotten"}
+var txStateNames = [...]string{"none", "committed", "rejected", "expired", "forgotten"}
 
 func (s TxState) String() string {
 	if int(s) < len(txStateNames) {
@@ -42,12 +40,10 @@ type TxStatus struct {
 	Code          dsv.Code          // rejected: why
 	FailedOp      int               // rejected by an operation's precondition: its 1-based number
 	DuplicateOf   dsv.TxID          // rejected for its idempotency key: the transaction that has it
-	Unchanged     bool              // aborted since the value was current already, which is a success
-	Results       []OpResult        // committed, or unchanged: one per operation
-	DecidedOffset int64             // of the record that decided it; 0 if it has expired without one
-	Caller        string            // pending or decided by a record; "" where no PREPARE counted
+	Results       []OpResult        // committed: one per operation
+	DecidedOffset int64             // of the record that decided it; 0 if none did
+	Caller        string            // "" if no record decided it
 	Shapes        []*metapb.OpShape // a kept outcome under an idempotency key: the request's shape
-	Incarnation   dsv.Incarnation   // pending only: its coordinator's
 }
 
 // OpResult is the result of one operation.
@@ -61,8 +57,8 @@ type OpResult struct {
 }
 
 // LookupTx returns the status of a transaction in the applied prefix of its
-// partition. A txid that never had a valid PREPARE is TxNone until E > T0 +
-// 10 s, then TxExpired; every one is TxForgotten once E > T0 + 24 h.
+// partition. One that no record has decided is TxNone until E > T0 + 10 s, then
+// TxExpired; every one is TxForgotten once E > T0 + 24 h.
 func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 	e, err := logClock(tx, id.Partition)
 	if err != nil {
@@ -89,10 +85,7 @@ func LookupTxAt(tx store.Txn, id dsv.TxID, e int64) (TxStatus, error) {
 		}
 		return TxStatus{}, nil
 	}
-	if !hasExpired(row, e) {
-		return statusOf(key, row)
-	}
-	return TxStatus{State: TxExpired, Caller: row.GetPrepare().GetCaller()}, nil
+	return statusOf(key, row)
 }
 
 // logClock is E of a partition.
@@ -107,12 +100,8 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 		State: TxState(row.GetState()), Code: dsv.Code(row.GetCode()), FailedOp: int(row.GetFailedOp()),
 		DecidedOffset: row.GetDecidedOffset(), Caller: row.GetCaller(), Shapes: row.GetShapes(),
 	}
-	if s.State != TxPending && !s.State.Final() {
+	if s.State != TxCommitted && s.State != TxRejected {
 		return s, corrupt(key, "no state")
-	}
-	if s.State == TxPending {
-		s.Caller = row.GetPrepare().GetCaller()
-		copy(s.Incarnation[:], row.GetIncarnation())
 	}
 	if dup := row.GetDuplicateOf(); len(dup) > 0 {
 		if s.DuplicateOf, err = dsv.TxIDFromBytes(dup); err != nil {
@@ -124,38 +113,9 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 		if err != nil {
 			return s, corrupt(key, err)
 		}
-		s.Unchanged = s.Unchanged || r.GetUnchanged()
 		s.Results = append(s.Results, OpResult{k, r.GetKind(), r.GetVersion(), r.GetValidFromUs(), r.GetValidToUs(), r.GetUnchanged()})
 	}
 	return s, nil
-}
-
-// Pending returns the undecided transactions of a partition, by deadline.
-func Pending(tx store.Txn, p dsv.Partition) ([]dsv.TxID, error) {
-	var out []dsv.TxID
-	m := machine{tx: tx, p: p}
-	if _, err := m.loadHead(); err != nil || m.head.GetNextDeadlineUs() == 0 {
-		return nil, err
-	}
-	err := scanDue(tx, p, max(m.head.GetNextDeadlineUs(), m.head.GetEUs()), scanPage, func(d due) bool {
-		out = append(out, d.id)
-		return true
-	})
-	return out, err
-}
-
-// Unsettled reports whether a partition needs more records to finish transactions:
-// undecided ones, or expired ones whose rows still say pending.
-func Unsettled(tx store.Txn, p dsv.Partition) (yes bool, err error) {
-	m := machine{tx: tx, p: p}
-	if _, err := m.loadHead(); err != nil || m.head.GetNextDeadlineUs() == 0 {
-		return false, err
-	}
-	err = scanDue(tx, p, m.head.GetNextDeadlineUs(), 1, func(due) bool {
-		yes = true
-		return false
-	})
-	return yes, err
 }
 
 // LookupIdempotencyKey returns the transaction that answered the requests under

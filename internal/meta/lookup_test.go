@@ -11,7 +11,6 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -32,35 +31,6 @@ func TestPartitionOfIsTheHashModP(t *testing.T) {
 	}
 }
 
-func TestHoldersAreRendezvous(t *testing.T) {
-	c := Config{Members: []dsv.NodeID{"a", "b", "c", "d", "e", "f", "g"}, Q: dsv.Quorum{K: 3, N: 5, W: 4}}
-	counts := map[dsv.NodeID]int{}
-	firsts := map[dsv.NodeID]int{}
-	for i := range 700 {
-		n := ns(fmt.Sprintf("team-%d", i))
-		hs := c.Holders(n)
-		if len(hs) != 5 || !slices.Equal(hs, c.Holders(n)) {
-			t.Fatalf("holders %v", hs)
-		}
-		firsts[hs[0]]++
-		for _, h := range hs {
-			counts[h]++
-		}
-		// A member less moves nobody but itself.
-		less := c
-		less.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m dsv.NodeID) bool { return m == hs[1] })
-		kept := less.Holders(n)
-		if !slices.Equal(slices.Delete(slices.Clone(hs), 1, 2), kept[:4]) {
-			t.Fatalf("%v without %s: %v", hs, hs[1], kept)
-		}
-	}
-	for _, m := range c.Members {
-		if counts[m] < 400 || counts[m] > 600 || firsts[m] < 60 || firsts[m] > 140 {
-			t.Errorf("%s holds %d of 700, first of %d", m, counts[m], firsts[m])
-		}
-	}
-}
-
 func TestListInByteOrderByPage(t *testing.T) {
 	w := newWorld(t)
 	w.quick = true
@@ -74,15 +44,9 @@ func TestListInByteOrderByPage(t *testing.T) {
 	// Neighbours whose names begin alike.
 	for _, space := range []string{"team", "team/app-2", "team/app/sub"} {
 		id := w.begin([]*metapb.Op{w.op(create, "OTHER")}, func(p *metapb.Prepare) {
-			p.Namespace, p.Holders = space, nodeStrings(w.cfg.Holders(ns(space)))
+			p.Namespace = space
 		})
-		w.do(&metapb.Commit{Txid: id.Bytes(), Acks: func() (out []*metapb.Ack) {
-			for r, h := range w.cfg.Holders(ns(space)) {
-				sid := storeID(byte(slices.Index(w.cfg.Members, h) + 1))
-				out = append(out, &metapb.Ack{Holder: uint32(r), StoreId: sid[:]})
-			}
-			return out
-		}()})
+		w.end(id)
 	}
 	live := slices.DeleteFunc(slices.Clone(keys), func(k string) bool { return k == "A-" || k == "a1" || k == "b" })
 	for _, c := range []struct {
@@ -125,18 +89,19 @@ func TestListInByteOrderByPage(t *testing.T) {
 func TestPartitionsInOneStoreAreStrangers(t *testing.T) {
 	cfg := fiveOfThree
 	cfg.Partitions = 2
-	a := &world{t: t, st: newStore(t), cfg: cfg, off: -1, now: start, who: incarnation(1)}
+	config := first(&cfg)
+	a := &world{t: t, st: newStore(t), cfg: cfg, off: -1, now: start}
 	a.p = PartitionOf(ns(testNS), 2)
-	a.do(cfg.Record())
+	a.do(config)
 	for i, m := range cfg.Members {
-		a.do(join(m, storeID(byte(i+1)), dsv.StoreID{}))
+		a.do(a.join(m, 1, i+1))
 	}
 	a.ok(create, "A")
 	before, head := a.dump(), a.head()
 
-	b := &world{t: t, st: a.st, cfg: cfg, off: -1, now: start + 5*second, who: incarnation(1), p: 1 - a.p}
-	b.do(cfg.Record())
-	b.do(join("n1", storeID(1), dsv.StoreID{})) // seen in the other partition, not in this one
+	b := &world{t: t, st: a.st, cfg: cfg, off: -1, now: start + 5*second, p: 1 - a.p}
+	b.do(config)
+	b.do(b.join("n1", 1, 1))
 	b.pass(3 * hour)
 	b.do(&metapb.Tick{})
 	if a.head() != head {
@@ -199,17 +164,14 @@ func TestAssertInvariantsBites(t *testing.T) {
 			set := must(m.version(path("A"), 1))(t).row.GetShareSet()
 			version(3, func(v *metapb.VersionRow) { v.ShareSet = set })(t, m)
 		},
-		"no deadline": func(t *testing.T, m *machine) {
-			p := must(m.loadPending(must(Pending(m.tx, 0))(t)[0]))(t)
-			drop(dueKey(deadlineOf(p.row), p.id))(t, m)
+		"never swept":          func(_ *testing.T, m *machine) { m.head.ClearedUs += hour },
+		"answer leads nowhere": func(t *testing.T, m *machine) { must(0, m.putRaw(idemKey(0, "a", "b", "c"), nil, make([]byte, 26)))(t) },
+		"store without number": func(t *testing.T, m *machine) {
+			row := new(metapb.StoresRow)
+			old := must(get(m.tx, storesKey(0), row))(t)
+			row.Stores[2].Number = 0
+			must(0, m.put(storesKey(0), old, row))(t)
 		},
-		"deadline of nothing": func(t *testing.T, m *machine) { must(0, m.putRaw(dueKey(1<<50, dsv.TxID{}), nil, []byte{}))(t) },
-		"deadline not looked for": func(_ *testing.T, m *machine) {
-			m.head.NextDeadlineUs += 1 << 40
-		},
-		"never swept":           func(_ *testing.T, m *machine) { m.head.ClearedUs += hour },
-		"answer leads nowhere":  func(t *testing.T, m *machine) { must(0, m.putRaw(idemKey(0, "a", "b", "c"), nil, make([]byte, 26)))(t) },
-		"store id of nobody":    drop(seenKey(0, storeID(3))),
 		"digest":                func(_ *testing.T, m *machine) { m.sum.add(digest{1}) },
 		"a row without digest":  func(t *testing.T, m *machine) { must(0, m.tx.Put(rowKey(0, 'z', 0), nil))(t) },
 		"digest, highest digit": func(_ *testing.T, m *machine) { m.sum.sub(digest{0, 0, 0, 1 << 63}) },
@@ -219,7 +181,6 @@ func TestAssertInvariantsBites(t *testing.T) {
 			w.ok(create, "A")
 			w.ok(update, "A")
 			w.run([]*metapb.Op{w.op(update, "A")}, idem("k"))
-			w.begin([]*metapb.Op{w.op(update, "A")})
 			w.write(func(tx store.Txn) {
 				m := &machine{tx: tx}
 				_, err := m.loadHead()
@@ -246,9 +207,10 @@ func TestACorruptRowIsAnErrorNotAnAnswer(t *testing.T) {
 	w := newWorld(t)
 	w.ok(create, "A")
 	id := w.begin([]*metapb.Op{w.op(update, "A")})
+	seen := w.one(update, "A").Tx
 	for name, key := range map[string][]byte{
-		"head": headKey(0), "config": configKey(0), "stores": storesKey(0), "tx": txKey(id),
-		"secret": secretKey(0, path("A")), "version": versionKey(0, path("A"), 1),
+		"head": headKey(0), "config": configKey(0), "stores": storesKey(0), "tx": txKey(seen),
+		"secret": secretKey(0, path("A")), "version": versionKey(0, path("A"), 2),
 	} {
 		tx, err := w.st.Begin(context.Background(), store.ReadWrite)
 		if err != nil {
@@ -258,17 +220,16 @@ func TestACorruptRowIsAnErrorNotAnAnswer(t *testing.T) {
 		off := w.off
 		apply := func(body any) error {
 			off++
-			_, err := Apply(tx, Input{Offset: off, AppendTime: w.now, Incarnation: w.who, Record: record(body)})
+			_, err := Apply(tx, Input{Offset: off, AppendTime: w.now, Record: record(body)})
 			return err
 		}
-		err = errors.Join(apply(w.commitOf(id)), apply(w.prepare(dsv.TxID{T0: 0, Nonce: [16]byte{9}}, []*metapb.Op{w.op(put, "B")})))
-		if !errors.Is(err, ErrCorrupt) {
+		if err := apply(w.commitOf(id)); name != "tx" && !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: Apply says %v", name, err)
 		}
 		_, _, err1 := Newest(tx, 0, path("A"))
-		_, err2 := LookupTx(tx, id)
+		_, err2 := LookupTx(tx, seen)
 		_, _, err3 := ReadConfig(tx, 0)
-		_, err4 := StoreIDs(tx, 0)
+		_, err4 := Stores(tx, 0)
 		if err := errors.Join(err1, err2, err3, err4); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("%s: the lookups say %v", name, err)
 		}
@@ -280,7 +241,7 @@ func TestErrorsOfTheStoreComeThrough(t *testing.T) {
 	w := newWorld(t)
 	w.ok(create, "A")
 	id := w.begin([]*metapb.Op{w.op(update, "A")}, idem("k"))
-	in := Input{Offset: w.off + 1, AppendTime: w.now, Incarnation: w.who, Record: record(w.commitOf(id))}
+	in := Input{Offset: w.off + 1, AppendTime: w.now, Record: record(w.commitOf(id))}
 	broken := errors.New("broken disk")
 	for n := 1; ; n++ {
 		tx, err := w.st.Begin(context.Background(), store.ReadWrite)
@@ -328,11 +289,11 @@ func (f *failing) Put(key, value []byte) error {
 	return f.Txn.Put(key, value)
 }
 
-func (f *failing) Delete(keys ...[]byte) (int, error) {
+func (f *failing) Delete(key []byte) (int, error) {
 	if f.fails() {
 		return 0, f.err
 	}
-	return f.Txn.Delete(keys...)
+	return f.Txn.Delete(key)
 }
 
 func (f *failing) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {

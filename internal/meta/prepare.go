@@ -1,7 +1,10 @@
 package meta
 
 import (
+	"crypto/sha256"
 	"unicode/utf8"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -10,84 +13,65 @@ import (
 // Limits of a PREPARE beside those of the root package. With them the largest
 // COMMIT fits one transaction of the store (limits_test.go).
 const (
-	MaxCaller    = 128    // bytes of a caller's name
-	MaxRequestID = 256    // bytes of a request id
-	MaxDestroyed = 1000   // versions that one transaction destroys, named or all
-	MaxIntervals = 1000   // of one version; it cannot be undeleted again then
-	maxShards    = 4096   // operations times n
-	maxScanned   = 10_000 // versions that a record looks at to destroy all
+	MaxCaller    = 128  // bytes of a caller's name
+	MaxRequestID = 256  // bytes of a request id
+	MaxDestroyed = 1000 // versions that one transaction destroys by name
+	MaxIntervals = 1000 // of one version; it cannot be undeleted again then
+	maxShards    = 4096 // operations times n
 	digestSize   = 32
 )
 
-// prepare applies a PREPARE. It is void, or the transaction is pending.
-func (m *machine) prepare(p *metapb.Prepare) error {
-	id, err := dsv.TxIDFromBytes(p.GetTxid())
-	if err != nil {
-		return m.void(VoidMalformed)
-	}
-	if id.Partition != m.p {
-		return m.void(VoidPartition)
-	}
-	if e := m.head.GetEUs(); id.T0 < e-MaxSkew || id.T0 > e+MaxSkew {
-		return m.void(VoidT0)
-	}
-	key := txKey(id)
-	if old, err := get(m.tx, key, nil); err != nil {
-		return err
-	} else if old != nil {
-		return m.void(VoidSeen)
-	}
-	c, err := m.config()
-	if err != nil {
-		return err
-	}
-	if reason := prepareFault(p, c, m.p); reason != "" {
-		return m.void(reason)
-	}
-	return m.pend(id, key, p)
+// Prepare is a PREPARE: what a transaction changes if it commits. The coordinator, the
+// holders and the log read it from the same bytes, with the same rules.
+type Prepare struct {
+	Bytes  []byte
+	Digest [sha256.Size]byte // of Bytes
+	Tx     dsv.TxID
+	NS     dsv.Namespace
+	Keys   []dsv.Key // of Msg.Ops
+	Msg    *metapb.Prepare
+	void   string
 }
 
-// pend makes the transaction pending.
-func (m *machine) pend(id dsv.TxID, key []byte, p *metapb.Prepare) error {
-	h := m.head
-	row := &metapb.TxRow{
-		State: metapb.TxState_PENDING, Prepare: p, Incarnation: m.in.Incarnation[:],
-		PreparedEUs: h.GetEUs(), PreparedOffset: m.in.Offset,
+// ReadPrepare reads a PREPARE. Ask Void whether it is one. The caller must not change b
+// afterwards.
+func ReadPrepare(b []byte) *Prepare {
+	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare)}
+	if proto.Unmarshal(b, p.Msg) != nil || unknown(p.Msg) || anyUnknown(p.Msg.GetOps()) {
+		p.void = VoidMalformed
+		return p
 	}
-	if err := m.put(key, nil, row); err != nil {
-		return err
+	p.Digest = sha256.Sum256(b)
+	tx, err := dsv.TxIDFromBytes(p.Msg.GetTxid())
+	ns, err2 := dsv.ParseNamespace(p.Msg.GetNamespace())
+	if err != nil || err2 != nil || !validTexts(p.Msg) {
+		p.void = VoidMalformed
+		return p
 	}
-	deadline := deadlineOf(row)
-	if err := m.putRaw(dueKey(deadline, id), nil, []byte{}); err != nil {
-		return err
-	}
-	if h.GetNextDeadlineUs() == 0 || deadline < h.GetNextDeadlineUs() {
-		h.NextDeadlineUs = deadline
-	}
-	m.eff.Prepared = &id
-	return nil
+	p.Tx, p.NS, p.void = tx, ns, p.readOps()
+	return p
 }
 
-// deadlineOf is the E above which a pending transaction expires.
-func deadlineOf(row *metapb.TxRow) int64 { return row.GetPreparedEUs() + row.GetPrepare().GetTtlUs() }
-
-// prepareFault returns why the content of a PREPARE makes it void, "" if it does not.
-func prepareFault(p *metapb.Prepare, c Config, part dsv.Partition) string {
-	if p.GetTtlUs() <= 0 || p.GetTtlUs() > dsv.MaxTTLMicros {
-		return VoidTTL
-	}
-	ns, err := dsv.ParseNamespace(p.GetNamespace())
-	if err != nil || !validTexts(p) {
-		return VoidMalformed
-	}
-	if PartitionOf(ns, c.Partitions) != part {
+// Void returns why no COMMIT of it can ever count under c, "" if one can.
+func (p *Prepare) Void(c Config) string {
+	switch {
+	case p.void != "":
+		return p.void
+	case PartitionOf(p.NS, c.Partitions) != p.Tx.Partition:
 		return VoidPartition
+	case len(p.Keys)*c.Q.N > maxShards:
+		return VoidOps
 	}
-	if !validHolders(p, c, ns) {
-		return VoidQuorum
+	for _, op := range p.Msg.GetOps() {
+		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
+			return VoidDigests
+		}
 	}
-	return opsFault(p.GetOps(), c.Q.N)
+	return ""
 }
+
+// Path is that of an operation.
+func (p *Prepare) Path(op int) dsv.Path { return dsv.Path{NS: p.NS, Key: p.Keys[op]} }
 
 func validTexts(p *metapb.Prepare) bool {
 	_, err := dsv.ParseNodeID(p.GetCoordinator())
@@ -97,29 +81,19 @@ func validTexts(p *metapb.Prepare) bool {
 
 func text(s string, limit int) bool { return len(s) <= limit && utf8.ValidString(s) }
 
-func validHolders(p *metapb.Prepare, c Config, ns dsv.Namespace) bool {
-	q := dsv.Quorum{K: int(p.GetK()), N: int(p.GetN()), W: int(p.GetW())}
-	if q != c.Q || len(p.GetHolders()) != c.Q.N {
-		return false
-	}
-	for i, h := range c.Holders(ns) {
-		if p.GetHolders()[i] != string(h) {
-			return false
-		}
-	}
-	return true
-}
-
-func opsFault(ops []*metapb.Op, n int) string {
-	if len(ops) == 0 || len(ops) > dsv.MaxBatchOps || len(ops)*n > maxShards {
+func (p *Prepare) readOps() (void string) {
+	ops := p.Msg.GetOps()
+	if len(ops) == 0 || len(ops) > dsv.MaxBatchOps {
 		return VoidOps
 	}
 	named := 0
-	for _, op := range ops {
-		if _, err := dsv.ParseKey(op.GetKey()); err != nil || !validShape(op) {
+	p.Keys = make([]dsv.Key, len(ops))
+	for i, op := range ops {
+		var err error
+		if p.Keys[i], err = dsv.ParseKey(op.GetKey()); err != nil || !validShape(op) {
 			return VoidMalformed
 		}
-		if !validDigests(op, n) {
+		if !validDigests(op) {
 			return VoidDigests
 		}
 		named += len(op.GetVersions())
@@ -128,9 +102,9 @@ func opsFault(ops []*metapb.Op, n int) string {
 		return VoidMalformed
 	}
 	if len(ops) > 1 {
-		seen := make(map[string]struct{}, len(ops))
-		for _, op := range ops {
-			seen[op.GetKey()] = struct{}{}
+		seen := make(map[dsv.Key]struct{}, len(ops))
+		for _, k := range p.Keys {
+			seen[k] = struct{}{}
 		}
 		if len(seen) < len(ops) {
 			return VoidDoubleKey
@@ -142,7 +116,7 @@ func opsFault(ops []*metapb.Op, n int) string {
 // validShape checks the fields that belong to one kind only.
 func validShape(op *metapb.Op) bool {
 	k := op.GetKind()
-	if k < metapb.OpKind_CREATE || k > metapb.OpKind_REPAIR {
+	if k < metapb.OpKind_CREATE || k > metapb.OpKind_KEEP {
 		return false
 	}
 	if k == metapb.OpKind_DESTROY {
@@ -157,27 +131,28 @@ func validShape(op *metapb.Op) bool {
 	} else if op.GetAll() || len(op.GetVersions()) > 0 {
 		return false
 	}
-	if k == metapb.OpKind_REPAIR {
-		return len(op.GetFromShareSet()) == dsv.ShareSetSize
+	if k == metapb.OpKind_KEEP {
+		if a := op.GetAsked(); a != metapb.OpKind_UPDATE && a != metapb.OpKind_PUT {
+			return false
+		}
+	} else if op.GetAsked() != 0 || op.GetKeptVersion() != 0 {
+		return false
 	}
-	return op.GetRepairVersion() == 0 && len(op.GetFromShareSet()) == 0
+	return true
 }
 
 // HasShards reports whether operations of this kind write a value, and so n shards.
 func HasShards(k metapb.OpKind) bool {
 	switch k {
-	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT, metapb.OpKind_REPAIR:
+	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
 		return true
 	}
 	return false
 }
 
-func validDigests(op *metapb.Op, n int) bool {
+func validDigests(op *metapb.Op) bool {
 	if !HasShards(op.GetKind()) {
 		return len(op.GetDigests()) == 0
-	}
-	if len(op.GetDigests()) != n {
-		return false
 	}
 	for _, d := range op.GetDigests() {
 		if len(d) != digestSize {

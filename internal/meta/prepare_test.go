@@ -5,68 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
-
-func TestPrepareBecomesPending(t *testing.T) {
-	w := newWorld(t)
-	ops := []*metapb.Op{w.op(metapb.OpKind_CREATE, "A"), w.op(metapb.OpKind_DELETE, "B")}
-	id := w.begin(ops)
-	s := w.status(id)
-	if s.State != TxPending || s.Incarnation != w.who || s.Caller != "alice" || s.State.Final() {
-		t.Fatalf("status %+v", s)
-	}
-	if row := w.txRow(id); deadlineOf(row) != w.head().E+dsv.DefaultTTLMicros || len(row.GetPrepare().GetOps()) != 2 {
-		t.Fatalf("row %v", row)
-	}
-	if w.secret("A") != (Secret{}) {
-		t.Fatal("an intent has an effect")
-	}
-}
-
-func TestPrepareIsVoidForItsT0(t *testing.T) {
-	for _, c := range []struct {
-		off  int64 // T0 - E at the record
-		void string
-	}{{10 * second, ""}, {10*second + 1, VoidT0}, {-10 * second, ""}, {-10*second - 1, VoidT0}, {-1 << 62, VoidT0}, {1 << 62, VoidT0}} {
-		w := newWorld(t)
-		w.passE(15 * second)
-		id := w.txid()
-		w.pass(3 * second) // E includes the record itself
-		id.T0 += 3*second + c.off
-		if eff := w.do(w.prepare(id, []*metapb.Op{w.op(metapb.OpKind_PUT, "A")})); eff.Void != c.void {
-			t.Errorf("T0 - E = %d: %q, want %q", c.off, eff.Void, c.void)
-		}
-	}
-}
-
-func TestPrepareOfASeenTxidIsVoid(t *testing.T) {
-	w := newWorld(t)
-	again := func(id dsv.TxID) *metapb.Prepare { return w.prepare(id, []*metapb.Op{w.op(metapb.OpKind_PUT, "Z")}) }
-	short := func(p *metapb.Prepare) { p.TtlUs = 1000 }
-	put := func() []*metapb.Op { return []*metapb.Op{w.op(metapb.OpKind_PUT, "A")} }
-	pend := w.begin(put())
-	w.voided(VoidSeen, again(pend))
-	w.end(pend)
-	w.voided(VoidSeen, again(pend))
-	aborted := w.begin(put())
-	w.do(&metapb.Abort{Txid: aborted.Bytes()})
-	w.voided(VoidSeen, again(aborted))
-	rejected := w.begin([]*metapb.Op{w.op(metapb.OpKind_CREATE, "A")})
-	w.end(rejected)
-	w.voided(VoidSeen, again(rejected))
-	expired := w.begin(put(), short)
-	w.pass(1001)
-	w.do(nil)
-	w.voided(VoidSeen, again(expired))
-	// A void PREPARE leaves no trace: its txid may still come.
-	id := w.txid()
-	w.voided(VoidTTL, w.prepare(id, put(), func(p *metapb.Prepare) { p.TtlUs = 0 }))
-	if eff := w.do(again(id)); eff.Void != "" {
-		t.Fatalf("after a void one: %s", eff.Void)
-	}
-}
 
 func TestPrepareIsVoidForItsContent(t *testing.T) {
 	type edit = func(w *world, p *metapb.Prepare)
@@ -89,8 +29,6 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 			}
 		}
 	}
-	const create, del, destroy, repair = metapb.OpKind_CREATE, metapb.OpKind_DELETE, metapb.OpKind_DESTROY, metapb.OpKind_REPAIR
-	from := func(n int) func(*metapb.Op) { return func(o *metapb.Op) { o.FromShareSet = make([]byte, n) } }
 	many := make([]uint64, MaxDestroyed+1)
 	for i := range many {
 		many[i] = uint64(i + 1)
@@ -99,24 +37,6 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		void string
 		edit edit
 	}{
-		"ttl 0":           {VoidTTL, func(_ *world, p *metapb.Prepare) { p.TtlUs = 0 }},
-		"ttl below 0":     {VoidTTL, func(_ *world, p *metapb.Prepare) { p.TtlUs = -1 }},
-		"ttl 60 s":        {"", func(_ *world, p *metapb.Prepare) { p.TtlUs = 60 * second }},
-		"ttl above 60 s":  {VoidTTL, func(_ *world, p *metapb.Prepare) { p.TtlUs = 60*second + 1 }},
-		"n":               {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.N = 4 }},
-		"k":               {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.K = 2 }},
-		"w":               {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.W = 5 }},
-		"holders swapped": {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.Holders[0], p.Holders[1] = p.Holders[1], p.Holders[0] }},
-		"holder missing":  {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.Holders = p.Holders[:4] }},
-		"holder too many": {VoidQuorum, func(_ *world, p *metapb.Prepare) { p.Holders = append(p.Holders, "n6") }},
-		"holder other": {VoidQuorum, func(w *world, p *metapb.Prepare) {
-			for _, m := range w.cfg.Members {
-				if !strings.Contains(strings.Join(p.Holders, " "), string(m)) {
-					p.Holders[2] = string(m)
-					return
-				}
-			}
-		}},
 		"no op":             {VoidOps, ops(0)},
 		"256 ops":           {"", ops(256)},
 		"257 ops":           {VoidOps, ops(257)},
@@ -133,11 +53,13 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		"key":               {VoidMalformed, op(create, func(o *metapb.Op) { o.Key = ".A" })},
 		"key with a NUL":    {VoidMalformed, op(create, func(o *metapb.Op) { o.Key = "A\x00B" })},
 		"no kind":           {VoidMalformed, op(0)},
-		"unknown kind":      {VoidMalformed, op(8)},
+		"unknown kind":      {VoidMalformed, op(9)},
+		"keep of a delete":  {VoidMalformed, op(keep, keeping(1), func(o *metapb.Op) { o.Asked = del })},
+		"create kept":       {VoidMalformed, op(create, keeping(1))},
 		"digest missing":    {VoidDigests, op(create, digests(4, 32))},
 		"digest too many":   {VoidDigests, op(create, digests(6, 32))},
 		"digest short":      {VoidDigests, op(create, digests(5, 31))},
-		"no digests":        {VoidDigests, op(repair, digests(0, 0), from(28))},
+		"no digests":        {VoidDigests, op(create, digests(0, 0))},
 		"mark with digests": {VoidDigests, op(del, digests(5, 32))},
 		"destroy nothing":   {VoidMalformed, op(destroy)},
 		"destroy both":      {VoidMalformed, op(destroy, all, named(1))},
@@ -147,16 +69,14 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 		"destroy most":      {"", op(destroy, named(many[1:]...))},
 		"create all":        {VoidMalformed, op(create, all)},
 		"delete versions":   {VoidMalformed, op(del, named(1))},
-		"repair from":       {VoidMalformed, op(repair, from(27))},
-		"create from":       {VoidMalformed, op(create, from(28))},
-		"fine":              {"", op(repair, from(28))},
+		"fine":              {"", op(create)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			p := w.prepare(w.txid(), []*metapb.Op{w.op(metapb.OpKind_CREATE, "A")})
-			if c.edit(w, p); c.void != "" {
-				w.voided(c.void, p)
-			} else if eff := w.do(p); eff.Void != "" || eff.Prepared == nil {
+			id := w.txid()
+			if c.edit(w, w.prepare(id, []*metapb.Op{w.op(metapb.OpKind_CREATE, "A")})); c.void != "" {
+				w.voided(c.void, w.commitOf(id))
+			} else if eff := w.do(w.commitOf(id)); eff.Void != "" || eff.Decided == nil {
 				t.Fatalf("void: %q", eff.Void)
 			}
 		})
@@ -166,7 +86,7 @@ func TestPrepareIsVoidForItsContent(t *testing.T) {
 func TestPrepareOfANamespaceElsewhereIsVoid(t *testing.T) {
 	w := bareWorld(t)
 	w.cfg.Partitions, w.p = 8, PartitionOf(ns(testNS), 8)
-	w.do(w.cfg.Record())
+	w.do(first(&w.cfg))
 	ops := []*metapb.Op{w.op(metapb.OpKind_CREATE, "A")}
 	other := ""
 	for i := 0; other == ""; i++ {
@@ -174,10 +94,13 @@ func TestPrepareOfANamespaceElsewhereIsVoid(t *testing.T) {
 			other = s
 		}
 	}
-	w.voided(VoidPartition, w.prepare(w.txid(), ops, func(p *metapb.Prepare) {
-		p.Namespace, p.Holders = other, nodeStrings(w.cfg.Holders(ns(other)))
-	}))
-	if id := w.begin(ops); id.Partition != w.p {
-		t.Fatal("test is wrong")
+	for i, m := range w.cfg.Members {
+		w.do(w.join(m, 1, i+1))
 	}
+	w.voided(VoidPartition, w.commitOf(w.begin(ops, func(p *metapb.Prepare) { p.Namespace = other })))
+	w.end(w.begin(ops))
+	w.p = 1 - w.p&1
+	elsewhere := w.begin(ops)
+	w.p = PartitionOf(ns(testNS), 8)
+	w.voided(VoidPartition, w.commitOf(elsewhere))
 }

@@ -9,11 +9,16 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// RecordVersion is the version of all records; those of any other version are void.
-const RecordVersion = 1
+// Level is the highest level of records that this version of DSV understands. A record's version is its
+// level, and it counts only behind a CONFIG that has this level or a higher one. Until then it is void to
+// those who know it as to those who do not. See doc.go.
+const Level = 1
 
-// MaxRecord is the greatest length of an encoded record in bytes. A PREPARE is stored
-// as a row, and the store takes values below 1 MiB only.
+// ErrTooOld stops a node in front of a CONFIG with a higher level.
+var ErrTooOld = errors.New("this version of DSV is too old")
+
+// MaxRecord is the greatest length of an encoded record in bytes. Kafka's default limit is
+// 1 MiB.
 const MaxRecord = 1_000_000
 
 // ErrRecord is wrapped by the errors of Decode and Encode.
@@ -22,7 +27,7 @@ var ErrRecord = errors.New("meta: not a record")
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
 // Decode reads a record. It returns ErrRecord for anything that is not a record of
-// this version, has unknown fields, or is longer than MaxRecord. The caller then
+// a level up to Level, has unknown fields, or is longer than MaxRecord. The caller then
 // applies a nil record.
 func Decode(body []byte) (*metapb.Record, error) {
 	if len(body) > MaxRecord {
@@ -32,7 +37,7 @@ func Decode(body []byte) (*metapb.Record, error) {
 	if err := proto.Unmarshal(body, rec); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRecord, err)
 	}
-	if rec.GetVersion() != RecordVersion {
+	if v := rec.GetVersion(); v < 1 || v > Level {
 		return nil, fmt.Errorf("%w: version %d", ErrRecord, rec.GetVersion())
 	}
 	if rec.GetBody() == nil || unknown(rec) || unknownInBody(rec) {
@@ -41,13 +46,13 @@ func Decode(body []byte) (*metapb.Record, error) {
 	return rec, nil
 }
 
-// Encode sets the record's version and marshals it. A record that Decode
+// Encode marshals a record, of level 1 if it names none. A record that Decode
 // would refuse for its length is an error.
 func Encode(rec *metapb.Record) ([]byte, error) {
 	if rec.GetBody() == nil {
 		return nil, fmt.Errorf("%w: no body", ErrRecord)
 	}
-	rec.Version = RecordVersion
+	rec.Version = max(rec.Version, 1)
 	b, err := deterministic.Marshal(rec)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRecord, err)
@@ -73,20 +78,20 @@ func anyUnknown[M proto.Message](ms []M) bool {
 
 func unknownInBody(rec *metapb.Record) bool {
 	switch b := rec.GetBody().(type) {
-	case *metapb.Record_Prepare:
-		return unknown(b.Prepare) || anyUnknown(b.Prepare.GetOps())
 	case *metapb.Record_Commit:
 		return unknown(b.Commit) || anyUnknown(b.Commit.GetAcks())
-	case *metapb.Record_Abort:
-		return unknown(b.Abort)
 	case *metapb.Record_Join:
 		return unknown(b.Join)
 	case *metapb.Record_Tick:
 		return unknown(b.Tick)
 	case *metapb.Record_Config:
 		return unknown(b.Config)
-	case *metapb.Record_Checkpoint:
-		return unknown(b.Checkpoint)
+	case *metapb.Record_State:
+		return unknown(b.State) || anyUnknown(b.State.GetRows())
+	case *metapb.Record_Mark:
+		return unknown(b.Mark)
+	case *metapb.Record_Confirm:
+		return unknown(b.Confirm)
 	case *metapb.Record_Setting:
 		return unknown(b.Setting)
 	}

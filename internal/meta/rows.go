@@ -62,17 +62,15 @@ func scan(tx store.Txn, prefix []byte, page store.Page, visit func(store.Row) (b
 // machine is one partition of a Run: its head, the current record and the effects
 // of that record.
 type machine struct {
-	tx       store.Txn
-	p        dsv.Partition
-	in       Input
-	head     *metapb.HeadRow
-	sum      digest // of all rows but the head
-	eff      Effects
-	scanned  int               // versions that the current record has read for a DESTROY of all
-	cleanups int               // transactions that the current record may still expire or remove
-	buf      []byte            // the row that is being hashed
-	conf     *Config           // nil until it is read
-	stores   *metapb.StoresRow // nil until it is read; read-only
+	tx     store.Txn
+	p      dsv.Partition
+	in     Input
+	head   *metapb.HeadRow
+	sum    digest // of all rows but the head
+	eff    Effects
+	buf    []byte            // the row that is being hashed
+	conf   *Config           // nil until it is read
+	stores *metapb.StoresRow // nil until it is read; read-only
 }
 
 // loadHead reads the head; before the first record it makes one at offset -1.

@@ -1,8 +1,10 @@
 package meta
 
 import (
-	"cmp"
+	"crypto/sha256"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -18,24 +20,21 @@ type twin struct {
 	t, e, last    int64
 	applied, void uint64
 	txs           map[dsv.TxID]*twinTx
-	seen          map[dsv.TxID]bool // of any PREPARE, void ones too
-	order         []dsv.TxID        // in order of PREPARE, valid ones
+	seen          map[dsv.TxID]bool // of any COMMIT, void ones too
+	order         []dsv.TxID        // decided ones
 	secrets       map[dsv.Path]*twinSecret
 	stores        map[dsv.NodeID][]dsv.StoreID // the last one is in force
 }
 
 type twinTx struct {
-	id       dsv.TxID
-	p        *metapb.Prepare
-	who      dsv.Incarnation
-	deadline int64
-	state    TxState
-	code     dsv.Code
-	failed   int
-	dup      dsv.TxID
-	same     bool // aborted as unchanged
-	results  []OpResult
-	gone     [][]dsv.ShareSet // per op, committed
+	id      dsv.TxID
+	p       *metapb.Prepare
+	state   TxState
+	code    dsv.Code
+	failed  int
+	dup     dsv.TxID
+	results []OpResult
+	gone    [][]dsv.ShareSet // per op, committed
 }
 
 type twinSecret struct {
@@ -47,37 +46,19 @@ func newTwin(p dsv.Partition) *twin {
 	return &twin{p: p, txs: map[dsv.TxID]*twinTx{}, seen: map[dsv.TxID]bool{}, secrets: map[dsv.Path]*twinSecret{}, stores: map[dsv.NodeID][]dsv.StoreID{}}
 }
 
-// apply returns whether the record is void and what it decided, in order.
-func (w *twin) apply(in Input) (void bool, decided []*twinTx) {
+// apply returns whether the record is void and what it decided.
+func (w *twin) apply(in Input) (void bool, decided *twinTx) {
 	if w.applied > 0 && in.AppendTime > w.last {
 		w.e += min(in.AppendTime-w.last, 5*second)
 	}
 	w.last, w.t = in.AppendTime, max(w.t, in.AppendTime)
 	w.applied++
-	for _, id := range w.order {
-		if x := w.txs[id]; w.overdue(x) {
-			decided = append(decided, x)
-		}
-	}
-	slices.SortFunc(decided, func(a, b *twinTx) int {
-		return cmp.Or(cmp.Compare(a.deadline, b.deadline), cmp.Compare(a.id.T0, b.id.T0), slices.Compare(a.id.Nonce[:], b.id.Nonce[:]))
-	})
-	decided = decided[:min(len(decided), 64)]
-	for _, x := range decided {
-		x.state = TxExpired
-	}
-	ok, x := w.judge(in)
+	ok, decided := w.judge(in)
 	if !ok {
 		w.void++
 	}
-	if x != nil {
-		decided = append(decided, x)
-	}
 	return !ok, decided
 }
-
-// overdue is a transaction that is over and waits to be decided as expired.
-func (w *twin) overdue(x *twinTx) bool { return x.state == TxPending && w.e > x.deadline }
 
 func (w *twin) judge(in Input) (ok bool, decided *twinTx) {
 	rec := in.Record
@@ -88,93 +69,67 @@ func (w *twin) judge(in Input) (ok bool, decided *twinTx) {
 		return w.config(rec.GetConfig()), nil
 	case w.cfg == nil:
 		return false, nil
-	case rec.GetTick() != nil || rec.GetCheckpoint() != nil:
+	case rec.GetTick() != nil:
 		return true, nil
 	case rec.GetJoin() != nil:
 		return w.join(rec.GetJoin()), nil
-	case rec.GetPrepare() != nil:
-		return w.prepare(rec.GetPrepare(), in), nil
 	case rec.GetCommit() != nil:
-		x := w.mine(rec.GetCommit().GetTxid(), in)
-		if x == nil {
-			return false, nil
-		}
-		w.commit(x, rec.GetCommit(), in.Offset)
-		return true, x
-	case rec.GetAbort() != nil:
-		return w.abort(rec.GetAbort(), in)
+		x := w.commit(rec.GetCommit(), in.Offset)
+		return x != nil, x
 	}
 	return false, nil
 }
 
 func (w *twin) config(c *metapb.Config) bool {
-	if w.cfg != nil || len(c.GetMembers()) < 2 { // the driver's bad ones have too few
+	if w.cfg != nil || len(c.GetSignature()) == 0 { // the driver's bad ones have none
 		return false
 	}
-	w.cfg = &Config{c.GetClusterId(), nodeIDs(c.GetMembers()), dsv.Quorum{K: int(c.GetK()), N: int(c.GetN()), W: int(c.GetW())}, int(c.GetPartitions())}
-	return true
+	cfg, err := configOf(c.GetDocument(), Config{})
+	w.cfg = &cfg
+	return err == nil
 }
 
 func (w *twin) join(j *metapb.Join) bool {
-	node, id := dsv.NodeID(j.GetNode()), dsv.StoreID(j.GetStoreId())
-	for _, ids := range w.stores {
-		if slices.Contains(ids, id) {
-			return false
-		}
-	}
-	var now []byte
-	if ids := w.stores[node]; len(ids) > 0 {
-		now = ids[len(ids)-1][:]
-	}
-	if !slices.Contains(w.cfg.Members, node) || !slices.Equal(now, j.GetReplaces()) {
+	node := dsv.NodeID(j.GetNode())
+	if !slices.Contains(w.cfg.Members, node) || j.GetNumber() != uint64(len(w.stores[node])+1) || len(j.GetSignature()) == 0 {
 		return false
 	}
-	w.stores[node] = append(w.stores[node], id)
+	w.stores[node] = append(w.stores[node], dsv.StoreID(j.GetStoreId()))
 	return true
 }
 
-func (w *twin) prepare(p *metapb.Prepare, in Input) bool {
+// valid returns the transaction of a COMMIT, nil if it is void for what it says.
+func (w *twin) valid(c *metapb.Commit) *twinTx {
+	p := new(metapb.Prepare)
+	_ = proto.Unmarshal(c.GetPrepare(), p)
 	id, _ := dsv.TxIDFromBytes(p.GetTxid())
 	w.seen[id] = true
 	n, err := dsv.ParseNamespace(p.GetNamespace())
-	far := w.e - id.T0
-	if _, seen := w.txs[id]; seen || id.Partition != w.p || far > 10*second || far < -10*second || err != nil || PartitionOf(n, w.cfg.Partitions) != w.p {
-		return false
+	sum, name := sha256.Sum256(c.GetPreimage()), sha256.Sum256([]byte(p.GetCoordinator()))
+	if _, seen := w.txs[id]; seen || id.Partition != w.p || w.e > id.T0+10*second || err != nil || PartitionOf(n, w.cfg.Partitions) != w.p || string(id.Nonce[:]) != string(name[:2])+string(sum[:14]) {
+		return nil
 	}
-	if !slices.Equal(nodeIDs(p.GetHolders()), w.cfg.Holders(n)) || int(p.GetK()) != w.cfg.Q.K || int(p.GetN()) != w.cfg.Q.N || int(p.GetW()) != w.cfg.Q.W {
-		return false
-	}
-	if p.GetTtlUs() <= 0 || p.GetTtlUs() > 60*second || len(p.GetOps()) == 0 || len(p.GetOps()) > 256 {
-		return false
+	if len(p.GetOps()) == 0 || len(p.GetOps()) > 256 {
+		return nil
 	}
 	for i, op := range p.GetOps() {
 		for _, other := range p.GetOps()[:i] {
 			if op.GetKey() == other.GetKey() {
-				return false
+				return nil
 			}
 		}
 		if _, err := dsv.ParseKey(op.GetKey()); err != nil {
-			return false
+			return nil
 		}
 		want := 0
-		if k := op.GetKind(); k == create || k == update || k == put || k == repair {
+		if k := op.GetKind(); k == create || k == update || k == put {
 			want = w.cfg.Q.N
 		}
 		if len(op.GetDigests()) != want {
-			return false
+			return nil
 		}
 	}
-	w.txs[id] = &twinTx{id: id, p: p, who: in.Incarnation, deadline: w.e + p.GetTtlUs(), state: TxPending}
-	w.order = append(w.order, id)
-	return true
-}
-
-func (w *twin) mine(txid []byte, in Input) *twinTx {
-	id, _ := dsv.TxIDFromBytes(txid)
-	if x := w.txs[id]; x != nil && x.state == TxPending && !w.overdue(x) && x.who == in.Incarnation {
-		return x
-	}
-	return nil
+	return &twinTx{id: id, p: p}
 }
 
 // answer is the transaction whose kept outcome has this one's idempotency key.
@@ -189,6 +144,8 @@ func (w *twin) answer(ns, caller, key string) *twinTx {
 	return nil
 }
 
+func asked(op *metapb.Op) metapb.OpKind { return max(op.GetAsked(), op.GetKind()%keep) }
+
 func (w *twin) duplicate(x *twinTx) bool {
 	first := w.answer(x.p.GetNamespace(), x.p.GetCaller(), x.p.GetIdempotencyKey())
 	if first == nil {
@@ -198,7 +155,7 @@ func (w *twin) duplicate(x *twinTx) bool {
 	a, b := first.p.GetOps(), x.p.GetOps()
 	same := len(a) == len(b)
 	for i := 0; same && i < len(a); i++ {
-		same = a[i].GetKey() == b[i].GetKey() && a[i].GetKind() == b[i].GetKind() && a[i].GetAll() == b[i].GetAll() &&
+		same = a[i].GetKey() == b[i].GetKey() && asked(a[i]) == asked(b[i]) && a[i].GetAll() == b[i].GetAll() &&
 			slices.Equal(a[i].GetVersions(), b[i].GetVersions()) &&
 			(a[i].IfVersion == nil && b[i].IfVersion == nil || a[i].IfVersion != nil && b[i].IfVersion != nil && *a[i].IfVersion == *b[i].IfVersion)
 	}
@@ -208,47 +165,40 @@ func (w *twin) duplicate(x *twinTx) bool {
 	return true
 }
 
-func (w *twin) abort(a *metapb.Abort, in Input) (bool, *twinTx) {
-	x := w.mine(a.GetTxid(), in)
+func (w *twin) commit(c *metapb.Commit, off int64) *twinTx {
+	x := w.valid(c)
 	if x == nil {
-		return false, nil
+		return nil
 	}
-	if a.GetReason() != metapb.AbortReason_UNCHANGED {
-		x.state = TxAborted
-		return true, x
-	}
-	op := x.p.GetOps()[0]
-	if len(x.p.GetOps()) > 1 || (op.GetKind() != update && op.GetKind() != put) {
-		return false, nil
-	}
-	if !w.duplicate(x) {
-		x.state, x.same = TxAborted, true
-		k, _ := dsv.ParseKey(op.GetKey())
-		x.results = []OpResult{{Key: k, Kind: op.GetKind(), Version: a.GetUnchangedVersion(), Unchanged: true}}
-	}
-	return true, x
-}
-
-func (w *twin) commit(x *twinTx, c *metapb.Commit, off int64) {
-	if w.duplicate(x) {
-		return
+	for i, a := range c.GetAcks() {
+		if i > 0 && a.GetHolder() <= c.GetAcks()[i-1].GetHolder() {
+			return nil
+		}
 	}
 	n, _ := dsv.ParseNamespace(x.p.GetNamespace())
-	var acks []Ack
+	var acks []uint32
 	for r, h := range w.cfg.Holders(n) {
 		ids := w.stores[h]
 		for _, a := range c.GetAcks() {
 			if int(a.GetHolder()) == r && len(ids) > 0 && string(a.GetStoreId()) == string(ids[len(ids)-1][:]) {
-				acks = append(acks, Ack{r, ids[len(ids)-1]})
+				acks = append(acks, uint32(r))
 				break
 			}
 		}
 	}
-	x.state = TxRejected
 	if len(acks) < w.cfg.Q.W {
-		x.code = dsv.CodeWriteQuorum
-		return
+		return nil
 	}
+	w.txs[x.id] = x
+	w.order = append(w.order, x.id)
+	if !w.duplicate(x) {
+		w.decide(x, n, acks, off)
+	}
+	return x
+}
+
+func (w *twin) decide(x *twinTx, n dsv.Namespace, acks []uint32, off int64) {
+	x.state = TxRejected
 	for i, op := range x.p.GetOps() {
 		k, _ := dsv.ParseKey(op.GetKey())
 		if x.code = w.refuses(op, w.secrets[dsv.Path{NS: n, Key: k}]); x.code != "" {
@@ -306,12 +256,8 @@ func (w *twin) refuses(op *metapb.Op, s *twinSecret) dsv.Code {
 				return dsv.CodeNotFound
 			}
 		}
-	case repair:
-		n := op.GetRepairVersion()
-		if s == nil || n == 0 || n > uint64(len(s.versions)) {
-			return dsv.CodeVersionMismatch
-		}
-		if v := s.versions[n-1]; v.Destroyed || string(v.ShareSet.Bytes()) != string(op.GetFromShareSet()) {
+	case keep:
+		if n := op.GetKeptVersion(); s == nil || n == 0 || n > uint64(len(s.versions)) {
 			return dsv.CodeVersionMismatch
 		}
 	}
@@ -321,7 +267,12 @@ func (w *twin) refuses(op *metapb.Op, s *twinSecret) dsv.Code {
 	return ""
 }
 
-func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []Ack, off int64) {
+func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uint32, off int64) {
+	if op.GetKind() == keep {
+		x.results = append(x.results, OpResult{Key: at.Key, Kind: op.GetAsked(), Version: op.GetKeptVersion(), Unchanged: true})
+		x.gone = append(x.gone, nil)
+		return
+	}
 	s := w.secrets[at]
 	if s == nil {
 		s = &twinSecret{}
@@ -351,7 +302,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []Ack
 		s.versions = append(s.versions, &Version{
 			Path: at, Number: res.Version, ShareSet: set, Intervals: []Interval{{now, 0}}, RequestedAt: x.p.GetRequestedAtUs(),
 			Author: x.p.GetCaller(), PaddedSize: int(op.GetPaddedSize()), Digests: op.GetDigests(), CommittedOffset: off,
-			CommittedAt: w.t, ShareSetE: w.e, Acks: acks,
+			CommittedAt: w.t, ShareSetE: w.e, Holders: acks,
 		})
 	case del:
 		end()
@@ -369,19 +320,16 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []Ack
 				continue
 			}
 			if !v.Destroyed {
-				gone = append(gone, v.ShareSet)
-				v.Destroyed, v.Digests, v.Acks = true, nil, nil
+				if !op.GetAll() {
+					gone = append(gone, v.ShareSet)
+				}
+				v.Destroyed, v.Digests, v.Holders = true, nil, nil
 			}
 			if s.live() == v.Number {
 				end()
 				res.ValidTo, res.Version = now, v.Number
 			}
 		}
-	case repair:
-		v := s.versions[op.GetRepairVersion()-1]
-		gone = append(gone, v.ShareSet)
-		v.ShareSet, v.Digests, v.Acks, v.ShareSetE = set, op.GetDigests(), acks, w.e
-		res.Version = v.Number
 	}
 	x.results = append(x.results, res)
 	x.gone = append(x.gone, gone)

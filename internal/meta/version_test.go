@@ -17,7 +17,7 @@ const (
 	del      = metapb.OpKind_DELETE
 	undelete = metapb.OpKind_UNDELETE
 	destroy  = metapb.OpKind_DESTROY
-	repair   = metapb.OpKind_REPAIR
+	keep     = metapb.OpKind_KEEP
 )
 
 func TestPreconditionsByKind(t *testing.T) {
@@ -28,7 +28,6 @@ func TestPreconditionsByKind(t *testing.T) {
 	w.refused(dsv.CodeNotFound, undelete, "A")
 	w.refused(dsv.CodeNotFound, destroy, "A", all)
 	w.refused(dsv.CodeNotFound, destroy, "A", named(1))
-	w.refused(dsv.CodeVersionMismatch, repair, "A", repairOf(Version{Number: 1}))
 	w.refused(dsv.CodeVersionMismatch, create, "A", ifv(1))
 	w.refused(dsv.CodeVersionMismatch, put, "A", ifv(1))
 	// Live.
@@ -156,12 +155,12 @@ func TestAVersionKeepsItsOwnFacts(t *testing.T) {
 	w := newWorld(t)
 	w.passE(7 * second)
 	id := w.begin([]*metapb.Op{w.op(create, "A", func(o *metapb.Op) { o.PaddedSize = 96 })}, func(p *metapb.Prepare) { p.RequestedAtUs = 42 })
-	digests := w.txRow(id).GetPrepare().GetOps()[0].GetDigests()
+	digests := w.txs[id].prepare.GetOps()[0].GetDigests()
 	w.end(id)
 	h, got := w.head(), w.version("A", 1)
 	want := Version{
 		Path: path("A"), Number: 1, ShareSet: dsv.ShareSet{Tx: id}, Intervals: []Interval{{h.T, 0}}, RequestedAt: 42,
-		Author: "alice", PaddedSize: 96, Digests: digests, CommittedOffset: w.off, CommittedAt: h.T, ShareSetE: h.E, Acks: got.Acks,
+		Author: "alice", PaddedSize: 96, Digests: digests, CommittedOffset: w.off, CommittedAt: h.T, ShareSetE: h.E, Holders: []uint32{0, 1, 2, 3},
 	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{})); diff != "" {
 		t.Fatal(diff)
@@ -203,7 +202,7 @@ func TestDestroy(t *testing.T) {
 	}
 	// An old one does not touch the live interval.
 	d := gone(sets(1), named(1))
-	if v := w.version("A", 1); !v.Destroyed || v.Digests != nil || v.Acks != nil || len(v.Intervals) != 1 || v.Author != "alice" {
+	if v := w.version("A", 1); !v.Destroyed || v.Digests != nil || v.Holders != nil || len(v.Intervals) != 1 || v.Author != "alice" {
 		t.Fatalf("version 1: %+v", v)
 	}
 	if !w.secret("A").Live || d.Ops[0].Version != 1 || d.Status.Results[0].ValidTo != 0 {
@@ -216,139 +215,29 @@ func TestDestroy(t *testing.T) {
 	if s := w.secret("A"); s.Live || s.Boundary != w.now {
 		t.Fatalf("secret %+v", s)
 	}
-	gone(sets(2), all)
-	gone(nil, all)
-	w.ok(create, "A")
-	gone(sets(4), all)
+	for _, want := range [][2]uint64{{0, 3}, {3, 3}, {3, 4}} { // the second time there is nothing left
+		if want[1] > 3 {
+			w.ok(create, "A")
+		}
+		if o := gone(nil, all).Ops[0]; !o.AllGone || o.GoneAfter != want[0] || o.Version != want[1] {
+			t.Fatalf("gone above %d up to %d, want %v", o.GoneAfter, o.Version, want)
+		}
+	}
+	if v := w.version("A", 4); !v.Destroyed || v.Digests != nil || v.Live() {
+		t.Fatalf("version 4: %+v", v)
+	}
+	w.refused(dsv.CodeDestroyed, undelete, "A")
 	w.read(func(tx store.Txn) {
-		if vs, next, err := Versions(tx, 0, nil, 100); len(vs) != 0 || next != nil || err != nil {
-			t.Fatalf("undestroyed: %v %v", vs, err)
+		if sets, err := ShareSets(tx, 0, path("A"), 1, 2); err != nil || len(sets) != 2 || sets[0] != w.version("A", 2).ShareSet {
+			t.Fatalf("share sets above 1: %v %v", sets, err)
+		}
+	})
+	w.read(func(tx store.Txn) {
+		if vs, next, err := Versions(tx, 0, nil, 100); len(vs) != 4 || next != nil || err != nil {
+			t.Fatalf("versions: %v %v", vs, err)
 		}
 		if v, ok, err := AsOf(tx, w.p, path("A"), w.version("A", 2).Intervals[0].From); err != nil || !ok || !v.Destroyed {
 			t.Fatalf("as of a destroyed one: %+v %v", v, err)
 		}
 	})
-}
-
-// grow gives secret A versions up to a number, as commits would.
-func (w *world) grow(last uint64, destroyed bool) {
-	w.write(func(tx store.Txn) {
-		m := machine{tx: tx, p: w.p}
-		_, err := m.loadHead()
-		must(0, err)(w.t)
-		v := must(m.version(path("A"), 3))(w.t)
-		v.row.Interval.ToUs, v.row.Destroyed = v.row.Interval.FromUs+1, destroyed
-		for n := uint64(4); n <= last; n++ {
-			must(0, m.put(versionKey(w.p, path("A"), n), nil, v.row))(w.t)
-		}
-		s := new(metapb.SecretRow)
-		key := secretKey(w.p, path("A"))
-		old := must(get(tx, key, s))(w.t)
-		s.LastVersion, s.Live, s.BoundaryUs = last, false, v.row.Interval.ToUs
-		must(0, m.put(key, old, s))(w.t)
-		must(0, m.storeHead())(w.t)
-	})
-}
-
-// To destroy all, a record does not walk over versions without end: then they
-// have to be named.
-func TestDestroyOfALongHistory(t *testing.T) {
-	w := newWorld(t)
-	w.quick = true
-	for range 3 {
-		w.ok(put, "A")
-	}
-	w.grow(maxScanned+1, true)
-	w.refused(dsv.CodeTooLarge, destroy, "A", all)
-	if d := w.one(destroy, "A", named(1, 2, 3)); d.Status.State != TxCommitted || len(d.Ops[0].Gone) != 3 {
-		t.Fatalf("%v, %d gone", d.Status, len(d.Ops[0].Gone))
-	}
-}
-
-func TestDestroyOfTooManyIsRefusedNotDone(t *testing.T) {
-	w := newWorld(t)
-	w.quick = true
-	for range 3 {
-		w.ok(put, "A")
-	}
-	w.grow(MaxDestroyed+2, false)
-	w.refused(dsv.CodeTooLarge, destroy, "A", all)
-	w.ok(put, "B")
-	most := make([]uint64, MaxDestroyed)
-	for i := range most {
-		most[i] = uint64(i + 1)
-	}
-	d := w.run([]*metapb.Op{w.op(destroy, "A", named(most...)), w.op(destroy, "B", all)})
-	if d.Status.Code != dsv.CodeTooLarge || d.Status.FailedOp != 2 || w.version("A", 1).Destroyed || !w.secret("B").Live {
-		t.Fatalf("a batch over the limit: %+v", d.Status)
-	}
-	d = w.run([]*metapb.Op{w.op(destroy, "A", named(1, 2)), w.op(destroy, "B", all)})
-	if d.Status.State != TxCommitted {
-		t.Fatalf("got %+v", d.Status)
-	}
-	if d := w.one(destroy, "A", all); d.Status.State != TxCommitted || len(d.Ops[0].Gone) != MaxDestroyed {
-		t.Fatalf("%v, %d gone", d.Status, len(d.Ops[0].Gone))
-	}
-}
-
-func TestRepair(t *testing.T) {
-	w := newWorld(t)
-	w.ok(create, "A")
-	w.ok(update, "A")
-	for _, live := range []bool{true, false} {
-		for n := uint64(1); n <= 2; n++ {
-			before, secret := w.version("A", n), w.secret("A")
-			w.passE(second)
-			id := w.begin([]*metapb.Op{w.op(repair, "A", repairOf(before), func(o *metapb.Op) { o.PaddedSize = 1 })},
-				func(p *metapb.Prepare) { p.Caller = "n2"; p.RequestedAtUs = 1 })
-			digests := w.txRow(id).GetPrepare().GetOps()[0].GetDigests()
-			d := w.only(w.do(&metapb.Commit{Txid: id.Bytes(), Acks: w.acks(4, 3, 2, 1)}), id)
-			want := before
-			want.ShareSet, want.Digests, want.Acks, want.ShareSetE = dsv.ShareSet{Tx: id}, digests, acksOf(w.acks(1, 2, 3, 4)), w.head().E
-			names := cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{})
-			if diff := cmp.Diff(want, w.version("A", n), names); diff != "" {
-				t.Fatalf("version %d: %s", n, diff)
-			}
-			secret.ChangedOffset = w.off
-			if w.secret("A") != secret {
-				t.Fatalf("secret %+v, want %+v", w.secret("A"), secret)
-			}
-			if diff := cmp.Diff(d.Ops[0].Gone, []GoneSet{{path("A"), n, before.ShareSet}}, names); diff != "" || d.Ops[0].Version != n {
-				t.Fatalf("gone: %s", diff)
-			}
-			w.refused(dsv.CodeVersionMismatch, repair, "A", repairOf(before)) // from is no longer in force
-		}
-		if live {
-			w.ok(del, "A") // does not touch repairs
-		}
-	}
-	v := w.version("A", 2)
-	w.refused(dsv.CodeVersionMismatch, repair, "A", repairOf(Version{Number: 3, ShareSet: v.ShareSet}))
-	w.refused(dsv.CodeVersionMismatch, repair, "A", repairOf(Version{Number: 0, ShareSet: v.ShareSet}))
-	w.refused(dsv.CodeVersionMismatch, repair, "A", repairOf(Version{Number: 1, ShareSet: v.ShareSet}))
-	pending := w.begin([]*metapb.Op{w.op(repair, "A", repairOf(v))})
-	w.ok(destroy, "A", named(2))
-	if d := w.end(pending); d.Status.Code != dsv.CodeVersionMismatch {
-		t.Fatalf("a repair after destroy: %+v", d.Status)
-	}
-}
-
-func TestTwoRepairsOneWinsAndAnUpdateStaysOut(t *testing.T) {
-	w := newWorld(t)
-	w.ok(create, "A")
-	v := w.version("A", 1)
-	a := w.begin([]*metapb.Op{w.op(repair, "A", repairOf(v))})
-	b := w.begin([]*metapb.Op{w.op(repair, "A", repairOf(v))})
-	if r := w.ok(update, "A"); r.Version != 2 {
-		t.Fatalf("update: %+v", r)
-	}
-	if d := w.end(b); d.Status.State != TxCommitted {
-		t.Fatalf("first: %v", d.Status)
-	}
-	if d := w.end(a); d.Status.Code != dsv.CodeVersionMismatch {
-		t.Fatalf("second: %v", d.Status)
-	}
-	if got := w.version("A", 1).ShareSet; got.Tx != b {
-		t.Fatalf("share set %v", got)
-	}
 }

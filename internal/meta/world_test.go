@@ -3,14 +3,16 @@ package meta
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
 	"encoding/binary"
-	"fmt"
 	"maps"
-	"slices"
+	"sync"
 	"testing"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -40,84 +42,81 @@ type world struct {
 	st  store.Store
 	cfg Config
 	p   dsv.Partition
-	off int64 // of the newest record
-	now int64 // append time of the next record
-	who dsv.Incarnation
-	seq uint64 // of nonces and digests
+	off int64  // of the newest record
+	now int64  // append time of the next record
+	seq uint64 // of preimages and digests
 	log []Input
+	txs map[dsv.TxID]*begun
 
-	quick bool // do not assert the invariants
+	quick    bool // do not assert the invariants, nor sign acknowledgements
+	unsigned bool // acknowledgements are signed by the test itself
 }
 
-func incarnation(b byte) (i dsv.Incarnation) { i[0] = b; return i }
-func storeID(b byte) (s dsv.StoreID)         { s[15] = b; return s }
+// keyring has the keys of numbered stores: int -> proof.Store. keysOf has them by id.
+var keyring, keysOf sync.Map
 
-var fiveOfThree = Config{
-	ClusterID: "test", Members: []dsv.NodeID{"n1", "n2", "n3", "n4", "n5", "n6"},
-	Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 1,
+func storeKeys(n int) proof.Store {
+	if s, ok := keyring.Load(n); ok {
+		return s.(proof.Store)
+	}
+	s, err := proof.NewStore(binary.BigEndian.AppendUint64(make([]byte, 24), uint64(n)))
+	if err != nil {
+		panic(err)
+	}
+	keyring.Store(n, s)
+	keysOf.Store(s.ID, s)
+	return s
 }
+
+func storeID(b byte) dsv.StoreID { return storeKeys(int(b)).ID }
+
+// begun is a transaction that the log has not heard of.
+type begun struct {
+	preimage []byte
+	prepare  *metapb.Prepare
+}
+
+// keyOf is the private key of a member or an operator.
+func keyOf(name string) ed25519.PrivateKey {
+	seed := sha256.Sum256([]byte(name))
+	return ed25519.NewKeyFromSeed(seed[:])
+}
+
+func publicOf(name string) []byte { return keyOf(name).Public().(ed25519.PublicKey) }
+
+var fiveOfThree = func() Config {
+	c := Config{Members: []dsv.NodeID{"n1", "n2", "n3", "n4", "n5", "n6"}, Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 1}
+	first(&c)
+	return c
+}()
 
 // bareWorld is an empty partition; newWorld has CONFIG at offset 0 and a JOIN
 // of every member with storeID(1) for n1 and so on after it.
 func bareWorld(t testing.TB) *world {
 	t.Helper()
-	return &world{t: t, st: newStore(t), cfg: fiveOfThree, off: -1, now: start, who: incarnation(1)}
+	return &world{t: t, st: newStore(t), cfg: fiveOfThree, off: -1, now: start}
 }
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
 	w := bareWorld(t)
-	w.do(&metapb.Config{ClusterId: w.cfg.ClusterID, Members: nodeStrings(w.cfg.Members), K: 3, N: 5, W: 4, Partitions: 1})
+	w.do(first(&w.cfg))
 	for i, m := range w.cfg.Members {
-		if eff := w.do(join(m, storeID(byte(i+1)), dsv.StoreID{})); eff.Void != "" {
+		if eff := w.do(w.join(m, 1, i+1)); eff.Void != "" {
 			t.Fatalf("JOIN of %s is void: %s", m, eff.Void)
 		}
 	}
 	return w
 }
 
-func nodeStrings(ns []dsv.NodeID) (out []string) {
-	for _, n := range ns {
-		out = append(out, string(n))
-	}
-	return out
-}
-
-// record wraps a body.
-func record(body any) *metapb.Record {
-	r := &metapb.Record{Version: RecordVersion}
-	switch b := body.(type) {
-	case *metapb.Record:
-		return b
-	case *metapb.Prepare:
-		r.Body = &metapb.Record_Prepare{Prepare: b}
-	case *metapb.Commit:
-		r.Body = &metapb.Record_Commit{Commit: b}
-	case *metapb.Abort:
-		r.Body = &metapb.Record_Abort{Abort: b}
-	case *metapb.Join:
-		r.Body = &metapb.Record_Join{Join: b}
-	case *metapb.Tick:
-		r.Body = &metapb.Record_Tick{Tick: b}
-	case *metapb.Config:
-		r.Body = &metapb.Record_Config{Config: b}
-	case *metapb.Checkpoint:
-		r.Body = &metapb.Record_Checkpoint{Checkpoint: b}
-	case *metapb.Setting:
-		r.Body = &metapb.Record_Setting{Setting: b}
-	case nil:
-		return nil
-	default:
-		panic(fmt.Sprintf("no record: %T", body))
-	}
-	return r
-}
-
 // do appends a record now and applies it.
 func (w *world) do(body any) Effects {
 	w.t.Helper()
 	w.off++
-	in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Incarnation: w.who, Record: record(body)}
+	if c, ok := body.(*metapb.Commit); ok && !w.unsigned && !w.quick {
+		body = signed(w.cfg.ClusterID, c)
+	}
+	in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(body)}
 	if in.Record != nil && in.Record.GetBody() != nil {
 		b, err := Encode(in.Record)
 		if err != nil {
@@ -126,6 +125,9 @@ func (w *world) do(body any) Effects {
 		if in.Record, err = Decode(b); err != nil {
 			w.t.Fatalf("Decode: %v", err)
 		}
+	}
+	if c := in.Record.GetCommit(); c != nil && w.quick {
+		in.Commit = ReadCommit(c, func(Root) bool { return true })
 	}
 	w.log = append(w.log, in)
 	var eff Effects
@@ -184,7 +186,7 @@ func (w *world) passE(us int64) {
 		for ; us > 0; us -= MaxStep {
 			w.pass(min(us, MaxStep))
 			w.off++
-			in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Incarnation: w.who, Record: record(&metapb.Tick{})}
+			in := Input{Partition: w.p, Offset: w.off, AppendTime: w.now, Record: record(&metapb.Tick{})}
 			w.log = append(w.log, in)
 			must(run.Apply(in))(w.t)
 		}
@@ -197,9 +199,17 @@ func (w *world) passE(us int64) {
 
 // txid is a fresh id begun now.
 func (w *world) txid() dsv.TxID {
+	return w.txidAt(w.head().E)
+}
+
+func (w *world) txidAt(t0 int64) dsv.TxID {
 	w.seq++
-	id := dsv.TxID{Partition: w.p, T0: w.head().E}
-	binary.BigEndian.PutUint64(id.Nonce[8:], w.seq)
+	b := &begun{preimage: binary.BigEndian.AppendUint64(make([]byte, 24), w.seq)}
+	id := dsv.TxIDOf(w.p, t0, "n1", b.preimage)
+	if w.txs == nil {
+		w.txs = map[dsv.TxID]*begun{}
+	}
+	w.txs[id] = b
 	return id
 }
 
@@ -213,103 +223,16 @@ func must[T any](v T, err error) func(testing.TB) T {
 	}
 }
 
-const testNS = "team/app"
-
-func ns(s string) dsv.Namespace {
-	n, err := dsv.ParseNamespace(s)
-	if err != nil {
-		panic(err)
-	}
-	return n
-}
-
-func path(key string) dsv.Path {
-	p, err := dsv.ParsePath(testNS, key)
-	if err != nil {
-		panic(err)
-	}
-	return p
-}
-
-// op is an operation; value kinds get five digests that no other one has.
-func (w *world) op(kind metapb.OpKind, key string, change ...func(*metapb.Op)) *metapb.Op {
-	o := &metapb.Op{Key: key, Kind: kind}
-	if HasShards(kind) {
-		o.PaddedSize = 64
-		for i := range w.cfg.Q.N {
-			w.seq++
-			d := make([]byte, 32)
-			binary.BigEndian.PutUint64(d, w.seq)
-			d[31] = byte(i)
-			o.Digests = append(o.Digests, d)
-		}
-	}
-	for _, c := range change {
-		c(o)
-	}
-	return o
-}
-
-func ifv(n uint64) func(*metapb.Op)       { return func(o *metapb.Op) { o.IfVersion = &n } }
-func all(o *metapb.Op)                    { o.All = true }
-func named(ns ...uint64) func(*metapb.Op) { return func(o *metapb.Op) { o.Versions = ns } }
-func idem(key string) func(*metapb.Prepare) {
-	return func(p *metapb.Prepare) { p.IdempotencyKey = key }
-}
-
-func repairOf(v Version) func(*metapb.Op) {
-	return func(o *metapb.Op) { o.RepairVersion, o.FromShareSet = v.Number, v.ShareSet.Bytes() }
-}
-
-// prepare is a valid PREPARE.
-func (w *world) prepare(id dsv.TxID, ops []*metapb.Op, change ...func(*metapb.Prepare)) *metapb.Prepare {
-	p := &metapb.Prepare{
-		Txid: id.Bytes(), Coordinator: "n1", TtlUs: dsv.DefaultTTLMicros, Namespace: testNS, Ops: ops,
-		Holders: nodeStrings(w.cfg.Holders(ns(testNS))), K: uint32(w.cfg.Q.K), N: uint32(w.cfg.Q.N), W: uint32(w.cfg.Q.W),
-		RequestedAtUs: w.now - 5, Caller: "alice", RequestId: "r", PolicyRevision: 7,
-	}
-	for _, c := range change {
-		c(p)
-	}
-	return p
-}
-
-// acks are acknowledgements of the holders of these ranks under the ids that
-// newWorld gave them.
-func (w *world) acks(ranks ...int) (out []*metapb.Ack) {
-	holders := w.cfg.Holders(ns(testNS))
-	for _, r := range ranks {
-		i := slices.Index(w.cfg.Members, holders[r])
-		id := storeID(byte(i + 1))
-		out = append(out, &metapb.Ack{Holder: uint32(r), StoreId: id[:]})
-	}
-	return out
-}
-
-func (w *world) commitOf(id dsv.TxID) *metapb.Commit {
-	return &metapb.Commit{Txid: id.Bytes(), Acks: w.acks(0, 1, 2, 3)}
-}
-
-func join(node dsv.NodeID, id, replaces dsv.StoreID) *metapb.Join {
-	j := &metapb.Join{Node: string(node), StoreId: id[:]}
-	if replaces != (dsv.StoreID{}) {
-		j.Replaces = replaces[:]
-	}
-	return j
-}
-
-// begin appends a PREPARE that must become pending.
+// begin makes a transaction, which end commits.
 func (w *world) begin(ops []*metapb.Op, change ...func(*metapb.Prepare)) dsv.TxID {
 	w.t.Helper()
 	id := w.txid()
 	w.pass(1000)
-	if eff := w.do(w.prepare(id, ops, change...)); eff.Void != "" || eff.Prepared == nil || *eff.Prepared != id {
-		w.t.Fatalf("PREPARE is void (%s)", eff.Void)
-	}
+	w.prepare(id, ops, change...)
 	return id
 }
 
-// run is PREPARE and COMMIT of one transaction; it returns the one decision.
+// run is one transaction; it returns the decision.
 func (w *world) run(ops []*metapb.Op, change ...func(*metapb.Prepare)) Decision {
 	w.t.Helper()
 	return w.end(w.begin(ops, change...))
@@ -323,13 +246,13 @@ func (w *world) end(id dsv.TxID) Decision {
 
 func (w *world) only(eff Effects, id dsv.TxID) Decision {
 	w.t.Helper()
-	if eff.Void != "" || len(eff.Decisions) != 1 || eff.Decisions[0].Tx != id {
-		w.t.Fatalf("want one decision of %s, got %+v", id, eff)
+	if eff.Void != "" || eff.Decided == nil || eff.Decided.Tx != id {
+		w.t.Fatalf("want a decision of %s, got %+v", id, eff)
 	}
-	if got := w.status(id); got.State != eff.Decisions[0].Status.State || got.Code != eff.Decisions[0].Status.Code {
-		w.t.Fatalf("LookupTx says %v %v, the decision %v", got.State, got.Code, eff.Decisions[0].Status)
+	if got := w.status(id); got.State != eff.Decided.Status.State || got.Code != eff.Decided.Status.Code {
+		w.t.Fatalf("LookupTx says %v %v, the decision %v", got.State, got.Code, eff.Decided.Status)
 	}
-	return eff.Decisions[0]
+	return *eff.Decided
 }
 
 // one is run of a single operation.
@@ -366,7 +289,7 @@ func (w *world) voided(reason string, body any) {
 	w.t.Helper()
 	before := w.dump()
 	eff := w.do(body)
-	if eff.Void != reason || eff.Prepared != nil || eff.Decisions != nil || eff.Join != nil || eff.Config != nil {
+	if eff.Void != reason || eff.Decided != nil || eff.Join != nil || eff.Config != nil {
 		w.t.Fatalf("want void %q and no effect, got %+v", reason, eff)
 	}
 	if after := w.dump(); !maps.Equal(before, after) {
@@ -396,13 +319,6 @@ func (w *world) status(id dsv.TxID) (s TxStatus) {
 	w.t.Helper()
 	w.read(func(tx store.Txn) { s = must(LookupTx(tx, id))(w.t) })
 	return s
-}
-
-func (w *world) txRow(id dsv.TxID) *metapb.TxRow {
-	w.t.Helper()
-	row := new(metapb.TxRow)
-	w.read(func(tx store.Txn) { must(get(tx, txKey(id), row))(w.t) })
-	return row
 }
 
 func (w *world) secret(key string) (s Secret) {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 )
 
 // Config is everything a node is told. Its YAML form is the file that
@@ -19,9 +20,9 @@ type Config struct {
 	Members     []Member        `yaml:"members"`
 	Quorum      QuorumConfig    `yaml:"quorum"`
 	Log         LogConfig       `yaml:"log"`
-	Keepers     KeepersConfig   `yaml:"keepers"`
-	Identity    Files           `yaml:"identity"`
-	APIIdentity Files           `yaml:"api_identity,omitempty"`
+	Keepers     dsv.KeeperSet   `yaml:"keepers"`
+	Identity    identity.Files  `yaml:"identity"`
+	APIIdentity identity.Files  `yaml:"api_identity,omitempty"`
 	Keys        KeyFiles        `yaml:"keys"`
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
@@ -32,7 +33,7 @@ type Config struct {
 type ClusterConfig struct {
 	// Name of the cluster: 1 to 63 of [a-z0-9-]. Topics are NAME.log and NAME.control. Certificates name it, so it must be the only one of its name in its trust domain.
 	Name string `yaml:"name"`
-	// ID of the cluster, made once by `dsvctl init`: 1 to 64 of [a-z0-9-]. A log with another id is refused.
+	// ID of the cluster: SHA-256 of its first CONFIG, which `dsvctl init` makes and an operator signs. A log that begins with another one is refused.
 	ID string `yaml:"id"`
 }
 
@@ -52,7 +53,7 @@ type APIConfig struct {
 	MaxValueBytes Size `yaml:"max_value_bytes,omitempty"`
 	// Time in which every request is answered: 100ms to 9s, less than the 10s an undecided transaction lives.
 	RequestTimeout time.Duration `yaml:"request_timeout,omitempty"`
-	// Requests served at once; above that 429.
+	// Requests served at once. One token gets no more than it leaves to others (alone half of them), then 429.
 	MaxInFlight int `yaml:"max_in_flight,omitempty"`
 	// How long a node that is told to stop says "not ready" and still serves, so that load balancers take it out first: 0s to 1m.
 	Drain time.Duration `yaml:"drain,omitempty"`
@@ -70,7 +71,8 @@ type GossipConfig struct {
 	Listen string `yaml:"listen,omitempty"`
 }
 
-// Member is one node of the cluster, as all others see it.
+// Member is one node of the cluster, as all others see it. Members that came later are learnt from the
+// log, and need no row.
 type Member struct {
 	// ID of the member: 1 to 64 of [a-z0-9-].
 	ID dsv.NodeID `yaml:"id"`
@@ -101,6 +103,8 @@ type LogConfig struct {
 	Brokers []string `yaml:"brokers"`
 	// Partitions of NAME.log, fixed when the cluster is made: 1 to 1024.
 	Partitions int `yaml:"partitions,omitempty"`
+	// How long records stay in the log. Older ones are deleted once the state behind them stands in the log: 1s to 10 years.
+	Keep time.Duration `yaml:"keep,omitempty"`
 	// Speak TLS to the brokers, with this node's identity. Only tests and one-machine set-ups say false.
 	TLS bool `yaml:"tls"`
 	// What a Kafka that others run asks for.
@@ -126,56 +130,28 @@ type KafkaConfig struct {
 	PasswordFile string `yaml:"password_file,omitempty"`
 }
 
-// KeepersConfig says who keeps the shares of this node's root key.
-type KeepersConfig struct {
-	// Shares that rebuild the root key: at least 2 and more than half of the targets.
-	Threshold int `yaml:"threshold,omitempty"`
-	// The keepers, each with one share: 2 to 9.
-	Targets []KeeperTarget `yaml:"targets"`
-}
-
-// KeeperTarget is one keeper.
-type KeeperTarget struct {
-	// ID of the keeper: 1 to 64 of [a-z0-9-], the name in its certificate.
-	ID dsv.NodeID `yaml:"id"`
-	// host:port of the keeper.
-	Address string `yaml:"address"`
-}
-
-// Files are the three files of an identity. Relative paths count from the
-// folder of the configuration file.
-type Files struct {
-	// Certificate of the CA, PEM.
-	CA string `yaml:"ca,omitempty"`
-	// Certificate, PEM, leaf first.
-	Cert string `yaml:"cert,omitempty"`
-	// Private key, PEM, mode 0600.
-	Key string `yaml:"key,omitempty"`
-}
-
-// KeyFiles are the keys that all members have.
+// KeyFiles are the keys beside those of the identity.
 type KeyFiles struct {
 	// File of the cluster's log key, mode 0600.
 	Log string `yaml:"log"`
 	// File of the cluster's gossip key, mode 0600.
 	Gossip string `yaml:"gossip"`
+	// File of this member's own key, mode 0600. Without it no store of this node counts.
+	Member string `yaml:"member"`
 	// File with the public keys of the people who open this node when no keeper has its root key, made by `dsvctl init`. Default: none; nobody can open it then, and everything on it is lost.
 	People string `yaml:"people,omitempty"`
 }
 
 // RepairConfig bounds repair.
 type RepairConfig struct {
-	// A read repairs when n - holes <= k + trigger_buffer: 0 to n - k.
+	// A read has lost shards made again before all others when k + trigger_buffer good ones or fewer are left: 0 to n - k.
 	TriggerBuffer int `yaml:"trigger_buffer,omitempty"`
-	// How long a read may wait for the repair it began; it goes on behind the answer.
-	Deadline time.Duration `yaml:"deadline,omitempty"`
-	// Versions per second that the scan for holes may re-split: 1 to 100000.
-	ScanRate int `yaml:"scan_rate,omitempty"`
 }
 
 // LimitsConfig bounds what a node takes.
 type LimitsConfig struct {
-	// Shards staged and not yet decided, in all; above that 429. At least 4 MiB.
+	// Shards staged and not yet decided, in all, of which the writes that come through one node take
+	// half at most; above that 429. At least 8 MiB.
 	StagedBytes Size `yaml:"staged_bytes,omitempty"`
 	// Free space below which writes are refused with 507.
 	FreeFloorBytes Size `yaml:"free_floor_bytes,omitempty"`
@@ -195,9 +171,9 @@ type TelemetryConfig struct {
 func DefaultConfig() Config {
 	return Config{
 		API:       APIConfig{MaxValueBytes: dsv.MaxValue, RequestTimeout: 4 * time.Second, MaxInFlight: 1024, Drain: 5 * time.Second},
-		Log:       LogConfig{Partitions: 12, TLS: true},
-		Keepers:   KeepersConfig{Threshold: 2},
-		Repair:    RepairConfig{TriggerBuffer: 1, Deadline: 50 * time.Millisecond, ScanRate: 50},
+		Log:       LogConfig{Partitions: 12, Keep: 7 * 24 * time.Hour, TLS: true},
+		Keepers:   dsv.KeeperSet{Threshold: 2},
+		Repair:    RepairConfig{TriggerBuffer: 1},
 		Limits:    LimitsConfig{StagedBytes: 256 << 20, FreeFloorBytes: 256 << 20, BallastBytes: 64 << 20},
 		Telemetry: TelemetryConfig{LogLevel: "info", LogFormat: "json"},
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
@@ -18,8 +19,8 @@ const (
 	maxTimeout     = 9 * time.Second
 	maxInFlight    = 1 << 20
 	maxDrain       = time.Minute
-	maxScanRate    = 100_000
-	minStagedBytes = dsv.MaxBatchBytes
+	maxKeep        = 10 * 365 * 24 * time.Hour
+	minStagedBytes = 2 * dsv.MaxBatchBytes
 )
 
 // Check fills in what follows from other fields (listen addresses from this
@@ -41,13 +42,14 @@ func (c *Config) check(f *Faults) {
 	c.checkListeners(f)
 	c.checkAPI(f)
 	CheckLog(f, c.Log)
-	c.Keepers.check(f, "keepers.")
+	checkKeepers(f, "keepers.", c.Keepers)
 	checkFiles(f, "identity", c.Identity)
 	if c.APIIdentity != c.Identity {
 		checkFiles(f, "api_identity", c.APIIdentity)
 	}
 	required(f, "keys.log", c.Keys.Log)
 	required(f, "keys.gossip", c.Keys.Gossip)
+	required(f, "keys.member", c.Keys.Member)
 	if c.Keys.Log != "" && c.Keys.Log == c.Keys.Gossip {
 		f.Add("keys.gossip", "is the file of keys.log: the two keys must differ")
 	}
@@ -67,7 +69,7 @@ func (c *Config) Self() (Member, bool) {
 }
 
 func (c *Config) fill() {
-	if c.APIIdentity == (Files{}) {
+	if c.APIIdentity == (identity.Files{}) {
 		c.APIIdentity = c.Identity
 	}
 	self, _ := c.Self()
@@ -195,12 +197,13 @@ func CheckLog(f *Faults, l LogConfig) {
 		checkDial(f, fmt.Sprintf("log.brokers[%d]", i), b, nil)
 	}
 	between(f, "log.partitions", l.Partitions, 1, maxPartitions)
+	between(f, "log.keep", l.Keep, time.Second, maxKeep)
 	l.Kafka.check(f, l.TLS)
 }
 
-// check records what is wrong with k, whose keys begin with at.
-func (k KeepersConfig) check(f *Faults, at string) {
-	n := len(k.Targets)
+// checkKeepers records what is wrong with k, whose keys begin with at.
+func checkKeepers(f *Faults, at string, k dsv.KeeperSet) {
+	n := len(k.Keepers)
 	switch {
 	case n == 0:
 		f.Add(at+"targets", "is missing: list id and address of each keeper, three of them at best")
@@ -216,13 +219,13 @@ func (k KeepersConfig) check(f *Faults, at string) {
 		f.Add(at+"threshold", "%d must be more than half of the number of targets (%d)", t, n)
 	}
 	ids, addresses := map[dsv.NodeID]string{}, map[string]string{}
-	for i, t := range k.Targets {
+	for i, t := range k.Keepers {
 		row := fmt.Sprintf("%stargets[%d]", at, i)
-		checkID(f, row+".id", t.ID, ids)
-		checkDial(f, row+".address", t.Address, addresses)
-		for _, other := range k.Targets[:i] {
-			if other.ID != t.ID && keeper.Place(other.ID) == keeper.Place(t.ID) {
-				f.Add(row+".id", "%q and %q would get one and the same share: give one of them another id", other.ID, t.ID)
+		checkID(f, row+".id", t.Keeper, ids)
+		checkDial(f, row+".address", t.Addr, addresses)
+		for _, other := range k.Keepers[:i] {
+			if other.Keeper != t.Keeper && keeper.Place(other.Keeper) == keeper.Place(t.Keeper) {
+				f.Add(row+".id", "%q and %q would get one and the same share: give one of them another id", other.Keeper, t.Keeper)
 			}
 		}
 	}
@@ -236,13 +239,11 @@ func (c *Config) checkRepair(f *Faults) {
 	if b := c.Repair.TriggerBuffer; b < 0 || b > most {
 		f.Add("repair.trigger_buffer", "%d must be 0 to n - k (%d)", b, most)
 	}
-	between(f, "repair.deadline", c.Repair.Deadline, 0, maxTimeout)
-	between(f, "repair.scan_rate", c.Repair.ScanRate, 1, maxScanRate)
 }
 
 func (c *Config) checkLimits(f *Faults) {
 	if n := c.Limits.StagedBytes; n < minStagedBytes {
-		f.Add("limits.staged_bytes", "%s must be at least %s, one whole batch", n, Size(minStagedBytes))
+		f.Add("limits.staged_bytes", "%s must be at least %s, two whole batches", n, Size(minStagedBytes))
 	}
 	if n := c.Limits.FreeFloorBytes; n < 0 {
 		f.Add("limits.free_floor_bytes", "%s must not be negative", n)

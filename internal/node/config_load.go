@@ -29,16 +29,6 @@ var overrides = []struct {
 	{"DSV_LOG_FORMAT", "telemetry.log_format", func(c *Config) *string { return &c.Telemetry.LogFormat }},
 }
 
-// EnvVars are the names of the environment variables that stand above a node's
-// file.
-func EnvVars() []string {
-	names := make([]string, len(overrides))
-	for i, o := range overrides {
-		names[i] = o.Env
-	}
-	return names
-}
-
 // Env looks a variable up; os.LookupEnv is one. A nil Env has none.
 type Env func(string) (string, bool)
 
@@ -99,10 +89,10 @@ func (f *Faults) node(text []byte, dir string, env Env) Config {
 	c.resolve(dir)
 	if env != nil {
 		if socket, _ := env(identity.SocketVar); socket != "" {
-			if c.APIIdentity == (Files{}) {
+			if c.APIIdentity == (identity.Files{}) {
 				c.APIIdentity = c.Identity // clients want host names, and people an authority that lasts
 			}
-			if c.APIIdentity == (Files{}) {
+			if c.APIIdentity == (identity.Files{}) {
 				f.Add("api_identity", "is missing: with %s, the HTTP API still needs certificate files, which clients check", identity.SocketVar)
 			}
 			c.Identity = workloadAPI
@@ -133,22 +123,15 @@ func readConfig(path string) ([]byte, error) {
 }
 
 func (c *Config) resolve(dir string) {
-	for _, p := range append(c.Log.Kafka.Files(), &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.People) {
-		*p = under(dir, *p)
+	paths := append(c.Log.Kafka.Files(), &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.Member, &c.Keys.People)
+	for _, x := range []*identity.Files{&c.Identity, &c.APIIdentity} {
+		paths = append(paths, &x.CA, &x.Cert, &x.Key)
 	}
-	c.Identity.resolve(dir)
-	c.APIIdentity.resolve(dir)
-}
-
-func (x *Files) resolve(dir string) {
-	x.CA, x.Cert, x.Key = under(dir, x.CA), under(dir, x.Cert), under(dir, x.Key)
-}
-
-func under(dir, path string) string {
-	if path == "" || filepath.IsAbs(path) {
-		return path
+	for _, p := range paths {
+		if *p != "" && !filepath.IsAbs(*p) {
+			*p = filepath.Join(dir, *p)
+		}
 	}
-	return filepath.Join(dir, path)
 }
 
 // checkOnDisk looks at the files that c names. Paths that have a fault
@@ -162,6 +145,7 @@ func (c *Config) checkOnDisk(f *Faults) {
 	}
 	checkKey(f, "keys.log", c.Keys.Log)
 	checkKey(f, "keys.gossip", c.Keys.Gossip)
+	checkKey(f, "keys.member", c.Keys.Member)
 	if _, err := readPeople(c.Keys.People); err != nil {
 		f.Add("keys.people", "%s", err)
 	}
@@ -180,11 +164,11 @@ func (c *Config) foreign(id identity.ID) string {
 }
 
 // checkIdentity loads the three files; nil if they have a fault, or there are none.
-func checkIdentity(f *Faults, path string, x Files, load func(identity.Files) (*identity.Identity, error)) *identity.Identity {
+func checkIdentity(f *Faults, path string, x identity.Files, load func(identity.Files) (*identity.Identity, error)) *identity.Identity {
 	if x == workloadAPI || f.Has(path+".ca") || f.Has(path+".cert") || f.Has(path+".key") {
 		return nil
 	}
-	id, err := load(identity.Files(x))
+	id, err := load(x)
 	if err != nil {
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			f.also(path, strings.TrimPrefix(line, "identity: "))
@@ -195,7 +179,7 @@ func checkIdentity(f *Faults, path string, x Files, load func(identity.Files) (*
 }
 
 // checkRole is checkIdentity for a process that may have any name in its role.
-func checkRole(f *Faults, path string, x Files, role identity.Role) {
+func checkRole(f *Faults, path string, x identity.Files, role identity.Role) {
 	if id := checkIdentity(f, path, x, identity.Load); id != nil && id.ID().Role != role {
 		f.Add(path+".cert", "is the certificate of %s: use that of a %s", id.ID(), role)
 	}

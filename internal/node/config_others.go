@@ -15,19 +15,19 @@ const (
 )
 
 // workloadAPI stands for the files of an identity that comes from the SPIFFE Workload API.
-var workloadAPI = Files{CA: identity.SocketVar, Cert: identity.SocketVar, Key: identity.SocketVar}
+var workloadAPI = identity.Files{CA: identity.SocketVar, Cert: identity.SocketVar, Key: identity.SocketVar}
 
 // ownFiles returns the identity of the SPIFFE Workload API, if there is one, or in the folder where the process is started, if there is one,
 // or else that in /etc/dsv.
-func ownFiles() Files {
+func ownFiles() identity.Files {
 	if os.Getenv(identity.SocketVar) != "" {
 		return workloadAPI
 	}
-	here := Files{CA: filepath.Base(defaultCA), Cert: filepath.Base(defaultCert), Key: filepath.Base(defaultKey)}
+	here := identity.Files{CA: filepath.Base(defaultCA), Cert: filepath.Base(defaultCert), Key: filepath.Base(defaultKey)}
 	if _, err := os.Stat(here.Cert); err == nil {
 		return here
 	}
-	return Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey}
+	return identity.Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey}
 }
 
 // KeeperConfig is everything a keeper is told: by flags and environment, never
@@ -36,7 +36,7 @@ type KeeperConfig struct {
 	// Address to listen on.
 	Listen string
 	// Identity of the keeper.
-	Identity Files
+	Identity identity.Files
 	// Given, where set, is used in place of the files of Identity.
 	Given *identity.Identity
 	// InsecureShares is a folder where the shares are kept over a restart. "" is right for
@@ -79,7 +79,7 @@ type BrokerConfig struct {
 	// Memory keeps the log in memory only, without a directory; for development.
 	Memory bool
 	// Identity of the broker; without one (all three empty) it speaks plain TCP and must listen on loopback.
-	TLS Files
+	TLS identity.Files
 	// Given, where set, is used in place of the files of TLS.
 	Given *identity.Identity
 	// What it says about itself.
@@ -91,7 +91,7 @@ type BrokerConfig struct {
 func DefaultBrokerConfig() BrokerConfig {
 	return BrokerConfig{
 		Listen:    "127.0.0.1:9094",
-		TLS:       Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey},
+		TLS:       identity.Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey},
 		Telemetry: DefaultConfig().Telemetry,
 	}
 }
@@ -112,7 +112,7 @@ func (c *BrokerConfig) Check() error {
 	}
 	switch {
 	case c.Given != nil:
-	case c.TLS == (Files{}):
+	case c.TLS == (identity.Files{}):
 		if !f.Has("listen") && !loopback(c.Listen) {
 			f.Add("tls", "is missing: without certificates the broker listens on loopback only, not on %q", c.Listen)
 		}

@@ -19,7 +19,7 @@ func TestProbe(t *testing.T) {
 		t.Fatal(err)
 	}
 	files := issue(t, ca, t.TempDir(), identity.RoleNode, "n1")
-	who, err := identity.Load(identity.Files(files))
+	who, err := identity.Load(files)
 	if err != nil {
 		t.Fatal(err)
 	}

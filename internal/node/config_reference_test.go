@@ -92,11 +92,18 @@ func keysOf(v reflect.Value, path string, visit func(path string, owner reflect.
 
 // fieldComments are the comments above struct fields, "Type.Field", in one line.
 func fieldComments(t *testing.T) map[string]string {
-	f, err := parser.ParseFile(token.NewFileSet(), "config.go", nil, parser.ParseComments)
-	if err != nil {
-		t.Fatal(err)
-	}
 	out := map[string]string{}
+	for _, file := range []string{"config.go", "../identity/identity.go", "../../requests.go"} {
+		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		addComments(out, f)
+	}
+	return out
+}
+
+func addComments(out map[string]string, f *ast.File) {
 	ast.Inspect(f, func(n ast.Node) bool {
 		spec, ok := n.(*ast.TypeSpec)
 		if !ok {
@@ -114,7 +121,6 @@ func fieldComments(t *testing.T) map[string]string {
 		}
 		return true
 	})
-	return out
 }
 
 // TestExamplesInDocs: every YAML block of the documentation that is a node's

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/dsvault/dsv/internal/identity"
 )
 
 func between[T int | time.Duration](f *Faults, path string, v, low, high T) {
@@ -32,7 +34,7 @@ func required(f *Faults, path, v string) {
 	}
 }
 
-func checkFiles(f *Faults, path string, x Files) {
+func checkFiles(f *Faults, path string, x identity.Files) {
 	required(f, path+".ca", x.CA)
 	required(f, path+".cert", x.Cert)
 	required(f, path+".key", x.Key)

@@ -48,17 +48,17 @@ func TestGoodConfig(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := DefaultConfig()
-	files := Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
+	files := identity.Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
 	want.Cluster = ClusterConfig{Name: "prod", ID: "6f1d2c3b4a59687786950a1b2c3d4e5f"}
 	want.Node = SelfConfig{ID: "n1", DataDir: "/etc/dsv/data"}
 	want.Quorum = QuorumConfig{N: 5, K: 3, W: 4}
 	want.Identity, want.APIIdentity = files, files
-	want.Keys = KeyFiles{Log: "/etc/dsv/log.key", Gossip: "/etc/dsv/gossip.key"}
+	want.Keys = KeyFiles{Log: "/etc/dsv/log.key", Gossip: "/etc/dsv/gossip.key", Member: "/etc/dsv/member.key"}
 	want.Log.Brokers = []string{"kafka1.example.com:9094", "kafka2.example.com:9094"}
 	want.API.Listen, want.Peer.Listen, want.Gossip.Listen = ":8400", ":8401", "0.0.0.0:8402"
-	want.Members, want.Keepers.Targets = c.Members, c.Keepers.Targets
-	if len(c.Members) != 5 || len(c.Keepers.Targets) != 3 || c.Members[4].API != "vault5.example.com:8400" {
-		t.Errorf("members %v, keepers %v", c.Members, c.Keepers.Targets)
+	want.Members, want.Keepers.Keepers = c.Members, c.Keepers.Keepers
+	if len(c.Members) != 5 || len(c.Keepers.Keepers) != 3 || c.Members[4].API != "vault5.example.com:8400" {
+		t.Errorf("members %v, keepers %v", c.Members, c.Keepers.Keepers)
 	}
 	if d := cmp.Diff(want, c); d != "" {
 		t.Error(d)
@@ -92,8 +92,8 @@ func TestConfigFaults(t *testing.T) {
 		{"a number too large for int", "n: 5,", "n: 99999999999999999999,", "quorum.n: must be a whole number"},
 		{"text for a list", "brokers: [\"kafka1.example.com:9094\", \"kafka2.example.com:9094\"]", "brokers: kafka1:9094", "log.brokers: must be a list"},
 		{"a list for text", "data_dir: data", "data_dir: [data]", "node.data_dir: must be text"},
-		{"a list for a block", "keys: {log: log.key, gossip: gossip.key}", "keys: [log.key]", "keys: must be a block of keys: log, gossip, people"},
-		{"two documents", "keys: {log: log.key, gossip: gossip.key}\n", "keys: {log: log.key, gossip: gossip.key}\n---\n{}\n", "a second YAML document begins here: use one"},
+		{"a list for a block", "keys: {log: log.key, gossip: gossip.key, member: member.key}", "keys: [log.key]", "keys: must be a block of keys: log, gossip, member, people"},
+		{"two documents", "keys: {log: log.key, gossip: gossip.key, member: member.key}\n", "keys: {log: log.key, gossip: gossip.key, member: member.key}\n---\n{}\n", "a second YAML document begins here: use one"},
 		{"not yaml", "cluster:\n", "cluster: [\n", "line 2: did not find expected ',' or ']': this is not YAML"},
 
 		{"no members", "", "", ""},
@@ -164,9 +164,7 @@ func TestConfigFaults(t *testing.T) {
 
 		{"buffer beyond n - k", "members:\n", "repair: {trigger_buffer: 3}\nmembers:\n", "repair.trigger_buffer: 3 must be 0 to n - k (2)"},
 		{"buffer negative", "members:\n", "repair: {trigger_buffer: -1}\nmembers:\n", "repair.trigger_buffer: -1 must be 0 to n - k (2)"},
-		{"deadline negative", "members:\n", "repair: {deadline: -1s}\nmembers:\n", "repair.deadline: -1s must be 0s to 9s"},
-		{"no scan", "members:\n", "repair: {scan_rate: 0}\nmembers:\n", "repair.scan_rate: 0 must be 1 to 100000"},
-		{"staged too small", "members:\n", "limits: {staged_bytes: 1MiB}\nmembers:\n", "limits.staged_bytes: 1MiB must be at least 4MiB, one whole batch"},
+		{"staged too small", "members:\n", "limits: {staged_bytes: 1MiB}\nmembers:\n", "limits.staged_bytes: 1MiB must be at least 8MiB, two whole batches"},
 		{"log level", "members:\n", "telemetry: {log_level: loud}\nmembers:\n", `telemetry.log_level: "loud" must be one of debug, info, warn, error`},
 		{"log format", "members:\n", "telemetry: {log_format: xml}\nmembers:\n", `telemetry.log_format: "xml" must be one of json, text`},
 	} {
@@ -305,15 +303,15 @@ func TestLoadConfigLooksAtFiles(t *testing.T) {
 	path := filepath.Join(dir, "dsv.yaml")
 	write(t, path, good(t))
 	_, err := LoadConfig(path, nil)
-	if got := listed(t, err); len(got) != 5 {
-		t.Errorf("five files are missing, %d are reported:\n%v", len(got), err)
+	if got := listed(t, err); len(got) != 6 {
+		t.Errorf("six files are missing, %d are reported:\n%v", len(got), err)
 	}
 	ca, err := identity.NewCA("prod", time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
 	issue(t, ca, dir, identity.RoleNode, "n2")
-	for _, k := range []string{"log.key", "gossip.key"} {
+	for _, k := range []string{"log.key", "gossip.key", "member.key"} {
 		if err := identity.WriteKeyFile(filepath.Join(dir, k), identity.NewKey()); err != nil {
 			t.Fatal(err)
 		}
@@ -345,37 +343,6 @@ func TestLoadConfigLooksAtFiles(t *testing.T) {
 	}
 }
 
-func TestOtherConfigs(t *testing.T) {
-	dir := t.TempDir()
-	ca, err := identity.NewCA("prod", time.Hour)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files := issue(t, ca, dir, identity.RoleKeeper, "k1")
-	k := DefaultKeeperConfig()
-	k.Identity = files
-	if err := k.Check(); err != nil {
-		t.Error(err)
-	}
-	k.Listen, k.Telemetry.LogLevel, k.Identity.CA = "nowhere", "loud", ""
-	if got := listed(t, k.Check()); len(got) != 3 {
-		t.Errorf("three faults, got %q", got)
-	}
-	b := DefaultBrokerConfig()
-	b.DataDir, b.TLS = "x", Files{}
-	if err := b.Check(); err != nil || !filepath.IsAbs(b.DataDir) {
-		t.Errorf("plain on loopback: %v, %q", err, b.DataDir)
-	}
-	b.Listen = "10.0.0.1:9094"
-	if err := b.Check(); err == nil || !strings.Contains(err.Error(), "listens on loopback only") {
-		t.Errorf("plain TCP to the world: %v", err)
-	}
-	b.TLS = files
-	if err := b.Check(); err == nil || !strings.Contains(err.Error(), "use that of a broker") {
-		t.Errorf("a keeper's certificate for a broker: %v", err)
-	}
-}
-
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]Size{"0": 0, "7": 7, "7B": 7, "3KiB": 3 << 10, "1 MiB": 1 << 20, "2GiB": 2 << 30, "1536KiB": 1536 << 10} {
 		got, err := ParseSize(text)
@@ -400,14 +367,14 @@ func write(t *testing.T, path, text string) {
 	}
 }
 
-func issue(t *testing.T, ca *identity.CA, dir string, role identity.Role, name string) Files {
+func issue(t *testing.T, ca *identity.CA, dir string, role identity.Role, name string) identity.Files {
 	t.Helper()
 	cert, key, err := ca.Issue(role, name, []string{"127.0.0.1"}, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := Files{CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
-	if err := identity.WriteFiles(identity.Files(f), ca.PEM(), cert, key); err != nil {
+	f := identity.Files{CA: filepath.Join(dir, "ca.crt"), Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
+	if err := identity.WriteFiles(f, ca.PEM(), cert, key); err != nil {
 		t.Fatal(err)
 	}
 	return f

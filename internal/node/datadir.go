@@ -9,14 +9,68 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // A node has its store and the check of its root key in its data directory.
 func (n *Node) storeDir() string  { return filepath.Join(n.cfg.Node.DataDir, "store") }
 func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "root.check") }
+
+// backupFile is a backup that a new node begins with: dsvctl init --restore puts it into the node's folder.
+func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, "restore.dsvbackup") }
+
+// copies puts the backup into the store if there is one, and lets others ask for copies of it from
+// then on.
+func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
+	o.backupKey = o.root.Derive("backup")
+	s := rescue.Source{Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey,
+		Shares: func() ([]byte, error) { return os.ReadFile(n.sharesFile()) }}}
+	if _, err := os.Stat(n.backupFile()); err == nil && n.world.Memory == nil {
+		n.seal("reading the backup that it begins with")
+		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
+			return s, err
+		}
+		if err := os.Remove(n.backupFile()); err != nil {
+			return s, err
+		}
+	}
+	n.source.Store(&s)
+	return s, nil
+}
+
+// takeShares takes the people's shares of the root key from the backup that a new node begins with:
+// the store will be under that key. If the disk is full, it waits for room.
+func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error {
+	if _, err := os.Stat(n.checkFile()); err == nil || n.world.Memory != nil {
+		return nil // it has them, or began without the backup: those that it has open its store
+	}
+	f, err := os.Open(n.backupFile())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	h, _, err := rescue.ReadHeader(f)
+	if err != nil {
+		return fmt.Errorf("%s: %w", n.backupFile(), err)
+	}
+	if h.ClusterID != n.cfg.Cluster.ID || h.Node != n.cfg.Node.ID {
+		return fmt.Errorf("%s is of node %s of cluster %s, and this is node %s of cluster %s", n.backupFile(), h.Node, h.ClusterID, n.cfg.Node.ID, n.cfg.Cluster.ID)
+	}
+	if err := n.withRoom(ctx, func() error { return identity.WriteWhole(n.sharesFile(), h.Shares, 0o600) }); err != nil {
+		return err
+	}
+	opt.Known = people.RootCheck(n.sharesFile())
+	n.gate.Wait(opt.Known)
+	return nil
+}
 
 // obtainOptions returns what the data directory says of the root key.
 func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
@@ -36,6 +90,14 @@ func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
 	opt.NewDirectory = len(entries) == 0
+	if _, err := os.Stat(n.backupFile()); err == nil {
+		opt.NewDirectory = false
+	}
+	if opt.Known == nil && !opt.NewDirectory {
+		// Else the keepers could give it another key, and the people would get shares of that
+		// one in place of the only ones that open the store.
+		opt.Known = people.RootCheck(n.sharesFile())
+	}
 	return opt, nil
 }
 

@@ -3,35 +3,49 @@ package node
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
-
-// gossipEvery is how often this node sends its state to the others.
-const gossipEvery = time.Second
 
 func (n *Node) startGossip(ctx context.Context) error {
 	self, _ := n.cfg.Self()
 	gc := gossip.Config{Self: self.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: self.Gossip,
-		Partitions: n.cfg.Log.Partitions, Key: n.gossipKey, Transport: n.world.Gossip, Logger: n.log}
-	for _, m := range n.cfg.Members {
-		gc.Members = append(gc.Members, m.ID)
-		if m.ID != self.ID {
-			gc.Join = append(gc.Join, m.Gossip)
-		}
-	}
+		Sealed: func() bool { sealed, _ := n.state(); return sealed }, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log}
 	g := gossip.New(gc)
-	g.SetLocal(n.gossipState())
+	g.SetMembers(addresses(n.members(), func(m Member) string { return m.Gossip }))
 	if err := g.Start(ctx); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
 	n.gossip = g
 	return nil
+}
+
+// empty reports whether this node began with an empty disk, and does not have its shards yet.
+func (n *Node) empty() bool {
+	o := n.opened.Load()
+	sealed, _ := n.state()
+	return o != nil && (o.rep.Waits() || !sealed && o.rep.Filling())
+}
+
+// filled are the other members that serve and have their shards.
+func (n *Node) filled() []dsv.NodeID {
+	return n.others(func(m gossip.Member) bool { return !m.Sealed && !m.Empty })
+}
+
+func (n *Node) others(are func(gossip.Member) bool) (list []dsv.NodeID) {
+	for _, m := range n.members() {
+		if g := n.gossip.Member(m.ID); g.Status == gossip.Alive && are(g) {
+			list = append(list, m.ID)
+		}
+	}
+	return list
 }
 
 // leaveFor is how long leave waits for the other nodes.
@@ -53,89 +67,89 @@ func (n *Node) leave() {
 	}
 }
 
-// gossipLoop sends this node's state and compares its digests with those of the others.
-func (n *Node) gossipLoop(ctx context.Context) {
-	t := time.NewTicker(gossipEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
-		n.gossip.SetLocal(n.gossipState())
-		n.compareDigests()
-	}
-}
-
-// gossipState returns the state that this node sends.
-func (n *Node) gossipState() (sealed bool, positions []*wire.Position, changes []*wire.Change) {
-	sealed, _ = n.state()
-	o := n.opened.Load()
-	if o == nil {
-		return sealed, nil, nil
-	}
-	for _, p := range o.rep.Stats().Partitions {
-		positions = append(positions, &wire.Position{Partition: uint32(p.Partition), Offset: p.Head.Offset, DigestOffset: p.DigestAt, Digest: p.Digest[:]})
-	}
-	for _, c := range o.rep.RecentChanges() {
-		changes = append(changes, &wire.Change{Namespace: c.Path.NS.String(), Key: c.Path.Key.String(), Version: c.Version, Live: c.Live,
-			ValidFromUs: c.ValidFrom, ValidToUs: c.ValidTo, Offset: c.Offset})
-	}
-	return sealed, positions, changes
-}
-
-// compareDigests raises an alarm if another node has a different state digest at the same
-// position. One of the two then has wrong data, or somebody who has the gossip key lies. So
-// people must look at it, and no node becomes unready.
-func (n *Node) compareDigests() {
-	o := n.opened.Load()
-	if o == nil {
-		return
-	}
+// compareDigests raises an alarm while another node has a different state digest at the same
+// position. One of the two then has wrong data, or a member lies. So people must look at it, and
+// no node becomes unready.
+func (n *Node) compareDigests(rep *replica.Replica) {
 	own := map[dsv.Partition]map[int64][32]byte{}
-	for _, p := range o.rep.Stats().Partitions {
+	for _, p := range rep.Stats().Partitions {
 		own[p.Partition] = p.Digests
 	}
-	for _, m := range n.cfg.Members {
-		for _, p := range n.gossip.Member(m.ID).Positions {
+	for _, m := range n.members() {
+		for _, p := range n.said(m.ID).GetPositions() {
 			var theirs [32]byte
 			copy(theirs[:], p.Digest)
-			if d, ok := own[dsv.Partition(p.Partition)][p.DigestOffset]; ok && theirs != [32]byte{} && d != theirs {
-				n.alarms.raise(fmt.Sprintf("partition %d: as gossip tells, the state digest at offset %d differs between %s and %s", p.Partition, p.DigestOffset, n.cfg.Node.ID, m.ID))
+			d, ok := own[dsv.Partition(p.Partition)][p.DigestOffset]
+			if !ok || theirs == [32]byte{} {
+				continue // nothing to compare: what was found before stands
 			}
+			alarm := ""
+			if d != theirs {
+				alarm = fmt.Sprintf("partition %d: the state digest at offset %d differs between %s and %s", p.Partition, p.DigestOffset, n.cfg.Node.ID, m.ID)
+			}
+			n.alarms.set(fmt.Sprintf("digest %d %s", p.Partition, m.ID), alarm)
 		}
 	}
 }
 
-// alarms are problems that are shown until the process ends.
+// alarms are the problems that there are now, by their causes.
 type alarms struct {
-	mu   sync.Mutex
-	list []string
+	mu sync.Mutex
+	of map[string]string
 }
 
-// maxAlarms is how many alarms are kept. The first ones are likely to show the cause.
+// maxAlarms is how many alarms are shown.
 const maxAlarms = 32
 
-func (a *alarms) raise(s string) {
+// set says what is wrong with a cause, "" if nothing is.
+func (a *alarms) set(cause, alarm string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if !slices.Contains(a.list, s) && len(a.list) < maxAlarms {
-		a.list = append(a.list, s)
+	if alarm == "" {
+		delete(a.of, cause)
+		return
 	}
+	if a.of == nil {
+		a.of = map[string]string{}
+	}
+	a.of[cause] = alarm
+}
+
+func (a *alarms) has(cause string) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.of[cause] != ""
 }
 
 func (a *alarms) all() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	return slices.Clone(a.list)
+	list := slices.Sorted(maps.Values(a.of))
+	return list[:min(len(list), maxAlarms)]
 }
 
-// hints gives the coordinator what is known from gossip.
+// said returns what another node told last of its copy, or nil.
+func (n *Node) said(id dsv.NodeID) *wire.Info {
+	i, _ := n.heard.Load(id)
+	info, _ := i.(*wire.Info)
+	return info
+}
+
+// hints gives the coordinator what the other nodes know.
 type hints struct{ n *Node }
 
+// maxTime is in µs since 1970. Later years have more than four digits, which JSON has no form for.
+const maxTime = 1 << 57
+
 func (h hints) Head(path dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool) {
-	x := h.n.gossip.Newest(path)
+	var x *wire.Change
+	for _, m := range h.n.members() {
+		for _, c := range h.n.said(m.ID).GetChanges() {
+			if c.Namespace == path.NS.String() && c.Key == path.Key.String() && c.Offset > x.GetOffset() && max(c.ValidFromUs, c.ValidToUs) < maxTime {
+				x = c
+			}
+		}
+	}
 	if x == nil {
 		return
 	}
@@ -148,13 +162,22 @@ func (h hints) Head(path dsv.Path) (version uint64, live bool, from, to time.Tim
 // probe gives the coordinator what Status shows of the rest of the node.
 type probe struct{ n *Node }
 
-func (p probe) Alarms() []string { return append(p.n.alarms.all(), p.n.keepers.Alarms()...) }
+func (p probe) Alarms() []string {
+	list := append(p.n.alarms.all(), p.n.keepers.Alarms()...)
+	if wait := p.n.others(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(wait) > 0 {
+		list = append(list, replica.EmptyDisk(p.n.cfg.Quorum.K, wait...))
+	}
+	return list
+}
 
 func (p probe) Warnings() (list []string) {
 	for _, e := range p.n.ends() {
 		if w := e.Warning(); w != "" {
 			list = append(list, w)
 		}
+	}
+	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
+		list = append(list, "the log grows, for this node may not delete old records: "+o.rep.MayNotTrim())
 	}
 	return list
 }
@@ -167,7 +190,7 @@ func (p probe) Self() dsv.MemberStatus {
 
 func (p probe) Members() []dsv.MemberStatus {
 	var out []dsv.MemberStatus
-	for _, c := range p.n.cfg.Members {
+	for _, c := range p.n.members() {
 		if c.ID != p.n.cfg.Node.ID {
 			out = append(out, p.member(c))
 		}
@@ -182,13 +205,14 @@ func (p probe) member(c Member) dsv.MemberStatus {
 		RTT: dsv.MillisOf(rtt), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
 	var lag int64
 	o := p.n.opened.Load()
-	for _, ps := range m.Positions {
-		s.Position += ps.Offset + 1
+	said := p.n.said(c.ID)
+	s.Position = said.GetPosition()
+	for _, ps := range said.GetPositions() {
 		if o != nil && int(ps.Partition) < o.rep.Partitions() {
 			lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
 		}
 	}
-	if len(m.Positions) > 0 {
+	if said != nil {
 		s.Lag = lag
 	}
 	return s

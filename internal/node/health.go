@@ -3,42 +3,59 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"time"
 
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
 // checks returns the checks that /readyz shows. They speak of this node alone, and only of what
-// ends its reads. The log and other nodes are away for all nodes, and all disks can fill up at
-// once; a load balancer must not drop them all then.
+// ends its reads, or what must end before another machine is replaced. The log and other nodes
+// are away for all nodes, and all disks can fill up at once; a load balancer must not drop them
+// all then.
 func (n *Node) checks(context.Context) []api.Check {
 	o := n.opened.Load()
 	if o == nil {
 		return nil
 	}
 	check := api.Check{Name: "storage", OK: true}
-	if err := cmp.Or(o.rep.Sound(), o.rep.Judging()); err != nil {
+	if err := cmp.Or(o.rep.Readable(), o.rep.Judging()); err != nil {
+		check.OK, check.Reason = false, err.Error()
+	} else if err := o.rep.Sound(); err != nil {
+		check.Reason = err.Error()
+	}
+	if err := o.rep.Stuck(); errors.Is(err, meta.ErrTooOld) {
 		check.OK, check.Reason = false, err.Error()
 	}
-	return []api.Check{check}
+	shards := api.Check{Name: "shards", OK: true}
+	if o.rep.Filling() {
+		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
+	}
+	return []api.Check{check, shards}
 }
 
 // keyAtRisk reports whether fewer than threshold + 1 keepers hold a share of this node's root
 // key. Then the next restart of a keeper can leave too few for the next restart of this node.
-func (n *Node) keyAtRisk() bool {
-	holding := 0
+func (n *Node) keyAtRisk() bool { return n.keptBy() <= n.keepers.Threshold() }
+
+// keptBy is how many keepers hold a share of this node's root key and answer.
+func (n *Node) keptBy() (holding int) {
 	for _, k := range n.keepers.Status() {
 		if k.Holds {
 			holding++
 		}
 	}
-	return holding <= n.keepers.Threshold()
+	return holding
 }
+
+// lacksKeepers is how many more keepers must hold this node's root key before it restarts for a new
+// log: it would come back sealed, and need people.
+func (n *Node) lacksKeepers() int { return max(0, n.keepers.Threshold()-n.keptBy()) }
 
 // disk returns the free space of the data directory and the floor, in bytes; 0 and 0 for a node
 // that writes no file, and a free space of -1 if it cannot be read.
@@ -46,7 +63,7 @@ func (n *Node) disk() (free, floor int64) {
 	if n.world.Memory != nil {
 		return 0, 0
 	}
-	free, err := store.FreeSpace(n.cfg.Node.DataDir)
+	free, err := disk.Free(n.cfg.Node.DataDir)
 	if err != nil {
 		free = -1
 	}
@@ -84,13 +101,26 @@ func (n *Node) gauges() []api.Gauge {
 		}
 	}
 	return []api.Gauge{
-		{Name: "dsv_sealed", Help: "1 while the node is sealed or starts.", Value: is(func() bool { sealed, _ := n.state(); return sealed })},
 		{Name: "dsv_root_key_at_risk", Help: "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
 			Value: is(n.keyAtRisk)},
-		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node.", Value: is(func() bool {
+		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: is(func() bool {
 			o := n.opened.Load()
-			return o != nil && !o.log.Silent(commitlog.Control)
+			return o != nil && !o.log.Down()
 		})},
+		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: func() float64 {
+			if o := n.opened.Load(); o != nil {
+				return float64(o.rep.Stats().Holes)
+			}
+			return 0
+		}},
+		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: func() (sum float64) {
+			if o := n.opened.Load(); o != nil {
+				for _, p := range o.rep.Stats().Partitions {
+					sum += float64(max(p.Head.Offset+1-p.Begin, 0))
+				}
+			}
+			return sum
+		}},
 		{Name: "dsv_disk_free_bytes", Help: "Free space where the store lies; -1 if it cannot be read.", Value: func() float64 { free, _ := n.disk(); return float64(free) }},
 		{Name: "dsv_disk_floor_bytes", Help: "Free space below which the node takes no new writes.", Value: func() float64 { _, floor := n.disk(); return float64(floor) }},
 		{Name: "dsv_certificate_end_timestamp_seconds", Help: "When the first of the certificates ends that this node shows and sees, in Unix time.",

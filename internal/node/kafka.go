@@ -62,7 +62,7 @@ func (k *KafkaConfig) guest() (*identity.Identity, error) {
 func (c *Config) LogClient(own *identity.Identity) (lc commitlog.Config, guest *identity.Identity, err error) {
 	k := c.Log.Kafka
 	lc = commitlog.Config{Brokers: c.Log.Brokers, Cluster: k.TopicPrefix + c.Cluster.Name, ClusterID: c.Cluster.ID, Partitions: c.Log.Partitions}
-	lc.Login = commitlog.Login{Mechanism: k.Mechanism, User: k.User, Password: func() (dsv.Secret, error) { return identity.ReadPasswordFile(k.PasswordFile) }}
+	lc.Login = commitlog.Login{Mechanism: k.Mechanism, User: k.User, From: k.PasswordFile, Password: func() (dsv.Secret, error) { return identity.ReadPasswordFile(k.PasswordFile) }}
 	if k.CA != "" {
 		if guest, err = k.guest(); err != nil {
 			return lc, nil, err

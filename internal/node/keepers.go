@@ -23,7 +23,7 @@ const keepersHead = "# Written by `dsvctl keepers reshare`. These keepers have t
 
 // keepersInForce returns the keepers of the last change, and those of the configuration if
 // there was none.
-func (n *Node) keepersInForce() (KeepersConfig, error) {
+func (n *Node) keepersInForce() (dsv.KeeperSet, error) {
 	if m := n.world.Memory; m != nil {
 		return m.keepersInForce(n.cfg.Keepers), nil
 	}
@@ -32,35 +32,30 @@ func (n *Node) keepersInForce() (KeepersConfig, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return n.cfg.Keepers, nil
 	case err != nil:
-		return KeepersConfig{}, fmt.Errorf("node.data_dir: %w", err)
+		return dsv.KeeperSet{}, fmt.Errorf("node.data_dir: %w", err)
 	}
-	var k KeepersConfig
+	var k dsv.KeeperSet
 	f := &Faults{}
 	f.DecodeYAML(b, &k)
-	k.check(f, "")
+	checkKeepers(f, "", k)
 	return k, f.Err("keepers of this node", n.keepersFile())
 }
 
 // staleKeepers reports whether the configuration file says something else than is in force.
 func (n *Node) staleKeepers() bool {
-	in := n.keepers.Set()
-	file := n.cfg.Keepers.set()
+	in, file := n.keepers.Set(), n.fileKeepers.Load()
 	return in.Threshold != file.Threshold || len(in.Keepers) != len(file.Keepers) ||
 		slices.ContainsFunc(file.Keepers, func(t dsv.KeeperAddress) bool { return !slices.Contains(in.Keepers, t) })
 }
 
 // reshare has the root key split anew for other keepers, and stores them for the next start.
-func (n *Node) reshare(ctx context.Context, s dsv.KeeperSet) error {
-	k := KeepersConfig{Threshold: s.Threshold}
-	for _, t := range s.Keepers {
-		k.Targets = append(k.Targets, KeeperTarget{ID: t.Keeper, Address: t.Addr})
-	}
+func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
 	f := &Faults{}
-	k.check(f, "")
+	checkKeepers(f, "", k)
 	if err := f.Err("", ""); err != nil {
 		return err
 	}
-	err := n.keepers.Reshare(ctx, s, func() error {
+	err := n.keepers.Reshare(ctx, k, func() error {
 		if m := n.world.Memory; m != nil {
 			m.changeKeepers(k)
 			return nil
@@ -76,12 +71,4 @@ func (n *Node) reshare(ctx context.Context, s dsv.KeeperSet) error {
 			Detail: fmt.Sprintf("the keepers of %s stay as they are: %v", n.cfg.Node.ID, err)}
 	}
 	return nil
-}
-
-func (k KeepersConfig) set() dsv.KeeperSet {
-	s := dsv.KeeperSet{Threshold: k.Threshold}
-	for _, t := range k.Targets {
-		s.Keepers = append(s.Keepers, dsv.KeeperAddress{Keeper: t.ID, Addr: t.Address})
-	}
-	return s
 }

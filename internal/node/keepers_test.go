@@ -60,14 +60,14 @@ func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		stops := make([]func(), len(cfg.Keepers.Targets))
-		for i, k := range cfg.Keepers.Targets {
-			stops[i] = startKeeper(t, network, k.Address)
+		stops := make([]func(), len(cfg.Keepers.Keepers))
+		for i, k := range cfg.Keepers.Keepers {
+			stops[i] = startKeeper(t, network, k.Addr)
 		}
 		memory := &Memory{}
 		defer memory.Close()
 		key := dsv.SecretOf(make([]byte, 32))
-		n, err := New(cfg, World{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: memory, LogKey: key, GossipKey: key})
+		n, err := New(cfg, World{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: memory, LogKey: key, GossipKey: key, MemberKey: key})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -75,12 +75,12 @@ func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 		n.cancel = cancel
 		n.wg.Go(func() { _ = n.unseal(ctx, memory.obtainOptions()) })
 		time.Sleep(time.Minute) // no broker answers
-		for i, k := range cfg.Keepers.Targets {
+		for i, k := range cfg.Keepers.Keepers {
 			stops[i]()
-			stops[i] = startKeeper(t, network, k.Address)
+			stops[i] = startKeeper(t, network, k.Addr)
 			time.Sleep(10 * time.Second)
-			if !holdsShare(t, network.DialFrom("test"), k.Address) {
-				t.Errorf("keeper %s restarted and was not given its share", k.ID)
+			if !holdsShare(t, network.DialFrom("test"), k.Addr) {
+				t.Errorf("keeper %s restarted and was not given its share", k.Keeper)
 			}
 		}
 		if err := n.Close(); err != nil {

@@ -1,14 +1,20 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 const (
@@ -21,11 +27,154 @@ const (
 	logPatience = 3 * time.Second
 )
 
-// newLog returns a Log that is not connected yet.
-func (n *Node) newLog() (*commitlog.Log, error) {
-	lc := n.logClient
+func (n *Node) logConfig() commitlog.Config { return n.withKeys(n.logClient) }
+
+func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
 	lc.Dial, lc.Key, lc.Incarnation, lc.Logger = n.world.Dial, n.logKey, n.inc, n.log
+	return lc
+}
+
+// newLog returns a Log that is not connected yet.
+func (n *Node) newLog(g replica.Generation) (*commitlog.Log, error) {
+	lc := n.logConfig()
+	lc.Generation = g.Number
 	return commitlog.New(lc)
+}
+
+// generation returns which log the store follows. A store without a state takes the newest one. One
+// that was changing to another log when the node stopped is good for nothing before it has that
+// state, so the node waits for it.
+func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Generation, err error) {
+	tx, err := st.Begin(ctx, store.ReadOnly)
+	if err != nil {
+		return g, err
+	}
+	g, err = replica.ReadGeneration(tx)
+	_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
+	_ = tx.Abort()
+	if err = cmp.Or(err, err2); err != nil || has && g.Whole && !n.newLogThere {
+		return g, err
+	}
+	n.noLog.Store(true)
+	defer n.noLog.Store(false)
+	for told := ""; ; {
+		if g, err = rescue.Follow(ctx, st, n.logConfig(), n.log); err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
+			return g, err
+		}
+		if err.Error() != told {
+			told = err.Error()
+			n.log.Warn("this node waits for a log that it can follow (dsvctl log rebuild makes one)", "err", err)
+		}
+		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (dsvctl log rebuild makes one): %w", err))
+		select {
+		case <-ctx.Done():
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// nextLog is where a log that is made anew would be: where the configuration file has it now.
+func (n *Node) nextLog() commitlog.Config {
+	if n.world.Config != nil {
+		if file, err := n.world.Config(); err == nil {
+			if lc, _, err := file.LogClient(n.id); err == nil {
+				return n.withKeys(lc)
+			}
+		}
+	}
+	return n.logConfig()
+}
+
+// errNewLog ends a node that has to start again, since the log was made anew, or has a state in the place
+// of records that this node lacks.
+var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
+
+const (
+	// lookForLog is how often a node that lost the log looks for one that was made anew.
+	lookForLog = 5 * time.Second
+	// lookAnyway is how often others do. One that was off may find the old log, and cannot tell.
+	lookAnyway = time.Minute
+)
+
+// turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
+// restarted at once, nobody could read meanwhile.
+func (n *Node) turn(now time.Time) time.Duration {
+	i := slices.IndexFunc(n.members(), func(m Member) bool { return m.ID == n.cfg.Node.ID })
+	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(len(n.members())))
+	if !at.After(now) {
+		at = at.Add(lookForLog)
+	}
+	return at.Sub(now)
+}
+
+// watchGenerations ends the node with errNewLog when that is so.
+func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Generation) {
+	for looked := (time.Time{}); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.failed:
+			return
+		case <-time.After(n.turn(time.Now())):
+		}
+		gone := logGone(o.log.Gone())
+		n.alarms.set("log gone", gone)
+		if o.rep.Sound() == nil && gone == "" && !n.alarms.has("log") && time.Since(looked) < lookAnyway {
+			continue
+		}
+		looked = time.Now()
+		lc := n.nextLog()
+		lc.Generation = now.Number
+		attempt, cancel := context.WithTimeout(ctx, connectFor)
+		newest, err := rescue.Newer(attempt, lc, o.rep.Config())
+		cancel()
+		other := newest > now.Number
+		if err == nil && !other && o.rep.Sound() != nil {
+			lc = n.logConfig()
+			lc.Generation = now.Number
+			other, err = rescue.Behind(ctx, o.store, lc)
+		}
+		switch {
+		case err != nil || !other:
+		case n.lacksKeepers() > 0:
+			n.alarms.set("new log", "the log was made anew, or trimmed behind what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
+		default:
+			n.fail(errNewLog)
+		}
+	}
+}
+
+// inspectEvery is how often a node asks whether somebody has changed the topics: a retention loses
+// the log after a while.
+const inspectEvery = 2 * time.Minute
+
+func (n *Node) watchTopics(ctx context.Context, l *commitlog.Log) {
+	for wait := time.Duration(0); ; wait = inspectEvery {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		attempt, cancel := context.WithTimeout(ctx, connectFor)
+		err := l.Inspect(attempt)
+		cancel()
+		wrong, ok := errors.AsType[*commitlog.SettingsError](err)
+		switch {
+		case err == nil:
+			n.alarms.set("topics", "")
+		case ok && wrong.Missing() == "": // else see logGone
+			n.log.Error("somebody has changed the topics of the log, which can lose it", "err", err)
+			n.alarms.set("topics", err.Error()+"; dsvctl init with the directory of the cluster corrects them")
+		}
+	}
+}
+
+// logGone is the alarm for topics that this node does not go on with, "" for none.
+func logGone(topics string) string {
+	if topics == "" {
+		return ""
+	}
+	return "the log is gone, for these topics were deleted, made anew or closed: " + topics + ". Reads go on, and nothing is written until `dsvctl log rebuild` makes a new log"
 }
 
 // follow connects to the log and lets the replica read it. It returns when the replica has
@@ -34,7 +183,7 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 	if err := n.connect(ctx, o.log); err != nil {
 		return err
 	}
-	if err := o.rep.Start(); err != nil {
+	if err := o.rep.Start(n.peers.Info); err != nil {
 		return err
 	}
 	t := time.NewTicker(20 * time.Millisecond)
@@ -56,22 +205,29 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 }
 
 // connect tries again until the log answers. Topics with wrong settings are an error, unless
-// this node serves already: then it goes on without the log.
+// this node can serve what it has: then it goes on without the log.
 func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 	told := false
 	for {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		err := l.Connect(attempt)
 		cancel()
+		s, wrong := errors.AsType[*commitlog.SettingsError](err)
+		n.noLog.Store(wrong && s.Missing() != "")
 		if err == nil {
+			n.alarms.set("log", "")
 			return nil
 		}
-		if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
+		if wrong {
 			err = fmt.Errorf("%w; dsvctl init with the directory and file of the first time corrects them", err)
-			if sealed, _ := n.state(); sealed {
+			alarm, missing, empty := err.Error(), s.Missing(), n.Replica().Readable() != nil
+			switch {
+			case missing == "" && empty: // else it serves what it has, or waits for a log
 				return err
+			case missing != "" && !empty:
+				alarm = logGone(missing)
 			}
-			n.alarms.raise(err.Error())
+			n.alarms.set("log", alarm)
 		}
 		if errors.Is(err, commitlog.ErrRefused) && !told {
 			told = true
@@ -87,12 +243,12 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 }
 
 // untilServing waits until the replica follows the log, or until this node can serve without:
-// the log does not answer, or the disk is too full to apply it. Then reads are answered from
-// what was applied before, as docs/PROTOCOL.md allows.
+// the log does not answer or takes no records, or the disk is too full to apply it. Then reads
+// are answered from what was applied before, as docs/PROTOCOL.md allows.
 func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan struct{}) error {
 	t := time.NewTimer(logPatience)
 	defer t.Stop()
-	for {
+	for told := ""; ; {
 		select {
 		case <-followed:
 			return nil
@@ -103,55 +259,82 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 		case <-t.C:
 			t.Reset(time.Second)
 		}
-		if !o.log.Silent(commitlog.Control) && o.rep.Stuck() == nil {
+		down := o.log.Down()
+		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) {
 			continue
 		}
 		err := o.rep.Readable()
+		if err != nil && down {
+			err = fmt.Errorf("the log does not answer or takes no records, and this node needs it: %w", err)
+		}
 		if err == nil {
-			n.hearSettings(ctx, o.rep)
+			n.hear(ctx, o.rep)
 			err = o.rep.Judging()
 		}
 		if err == nil {
-			n.wg.Go(func() { n.keepHearing(ctx, o.rep, followed) })
 			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
 			return nil
 		}
 		n.waitFor(err)
+		if told != err.Error() {
+			told = err.Error()
+			n.log.Warn("this node cannot serve yet", "err", err)
+		}
 	}
 }
 
-// hearSettings asks the other nodes once how new their settings are: a token may have been
-// revoked while this node was off. See replica.Judging.
-func (n *Node) hearSettings(ctx context.Context, rep *replica.Replica) {
+// hear asks the other nodes once about their copies. Their settings may be newer: a token may have
+// been revoked that counts here. See replica.Judging.
+func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var wg sync.WaitGroup
-	for _, m := range n.cfg.Members { // together: one that hangs must not hide the others
+	var mu sync.Mutex
+	var said []*wire.Info
+	for _, m := range n.members() { // together: one that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			continue
 		}
 		wg.Go(func() {
 			if info, err := n.peers.Info(ctx, m.ID); err == nil {
-				rep.HeardOf(info.Settings)
+				n.heard.Store(m.ID, info)
+				mu.Lock()
+				said = append(said, info)
+				mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
+	rep.HeardOf(said)
+	n.compareDigests(rep)
 }
 
-// keepHearing asks again until this node follows the log: all nodes may have started at once,
-// and who knows more has answered later.
+// keepHearing asks again and again: the log may fall silent for this node alone, and who knows
+// more may answer later.
 func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica, followed <-chan struct{}) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()
 	for {
 		select {
 		case <-followed:
-			return
+			n.log.Info("this node follows the log, and serves everything")
+			followed = nil
 		case <-ctx.Done():
 			return
 		case <-t.C:
-			n.hearSettings(ctx, rep)
+			n.hear(ctx, rep)
+		}
+	}
+}
+
+// untilConnected gives the other nodes a second to let this one in. They do once they have read
+// its JOIN, and a write right after the start needs them.
+func (n *Node) untilConnected(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for _, m := range n.members() {
+		for !n.peers.Reachable(m.ID) && ctx.Err() == nil {
+			time.Sleep(10 * time.Millisecond)
 		}
 	}
 }

@@ -16,7 +16,7 @@ type Memory struct {
 	mu      sync.Mutex
 	store   store.Store
 	check   *keeper.Check
-	keepers *KeepersConfig // of the last change
+	keepers *dsv.KeeperSet // of the last change
 }
 
 // Close removes the data. Close the node first.
@@ -43,7 +43,7 @@ func (m *Memory) remember(c keeper.Check) {
 	m.check = &c
 }
 
-func (m *Memory) keepersInForce(configured KeepersConfig) KeepersConfig {
+func (m *Memory) keepersInForce(configured dsv.KeeperSet) dsv.KeeperSet {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.keepers != nil {
@@ -52,7 +52,7 @@ func (m *Memory) keepersInForce(configured KeepersConfig) KeepersConfig {
 	return configured
 }
 
-func (m *Memory) changeKeepers(k KeepersConfig) {
+func (m *Memory) changeKeepers(k dsv.KeeperSet) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.keepers = &k

@@ -19,10 +19,12 @@ import (
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
@@ -38,6 +40,7 @@ type Node struct {
 	logClient commitlog.Config
 	logKey    dsv.Secret
 	gossipKey dsv.Secret
+	memberKey dsv.Secret
 	inc       dsv.Incarnation
 
 	api       *api.Server
@@ -47,11 +50,18 @@ type Node struct {
 	gossip    *gossip.Gossip
 	keepers   *keeper.Client
 	gate      *people.Gate
-	people    chan struct{} // who they are may have changed
+
+	inForce     atomic.Pointer[[]Member]      // the members as CONFIG has them; nil before one is known
+	fileKeepers atomic.Pointer[dsv.KeeperSet] // as the configuration file has them now
 
 	sealed atomic.Pointer[string] // why the node does not serve; nil if it does
 	opened atomic.Pointer[opened]
+	source atomic.Pointer[rescue.Source] // of copies; nil before the store is open
 	alarms alarms
+	heard  sync.Map // by member: the *wire.Info that it sent last
+
+	noLog       atomic.Bool // this node reads no log: it waits for its topics, or for a new one
+	newLogThere bool        // the log was made anew, as an earlier Node of this process has seen
 
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -70,16 +80,18 @@ func New(cfg Config, world World) (*Node, error) {
 	}
 	world = world.withDefaults(cfg)
 	n := &Node{cfg: cfg, world: world, log: world.Logger.With("node", cfg.Node.ID), inc: dsv.NewIncarnation(),
-		ready: make(chan struct{}), failed: make(chan struct{}), people: make(chan struct{}, 1)}
-	var errs [6]error
+		ready: make(chan struct{}), failed: make(chan struct{})}
+	n.fileKeepers.Store(&n.cfg.Keepers)
+	var errs [7]error
 	if !world.Insecure {
 		n.id, errs[0] = given(world.Identity, cfg.Identity)
 		if n.apiID = n.id; cfg.APIIdentity != cfg.Identity {
-			n.apiID, errs[1] = identity.LoadPublic(identity.Files(cfg.APIIdentity))
+			n.apiID, errs[1] = identity.LoadPublic(cfg.APIIdentity)
 		}
 	}
 	n.logKey, errs[2] = world.key(world.LogKey, cfg.Keys.Log)
 	n.gossipKey, errs[3] = world.key(world.GossipKey, cfg.Keys.Gossip)
+	n.memberKey, errs[6] = world.key(world.MemberKey, cfg.Keys.Member)
 	if n.id != nil && cfg.foreign(n.id.ID()) != "" {
 		errs[4] = dsv.Invalid("identity.cert", cfg.foreign(n.id.ID()))
 	}
@@ -91,19 +103,21 @@ func New(cfg Config, world World) (*Node, error) {
 		return nil, err
 	}
 	n.seal("the node is starting")
-	n.api, err = api.New(api.Config{State: n.state, Checks: n.checks, Gauges: n.gauges(), Log: n.log, MaxValue: int(cfg.API.MaxValueBytes),
+	n.api = api.New(api.Config{State: n.state, Checks: n.checks, Gauges: n.gauges(), Log: n.log, MaxValue: int(cfg.API.MaxValueBytes),
 		MaxInFlight: cfg.API.MaxInFlight, RequestTimeout: cfg.API.RequestTimeout,
-		Other: map[string]func(net.Conn){people.Protocol: func(c net.Conn) { n.gate.Serve(c) }}})
-	if err != nil {
-		return nil, err
-	}
+		Other: map[string]func(*tls.Conn, func()){
+			people.Protocol: func(c *tls.Conn, known func()) {
+				known() // the gate has a limit of its own
+				n.gate.Serve(c)
+			},
+			rescue.Protocol: func(c *tls.Conn, known func()) { rescue.Serve(c, known, n.source.Load(), n.log) }}})
 	n.peers = peer.NewPeers(cfg.Node.ID)
 	n.peers.Describe = n.describe
 	inForce, err := n.keepersInForce()
 	if err != nil {
 		return nil, err
 	}
-	n.keepers, err = keeper.NewClient(n.keepersConfig(inForce.set()))
+	n.keepers, err = keeper.NewClient(n.keepersConfig(inForce))
 	n.gate = n.newGate()
 	return n, err
 }
@@ -135,11 +149,16 @@ func (n *Node) Start(ctx context.Context) error {
 		return err
 	}
 	n.wg.Go(func() {
-		if err := n.unseal(run, opt); err != nil && run.Err() == nil {
+		switch err := n.unseal(run, opt); {
+		case err == nil || run.Err() != nil:
+		case errors.Is(err, meta.ErrTooOld): // the next start would end in the same way
+			n.log.Error("this node has applied records that this version of DSV does not understand, and waits for its upgrade", "err", err)
+			n.source.Store(nil)
+			n.seal(err.Error())
+		default:
 			n.fail(err)
 		}
 	})
-	n.wg.Go(func() { n.gossipLoop(run) })
 	n.wg.Go(func() { OnHangup(run, n.world.Hangups, n.log, n.Reload) })
 	for _, id := range n.ids {
 		n.wg.Go(func() { id.Watch(run, n.log) })
@@ -153,10 +172,7 @@ func (n *Node) listen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("peer.listen: %w", err)
 	}
-	pc := peer.PoolConfig{Self: n.cfg.Node.ID, Members: map[dsv.NodeID]string{}, Listener: l, Handler: n.peers.Serve, Logger: n.log, Dial: n.world.Dial}
-	for _, m := range n.cfg.Members {
-		pc.Members[m.ID] = m.Peer
-	}
+	pc := peer.PoolConfig{Self: n.cfg.Node.ID, Members: addresses(n.members(), func(m Member) string { return m.Peer }), Listener: l, Handler: n.peers.Serve, Stores: n.peers.Stores, Logger: n.log, Dial: n.world.Dial}
 	if n.id != nil {
 		pc.ServerTLS = n.id.ServerTLS(n.allowMember)
 		pc.ClientTLS = func(to dsv.NodeID) *tls.Config { return n.id.ClientTLS(n.id.ID().Peer(identity.RoleNode, to)) }
@@ -195,6 +211,9 @@ func (n *Node) keepersConfig(in dsv.KeeperSet) keeper.ClientConfig {
 
 // unseal collects the root key and opens the node with it.
 func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
+	if err := n.takeShares(ctx, &opt); err != nil {
+		return fmt.Errorf("node.data_dir: %w", err)
+	}
 	n.seal("collecting the root key from the keepers")
 	if n.staleKeepers() {
 		n.log.Warn("the configuration file names other keepers than those in force, which this file has: delete it if they are not yours, and start again", "file", n.keepersFile())
@@ -204,12 +223,15 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	if err != nil {
 		return err
 	}
-	n.wg.Go(func() { n.keepers.Run(ctx) }) // from now on: the vault may open much later
-	if err := n.remember(ctx, opt.Known, root.Check()); err != nil {
+	n.wg.Go(func() { n.keepers.Run(ctx) })   // from now on: the vault may open much later
+	err = n.givePeople(ctx, opt.Known, root) // first: a node that remembers a key never makes another one
+	if err == nil {
+		err = n.remember(ctx, opt.Known, root.Check())
+	}
+	if err != nil {
 		root.Wipe()
 		return err
 	}
-	n.givePeople(ctx, root)
 	n.log.Info("root key collected", "generation", root.Check().Generation, "fresh", fresh)
 	return n.open(ctx, root)
 }
@@ -233,29 +255,46 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	if err != nil {
 		return n.damaged(fmt.Errorf("open the store in %s: %w", n.storeDir(), err))
 	}
-	if o.log, err = n.newLog(); err != nil {
+	source, err := n.copies(ctx, o)
+	if err != nil {
+		return err
+	}
+	generation, err := n.generation(ctx, o.store)
+	if err != nil {
+		return err
+	}
+	if o.log, err = n.newLog(generation); err != nil {
 		return err
 	}
 	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum.Quorum(), Partitions: n.cfg.Log.Partitions,
-		Store: o.store, Log: o.log, RowKey: o.rowKey, Clean: o.store.Clean, Checked: o.store.Checked, Incarnation: n.inc,
-		StagedBytes: int64(n.cfg.Limits.StagedBytes), Logger: n.log, Room: n.hasRoom}
-	for _, m := range n.cfg.Members {
-		rc.Members = append(rc.Members, m.ID)
-	}
-	err = n.withRoom(ctx, func() (err error) {
+		Store: o.store, Log: o.log, RowKey: o.rowKey, MemberKey: n.memberKey, Clean: o.store.Clean, Checked: o.store.Checked, Home: o.store.Home, Incarnation: n.inc,
+		StagedBytes: int64(n.cfg.Limits.StagedBytes), KeepLog: n.cfg.Log.Keep, Logger: n.log, Room: n.hasRoom, Filled: n.filled, Changed: n.setMembers}
+	read := func() (err error) {
 		o.rep, err = replica.New(rc)
 		return err
-	})
+	}
+	err = n.withRoom(ctx, read)
+	if errors.Is(err, replica.ErrSettings) {
+		if _, err = n.generation(ctx, o.store); err == nil {
+			err = n.withRoom(ctx, read)
+		}
+	}
 	if err != nil {
 		return n.damaged(fmt.Errorf("read the store in %s: %w", n.storeDir(), err))
 	}
+	source.LacksKeepers = n.lacksKeepers
+	source.Damaged, source.Whole = o.rep.Damaged, o.rep.Whole
+	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
+	n.source.Store(&source)
+	n.peers.Connect(o.rep)
 	o.runner = txn.New(o.rep, n.peers)
-	o.repair = repair.New(repair.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, TriggerBuffer: n.cfg.Repair.TriggerBuffer,
-		Deadline: n.cfg.Repair.Deadline, ScanRate: float64(n.cfg.Repair.ScanRate), Logger: n.log})
+	o.repair = repair.New(repair.Config{Replica: o.rep, Peers: n.peers, TriggerBuffer: n.cfg.Repair.TriggerBuffer, Logger: n.log})
 	o.coord = coordinator.New(coordinator.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, Repair: o.repair, Hints: hints{n},
 		Probe: probe{n}, Reshare: n.reshare, Timeout: n.cfg.API.RequestTimeout, Logger: n.log})
 	n.opened.Store(o)
 	n.wg.Go(func() { n.watchReplica(ctx, o.rep) })
+	n.wg.Go(func() { n.watchGenerations(ctx, o, generation) })
+	n.wg.Go(func() { n.watchTopics(ctx, o.log) })
 	n.seal("reading the log and joining the cluster")
 	followed := make(chan struct{})
 	n.wg.Go(func() {
@@ -268,8 +307,10 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	if err := n.untilServing(ctx, o, followed); err != nil {
 		return err
 	}
+	n.wg.Go(func() { n.keepHearing(ctx, o.rep, followed) })
 	n.peers.Open(o.rep)
 	o.repair.Start()
+	n.untilConnected(ctx)
 	n.sealed.Store(nil)
 	n.api.SetCoordinator(o.coord)
 	n.log.Info("open", "store", o.rep.StoreID().String())

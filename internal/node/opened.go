@@ -18,11 +18,13 @@ type opened struct {
 	root   *keeper.Root
 	rowKey dsv.Secret
 	store  OpenedStore
-	log    *commitlog.Log
-	rep    *replica.Replica
-	runner *txn.Runner
-	repair *repair.Repairer
-	coord  *coordinator.Coordinator
+
+	backupKey dsv.Secret
+	log       *commitlog.Log
+	rep       *replica.Replica
+	runner    *txn.Runner
+	repair    *repair.Repairer
+	coord     *coordinator.Coordinator
 }
 
 // Coordinator returns the part that serves requests, nil before Ready; for tests.
@@ -61,6 +63,7 @@ func (o *opened) close(log *slog.Logger) error {
 	if o.root != nil {
 		o.root.Wipe()
 		o.rowKey.Wipe()
+		o.backupKey.Wipe()
 	}
 	err := errors.Join(errs...)
 	if err != nil {

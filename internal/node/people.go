@@ -3,12 +3,16 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
 
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // The people's shares of the root key lie beside the store, and belong into its backups.
@@ -16,7 +20,7 @@ func (n *Node) sharesFile() string { return filepath.Join(n.cfg.Node.DataDir, "p
 
 // newGate makes the node's side for people who unseal it.
 func (n *Node) newGate() *people.Gate {
-	return &people.Gate{File: n.sharesFile(), Cluster: n.cfg.Cluster.ID, Node: n.cfg.Node.ID, Keepers: n.keepers, Log: n.log}
+	return &people.Gate{File: n.sharesFile(), Cluster: n.cfg.Cluster.ID, Keepers: n.keepers, Log: n.log}
 }
 
 // apiTLS is that of the API. Who asks for the conversation of people sees the certificate of
@@ -26,9 +30,9 @@ func (n *Node) apiTLS() *tls.Config {
 	if n.cfg.foreign(n.apiID.ID()) == "" {
 		own = n.apiID.HTTPServerTLS()
 	}
-	own.NextProtos = []string{people.Protocol}
+	own.NextProtos = []string{people.Protocol, rescue.Protocol}
 	api.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if slices.Contains(hello.SupportedProtos, people.Protocol) {
+		if slices.ContainsFunc(hello.SupportedProtos, func(p string) bool { return slices.Contains(own.NextProtos, p) }) {
 			return own, nil
 		}
 		return nil, nil
@@ -49,36 +53,47 @@ func readPeople(path string) (people.Group, error) {
 }
 
 // givePeople gives the people their shares of the root key before the node serves, and again
-// when they change, until ctx ends.
-func (n *Node) givePeople(ctx context.Context, root *keeper.Root) {
+// within seconds when their file changes, until ctx ends. A node that remembers no key yet waits
+// for room on its disk, and does not go on without: nobody else could open it.
+func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
 	case n.world.Memory != nil:
-		return
+		return nil
 	case n.cfg.Keys.People == "":
 		n.log.Warn("nobody can open this node when no keeper has its root key: set keys.people")
-		return
+		return nil
+	case known == nil:
+		if err := n.withRoom(ctx, func() error { return n.renewPeople(root) }); err != nil {
+			return err
+		}
 	}
-	err := n.renewPeople(root)
+	told := ""
+	renew := func() {
+		err := n.renewPeople(root)
+		if err != nil && err.Error() != told {
+			n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
+		}
+		told = fmt.Sprint(err)
+	}
+	renew()
 	n.wg.Go(func() {
 		for {
-			var again <-chan time.Time
-			if err != nil {
-				n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
-				again = time.After(roomRetry)
-			}
 			select {
 			case <-ctx.Done():
 				return
-			case <-n.people:
-			case <-again:
+			case <-time.After(identity.LookEvery):
+				renew()
 			}
-			err = n.renewPeople(root)
 		}
 	})
+	return nil
 }
 
 func (n *Node) renewPeople(root *keeper.Root) error {
 	g, err := readPeople(n.cfg.Keys.People)
+	if err == nil {
+		err = os.MkdirAll(n.cfg.Node.DataDir, 0o700)
+	}
 	if err != nil {
 		return err
 	}

@@ -5,21 +5,29 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"reflect"
 
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Reload reads the node's certificates and the people who can open it again. What has a
-// fault stays as it was, and the error names it.
+// Reload looks at the files that have changed, without waiting for the next look. What has a
+// fault stays as it was, and the error names it. The configuration counts from the next start;
+// now is the time to learn that it would fail.
 func (n *Node) Reload() error {
-	_, err := readPeople(n.cfg.Keys.People)
-	if err == nil {
-		select {
-		case n.people <- struct{}{}:
-		default: // they are looked at in any case
-		}
+	err := reload(n.ids...)
+	if n.world.Config == nil {
+		return err
 	}
-	return errors.Join(reload(n.ids...), err)
+	file, bad := n.world.Config()
+	if bad != nil {
+		return bad // it has looked at the other files, too
+	}
+	keepers := file.Keepers
+	n.fileKeepers.Store(&keepers)
+	if file.Keepers = n.cfg.Keepers; !reflect.DeepEqual(file, n.cfg) {
+		n.log.Warn("the configuration file has changed: this node goes by it from its next start")
+	}
+	return err
 }
 
 func reload(ids ...*identity.Identity) error {

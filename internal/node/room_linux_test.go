@@ -2,14 +2,21 @@ package node
 
 import (
 	"context"
+	"encoding/binary"
+	"encoding/json"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // The generation of a root key grows while a node runs. That alone must not keep it from
@@ -36,4 +43,61 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	if err := n.remember(ctx, &known, keeper.Check{Generation: 2, Value: [32]byte{2}}); err == nil {
 		t.Error("a key is used that is not stored")
 	}
+}
+
+// A node that begins from a backup needs room for the people's shares before anything else. It waits
+// for that, and says so.
+func TestBackupOnAFullDisk(t *testing.T) {
+	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	cfg.Node.DataDir = dir
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32k"); err != nil {
+		t.Skip("it takes root to make a small disk: ", err)
+	}
+	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
+	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/1", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Shares: []byte("shares")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	filler := filepath.Join(dir, "filler")
+	if err := os.WriteFile(filepath.Join(dir, "restore.dsvbackup"), append(binary.BigEndian.AppendUint32(nil, uint32(len(header))), header...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filler, make([]byte, 32<<10), 0o600); err == nil {
+		t.Fatal("the disk is not full")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		network, key := memnet.New(), dsv.SecretOf(make([]byte, 32))
+		n, err := New(cfg, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer n.keepers.Close()
+		opt, err := n.obtainOptions()
+		if err != nil {
+			t.Fatalf("the node ends: %v", err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		n.wg.Go(func() {
+			if err := n.unseal(ctx, opt); ctx.Err() == nil {
+				t.Errorf("the node ends: %v", err)
+			}
+		})
+		time.Sleep(time.Minute)
+		if why := *n.sealed.Load(); !strings.Contains(why, "disk is full") {
+			t.Errorf("it is sealed because %q", why)
+		}
+		if err := os.Remove(filler); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(time.Minute)
+		if shares, err := os.ReadFile(n.sharesFile()); string(shares) != "shares" {
+			t.Errorf("the people have %q, %v", shares, err)
+		}
+		cancel()
+		n.wg.Wait()
+	})
 }

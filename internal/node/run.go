@@ -3,13 +3,16 @@ package node
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"os"
 	"runtime/debug"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -23,10 +26,24 @@ func Serve(ctx context.Context, cfg Config, world World) error {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
+	err := serve(ctx, cfg, world, false)
+	for errors.Is(err, errNewLog) {
+		if world.Config != nil { // the new log may be on another Kafka
+			if file, bad := world.Config(); bad == nil {
+				cfg = file
+			}
+		}
+		err = serve(ctx, cfg, world, true)
+	}
+	return err
+}
+
+func serve(ctx context.Context, cfg Config, world World, newLog bool) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
 	}
+	n.newLogThere = newLog
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
@@ -79,11 +96,11 @@ func NewKeeper(cfg KeeperConfig, log *slog.Logger) (*keeper.Server, error) {
 }
 
 // given returns id, or reads it from the files if it is nil.
-func given(id *identity.Identity, f Files) (*identity.Identity, error) {
+func given(id *identity.Identity, f identity.Files) (*identity.Identity, error) {
 	if id != nil {
 		return id, nil
 	}
-	return identity.Load(identity.Files(f))
+	return identity.Load(f)
 }
 
 // RunKeeper runs a keeper until ctx ends. It reloads its certificates at each hangup.
@@ -116,7 +133,10 @@ func StartBroker(cfg BrokerConfig, log *slog.Logger) (*commitlog.Broker, error) 
 		return nil, err
 	}
 	bc := commitlog.BrokerConfig{Listen: cfg.Listen, Advertise: cfg.Advertise, DataDir: cfg.DataDir, Memory: cfg.Memory, Logger: log}
-	if cfg.Given != nil || cfg.TLS != (Files{}) {
+	if !cfg.Memory {
+		bc.Room = brokerRoom(cfg.DataDir, log)
+	}
+	if cfg.Given != nil || cfg.TLS != (identity.Files{}) {
 		id, err := given(cfg.Given, cfg.TLS)
 		if err != nil {
 			return nil, err
@@ -127,8 +147,31 @@ func StartBroker(cfg BrokerConfig, log *slog.Logger) (*commitlog.Broker, error) 
 			}
 			return nil
 		})
+		bc.Manages = func(cs *tls.ConnectionState) bool {
+			who, err := identity.PeerID(cs)
+			return err == nil && who.Role == identity.RoleOperator
+		}
 	}
 	return commitlog.StartBroker(bc)
+}
+
+// brokerFloor is the free space below which the embedded broker takes no records.
+const brokerFloor = 16 << 20
+
+// brokerRoom tells whether dir has room for records, and logs when that changes.
+func brokerRoom(dir string, log *slog.Logger) func() bool {
+	var full atomic.Bool
+	return func() bool {
+		free, err := disk.Free(dir)
+		now := err == nil && free < brokerFloor
+		switch was := full.Swap(now); {
+		case now && !was:
+			log.Error("the disk is full: no records are taken until there is room", "dir", dir, "free", free, "floor", brokerFloor)
+		case was && !now:
+			log.Info("there is room again: records are taken", "dir", dir)
+		}
+		return !now
+	}
 }
 
 // RunBroker runs the embedded broker until ctx ends. It reloads its certificates at each
@@ -136,7 +179,7 @@ func StartBroker(cfg BrokerConfig, log *slog.Logger) (*commitlog.Broker, error) 
 func RunBroker(ctx context.Context, cfg BrokerConfig, hangups <-chan os.Signal) error {
 	log := NewLogger(cfg.Telemetry, os.Stderr)
 	err := cfg.Check()
-	if err == nil && cfg.TLS != (Files{}) {
+	if err == nil && cfg.TLS != (identity.Files{}) {
 		if cfg.Given, err = given(cfg.Given, cfg.TLS); err == nil {
 			go cfg.Given.Watch(ctx, log)
 		}

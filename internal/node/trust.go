@@ -12,7 +12,7 @@ import (
 // checked before.
 func (n *Node) allowMember(id identity.ID) error {
 	if id.Role == identity.RoleNode {
-		for _, m := range n.cfg.Members {
+		for _, m := range n.members() {
 			if m.ID == id.NodeID() {
 				return nil
 			}

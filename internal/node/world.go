@@ -34,8 +34,10 @@ type World struct {
 	Insecure bool
 	// Hangups are the signals to reload; nil has none.
 	Hangups <-chan os.Signal
-	// LogKey and GossipKey, if set, replace the files of Config.Keys.
-	LogKey, GossipKey dsv.Secret
+	// Config reads the configuration again at each of them; nil does not.
+	Config func() (Config, error)
+	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
+	LogKey, GossipKey, MemberKey dsv.Secret
 	// Identity, if set, replaces the files of Config.Identity.
 	Identity *identity.Identity
 	// Memory, if set, replaces the data directory: the node then writes no file.
@@ -51,6 +53,7 @@ type OpenedStore struct {
 	store.Store
 	Clean   bool   // closed cleanly, or empty
 	Checked func() // see replica.Config; nil if it is always clean
+	Home    string // see replica.Config
 }
 
 func (w World) withDefaults(c Config) World {
@@ -94,7 +97,7 @@ func openBadger(dir string, key dsv.Secret, c Config, log *slog.Logger) (OpenedS
 	if err != nil {
 		return OpenedStore{}, err
 	}
-	return OpenedStore{Store: b, Clean: b.Whole(), Checked: b.Checked}, nil
+	return OpenedStore{Store: b, Clean: b.Whole(), Checked: b.Checked, Home: b.Home()}, nil
 }
 
 func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {

@@ -24,14 +24,14 @@
 //	length u32   of what follows: 9 bytes and the payload
 //	type   u8
 //	id     u64
-//	payload      a message of package wire; before a Hello "DSVP" and the version, u8 = 2
+//	payload      a message of package wire; before a Hello "DSVP" and the version, u8 = 6
 //
 //	type          id                    payload
 //	1 hello       0                     Hello
 //	2 ping        the sender's count    none
 //	3 pong        the ping's            none
-//	4 request     the sender's count    kind u8, time left u32 in ms (0 = no limit), then Stage, Revoke, Fetch or nothing
-//	5 response    the request's         Answer, Info or nothing
+//	4 request     the sender's count    kind u8, time left u32 in ms (0 = no limit), then Stage, Revoke, Fetch, Help, Lost or nothing
+//	5 response    the request's         Answer, Parts, Info or nothing
 //	6 error       the request's, or 0   Error
 //
 // Ids of requests count up within one direction of one connection and are never

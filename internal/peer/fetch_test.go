@@ -31,7 +31,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 
 		fetch := func(path dsv.Path, token dsv.Secret) (dsv.Secret, error) {
 			g := hostile.Peers.Gather(context.Background(), c.Config().Holders(path.NS), replica.FetchRequest{Path: path, Set: victim.Set(0)},
-				peer.Proof{Token: token, Verbs: auth.Read, Revision: 2})
+				peer.Proof{Caller: c.Signer(token), Verbs: auth.Read, Revision: 4})
 			defer g.Close()
 			g.More(5)
 			shards := map[int][]byte{}
@@ -77,7 +77,7 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 		v, _, err = meta.LookupVersion(tx, n.Rep.PartitionOf(path.NS), path, 1)
 		return err
 	})
-	b := shard.Binding{ClusterID: core.ClusterID, Path: path, Set: h.Set(0)}
+	b := shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: h.Set(0)}
 	value, _, err := shard.Combine(c.Config().Q, b, v.Digests, shards)
 	return value, err
 }

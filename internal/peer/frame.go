@@ -23,7 +23,7 @@ const (
 	lengthSize    = 4
 	frameOverhead = 9 // type and id, counted by the length
 	requestHead   = 5 // kind and time left
-	maxHello      = 512
+	maxHello      = 1024
 )
 
 // errFrame is the cause of a connection ended for a malformed frame.

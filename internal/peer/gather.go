@@ -25,7 +25,6 @@ type Gathering struct {
 	ctx     context.Context
 	req     replica.FetchRequest
 	proof   Proof
-	frame   []byte
 	holders []dsv.NodeID
 	queue   []int // ranks not asked yet, in the order of asking
 	asked   int
@@ -100,10 +99,12 @@ func (g *Gathering) askLocal(rank int) {
 
 func (g *Gathering) askRemote(rank int) {
 	node := g.holders[rank]
-	if g.frame == nil {
-		g.frame = encodeFetch(g.req, g.proof)
+	signed, err := g.peers.proof(g.proof, g.req.Path.NS, node)
+	if err != nil {
+		g.replies <- Reply{Node: node, Rank: rank, Err: err}
+		return
 	}
-	cancel := g.peers.pool.Go(node, kindFetch, g.frame, func(resp []byte, err error) {
+	cancel := g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp)
@@ -153,7 +154,6 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 // Leave ends the gathering without cancelling its requests: late gets the replies
 // that still come. It must not block, and their shards are wiped after it.
 func (g *Gathering) Leave(late func(Reply)) {
-	clear(g.frame) // the caller's token is in it
 	g.late.Store(&late)
 	g.passOn()
 }

@@ -13,10 +13,13 @@ import (
 // can tell which one another speaks.
 const (
 	helloMagic = "DSVP"
-	// wireVersion grows with every change of the frames or of package wire: nodes of
-	// two versions do not connect.
-	wireVersion = 2
+	// Nodes of two wireVersions do not connect. So it grows only with a change that the other side
+	// cannot miss, and such a cluster cannot be upgraded node by node.
+	wireVersion = 8
 )
+
+// maxStores is how many stores a hello may prove.
+const maxStores = 4
 
 // errVersion refuses a node of another version. The detail names both.
 var errVersion = dsv.E(dsv.KindInvalid, "protocol_version", "")
@@ -37,7 +40,7 @@ func parseHello(p []byte) (*wire.Hello, error) {
 			"run the same version of DSV on all nodes", rest[0], wireVersion))
 	}
 	h := new(wire.Hello)
-	if err := wire.Unmarshal(rest[1:], h, 0); err != nil {
+	if err := wire.Unmarshal(rest[1:], h, maxStores); err != nil {
 		return nil, fmt.Errorf("%w: %w", errFrame, err)
 	}
 	if _, err := dsv.ParseNodeID(h.Node); err != nil {

@@ -3,7 +3,6 @@ package peer
 import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -14,106 +13,71 @@ const (
 	kindRevoke = 2
 	kindFetch  = 3
 	kindInfo   = 4
+	kindHelp   = 5
+	kindRemake = 6
 )
 
-// maxStaged is how many transactions an answer may name.
-const maxStaged = 1 << 16
+// MaxLost is how many lost shards one request may name.
+const MaxLost = 512
+
+// maxPartitions is of how many partitions a member may tell.
+const maxPartitions = 1 << 16
 
 var errMessage = dsv.Invalid("message", "is not well-formed")
 
-// Proof is what lets a holder judge a request by itself: the caller's own
-// token and the settings revision the coordinator judged it by, or Repair, for
-// which the asking node's identity answers.
+// Proof is what lets a holder judge a request by itself: the caller, who signs for the
+// holder's store, and the settings revision the coordinator judged by.
 type Proof struct {
-	Token    dsv.Secret
+	Caller   *auth.Signer
 	Verbs    auth.Verb
 	Revision uint64
-	Repair   bool
 }
 
-func (p Proof) message() *wire.Proof {
-	return &wire.Proof{Token: p.Token.Reveal(), Verbs: uint32(p.Verbs), Revision: p.Revision, Repair: p.Repair}
-}
-
-func proofOf(m *wire.Proof) Proof {
-	return Proof{Token: dsv.SecretOf(m.GetToken()), Verbs: auth.Verb(m.GetVerbs()), Revision: m.GetRevision(), Repair: m.GetRepair()}
-}
-
-func encodeStage(q replica.StageRequest, p Proof) []byte {
-	m := &wire.Stage{Proof: p.message(), Txid: q.Tx.Bytes(), Incarnation: q.Incarnation[:], Namespace: q.NS.String()}
-	for _, o := range q.Ops {
-		m.Ops = append(m.Ops, &wire.StageOp{Op: uint32(o.Op), Kind: uint32(o.Kind), Key: o.Key.String(), Shard: o.Shard})
+// to returns the proof for one store.
+func (p Proof) to(store dsv.StoreID) *wire.Proof {
+	m := &wire.Proof{Verbs: uint32(p.Verbs), Revision: p.Revision}
+	if p.Caller != nil {
+		m.Token, m.Statement = p.Caller.ID, p.Caller.Statement(store)
 	}
-	return wire.Marshal(m)
+	return m
 }
 
-// decodeStage returns copies of the token and the shards, for the caller to wipe,
-// also with an error.
-func decodeStage(b []byte) (q replica.StageRequest, p Proof, err error) {
-	m := new(wire.Stage)
-	malformed := wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil // and yet m may have a part
-	p, q.Ops = proofOf(m.Proof), make([]replica.StageOp, len(m.Ops))
-	for i, o := range m.Ops {
-		q.Ops[i] = replica.StageOp{Op: uint16(o.Op), Kind: metapb.OpKind(o.Kind), Shard: o.Shard}
-	}
-	if malformed || len(m.Ops) == 0 || len(m.Ops) > dsv.MaxBatchOps {
-		return q, p, errMessage
-	}
-	if q.Tx, q.Incarnation, err = transaction(m.Txid, m.Incarnation); err != nil {
-		return q, p, err
-	}
-	if q.NS, err = dsv.ParseNamespace(m.Namespace); err != nil {
-		return q, p, err
-	}
-	for i, o := range m.Ops {
-		if q.Ops[i].Key, err = dsv.ParseKey(o.Key); err != nil || o.Op > 1<<16-1 {
-			return q, p, errMessage
-		}
-	}
-	return q, p, nil
+func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
+	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
 }
 
-// transaction reads the id and the incarnation of its coordinator.
-func transaction(txid, incarnation []byte) (t dsv.TxID, inc dsv.Incarnation, err error) {
-	if t, err = dsv.TxIDFromBytes(txid); err != nil || copy(inc[:], incarnation) != len(inc) {
-		return t, inc, errMessage
+// decodeStage returns copies of the shards, for the caller to wipe, also with an error.
+func decodeStage(b []byte) (m *wire.Stage, err error) {
+	m = new(wire.Stage)
+	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil { // and yet m may have a part
+		err = errMessage
 	}
-	return t, inc, nil
+	return m, err
 }
 
-func encodeRevoke(t dsv.TxID, inc dsv.Incarnation) []byte {
-	return wire.Marshal(&wire.Revoke{Txid: t.Bytes(), Incarnation: inc[:]})
+func encodeFetch(q replica.FetchRequest, p *wire.Proof) []byte {
+	return wire.Marshal(&wire.Fetch{Proof: p, Namespace: q.Path.NS.String(), Key: q.Path.Key.String(), ShareSet: q.Set.Bytes(), Version: q.Version, Probe: q.Probe, Local: q.Local})
 }
 
-func decodeRevoke(b []byte) (t dsv.TxID, inc dsv.Incarnation, err error) {
-	m := new(wire.Revoke)
-	if wire.Unmarshal(b, m, 0) != nil {
-		return t, inc, errMessage
-	}
-	return transaction(m.Txid, m.Incarnation)
-}
-
-func encodeFetch(q replica.FetchRequest, p Proof) []byte {
-	return wire.Marshal(&wire.Fetch{Proof: p.message(), Namespace: q.Path.NS.String(), Key: q.Path.Key.String(), ShareSet: q.Set.Bytes(), Probe: q.Probe, Local: q.Local})
-}
-
-// decodeFetch returns a copy of the token, for the caller to wipe, also with an
-// error.
-func decodeFetch(b []byte) (q replica.FetchRequest, p Proof, err error) {
+func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 	m := new(wire.Fetch)
-	malformed := wire.Unmarshal(b, m, 0) != nil // and yet m may have a part
-	if p, q.Probe, q.Local = proofOf(m.Proof), m.Probe, m.Local; malformed {
-		return q, p, errMessage
+	if wire.Unmarshal(b, m, 0) != nil {
+		return q, nil, errMessage
 	}
 	if q.Set, err = dsv.ShareSetFromBytes(m.ShareSet); err != nil {
-		return q, p, errMessage
+		return q, nil, errMessage
 	}
-	q.Path, err = dsv.ParsePath(m.Namespace, m.Key)
-	return q, p, err
+	q.Version, q.Probe, q.Local = m.Version, m.Probe, m.Local
+	if m.Key == "" && q.Set.IsZero() {
+		q.Path.NS, err = dsv.ParseNamespace(m.Namespace)
+	} else {
+		q.Path, err = dsv.ParsePath(m.Namespace, m.Key)
+	}
+	return q, m.Proof, err
 }
 
 func encodeAnswer(a replica.Answer) []byte {
-	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, State: uint32(a.State), Shard: a.Shard}
+	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.Owners, State: uint32(a.State), Shard: a.Shard}
 	for _, t := range a.Staged {
 		m.Staged = append(m.Staged, t.Bytes())
 	}
@@ -129,10 +93,10 @@ func decodeAnswer(b []byte) (a replica.Answer, err error) {
 			clear(m.Shard)
 		}
 	}()
-	if wire.Unmarshal(b, m, maxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
+	if wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
-	a.Decided, a.State, a.Shard = m.Decided, replica.ShardState(m.State), m.Shard
+	a.Decided, a.Owners, a.State, a.Shard = m.Decided, m.Owners, replica.ShardState(m.State), m.Shard
 	for _, b := range m.Staged {
 		t, err := dsv.TxIDFromBytes(b)
 		if err != nil {
@@ -141,4 +105,65 @@ func decodeAnswer(b []byte) (a replica.Answer, err error) {
 		a.Staged = append(a.Staged, t)
 	}
 	return a, nil
+}
+
+func encodeLost(l replica.Lost) *wire.Lost {
+	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version}
+}
+
+func decodeLost(m *wire.Lost) (l replica.Lost, err error) {
+	l.Version = m.GetVersion()
+	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
+	return l, err
+}
+
+func encodeHelp(q replica.HelpRequest) []byte {
+	m := &wire.Help{Rank: uint32(q.Rank)}
+	for rank, id := range q.Stores {
+		m.Helpers = append(m.Helpers, &wire.Helper{Rank: uint32(rank), Store: id[:]})
+	}
+	for _, l := range q.Lost {
+		m.Lost = append(m.Lost, encodeLost(l))
+	}
+	return wire.Marshal(m)
+}
+
+func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
+	m := new(wire.Help)
+	if wire.Unmarshal(b, m, MaxLost+255) != nil {
+		return q, errMessage
+	}
+	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Lost: make([]replica.Lost, len(m.Lost))}
+	for _, h := range m.Helpers {
+		if len(h.Store) != len(dsv.StoreID{}) {
+			return q, errMessage
+		}
+		q.Stores[int(h.Rank)] = dsv.StoreID(h.Store)
+	}
+	for i, l := range m.Lost {
+		if q.Lost[i], err = decodeLost(l); err != nil {
+			return q, err
+		}
+	}
+	return q, nil
+}
+
+func encodeParts(parts []replica.Part) []byte {
+	m := new(wire.Parts)
+	for _, p := range parts {
+		m.Parts = append(m.Parts, &wire.Part{State: uint32(p.State), Part: p.Bytes})
+	}
+	return wire.Marshal(m)
+}
+
+func decodeParts(b []byte, want int) ([]replica.Part, error) {
+	m := new(wire.Parts)
+	if wire.Unmarshal(b, m, want) != nil || len(m.Parts) != want {
+		return nil, errMessage
+	}
+	out := make([]replica.Part, want)
+	for i, p := range m.Parts {
+		out[i] = replica.Part{State: replica.ShardState(p.State), Bytes: p.Part}
+	}
+	return out, nil
 }

@@ -1,22 +1,21 @@
 package peer
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"testing"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // fetchPair is a fetch as a strict read sends it and the answer with the shard of
 // a small secret.
-func fetchPair(b *testing.B) (replica.FetchRequest, Proof, replica.Answer) {
+func fetchPair(b *testing.B) (replica.FetchRequest, *wire.Proof, replica.Answer) {
 	q, proof := testStage(b)
-	proof.Token = dsv.SecretOf(bytes.Repeat([]byte("t"), 60))
 	return replica.FetchRequest{Path: testPath(b), Set: dsv.ShareSet{Tx: q.Tx, Op: 1}}, proof,
-		replica.Answer{Store: dsv.NewStoreID(), Decided: 1 << 20, State: replica.ShardGood, Shard: make([]byte, 300)}
+		replica.Answer{Store: dsv.StoreID{1}, Decided: 1 << 20, State: replica.ShardGood, Shard: make([]byte, 300)}
 }
 
 // BenchmarkFetchMessages encodes and decodes a fetch and its answer.

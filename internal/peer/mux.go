@@ -66,6 +66,7 @@ type mux struct {
 
 	eager *eagerConn   // raw; nil: every write may block
 	good  func() error // see recheck
+	store dsv.StoreID  // that the peer has proved
 
 	mu      sync.Mutex
 	room    sync.Cond // out was emptied, or the connection ended
@@ -79,6 +80,7 @@ type mux struct {
 	wake     chan struct{} // tells the writer to write out
 	done     chan struct{} // closed by fail
 	handling atomic.Int32
+	held     atomic.Int64 // bytes of the requests that are handled
 	progress atomic.Int64 // ns since born: when a part of a large frame last moved
 	pingID   atomic.Uint64
 	pingAt   atomic.Int64 // ns since born
@@ -87,9 +89,9 @@ type mux struct {
 	born     time.Time
 }
 
-func newMux(p *Pool, r *remote, h *wire.Hello, nc, raw net.Conn, br *bufio.Reader, good func() error) *mux {
+func newMux(p *Pool, r *remote, h *wire.Hello, nc, raw net.Conn, br *bufio.Reader, store dsv.StoreID, good func() error) *mux {
 	m := &mux{
-		pool: p, remote: r, hello: h, nc: nc, raw: raw, r: br, good: good,
+		pool: p, remote: r, hello: h, nc: nc, raw: raw, r: br, store: store, good: good,
 		pending: map[uint64]func([]byte, error){},
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),

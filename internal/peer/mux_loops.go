@@ -136,9 +136,15 @@ func (m *mux) read(h header) error {
 	return nil
 }
 
+// framesHeld bounds the bytes of the requests of one peer that are handled, in largest frames: a
+// request may have to wait for what never comes.
+const framesHeld = 16
+
 func (m *mux) readRequest(h header) error {
-	if m.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) {
+	held := m.held.Add(int64(h.size))
+	if m.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > framesHeld*int64(m.pool.cfg.MaxFrame) {
 		m.handling.Add(-1)
+		m.held.Add(-int64(h.size))
 		if err := m.discard(h.size); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -15,10 +16,13 @@ type Peers struct {
 	// Describe adds to the answer of Info what the replica does not know. Set it before Open;
 	// nil adds nothing.
 	Describe func(*wire.Info)
+	// Remake makes a shard of this node again if it is lost. Set it before Open.
+	Remake func(context.Context, replica.Lost) error
 
-	self dsv.NodeID
-	pool *Pool
-	rep  atomic.Pointer[replica.Replica]
+	self   dsv.NodeID
+	pool   *Pool
+	rep    atomic.Pointer[replica.Replica]
+	stores atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 }
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's
@@ -28,6 +32,17 @@ func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
 // Use sets the pool, before the first request.
 func (p *Peers) Use(pool *Pool) { p.pool = pool }
 
+// Connect lets the pool connect in the name of the store that rep has.
+func (p *Peers) Connect(rep *replica.Replica) { p.stores.Store(rep) }
+
+// Stores is the pool's.
+func (p *Peers) Stores() Stores {
+	if rep := p.stores.Load(); rep != nil {
+		return rep
+	}
+	return nil
+}
+
 // Open lets the node serve requests from rep; after Open(nil) it is sealed again.
 func (p *Peers) Open(rep *replica.Replica) { p.rep.Store(rep) }
 
@@ -35,39 +50,58 @@ func (p *Peers) Open(rep *replica.Replica) { p.rep.Store(rep) }
 func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Connected(n) }
 
 // Stage asks one holder to store its part. done is called once, with the
-// holder's store id when the part is durable there; for this node itself that
+// holder's acknowledgement when the part is durable there; for this node itself that
 // is before Stage returns.
-func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(dsv.StoreID, error)) (cancel func()) {
+func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
 			done(rep.Stage(ctx, q))
 		} else {
-			done(dsv.StoreID{}, errSealed)
+			done(nil, errSealed)
 		}
-		return func() {}
+		return
 	}
-	frame := encodeStage(q, proof)
+	signed, err := p.proof(proof, q.NS, to)
+	if err != nil {
+		done(nil, err)
+		return
+	}
+	frame := encodeStage(q, signed)
 	defer clear(frame) // Go copies it
-	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
-		var a replica.Answer
-		if err == nil {
-			a, err = decodeAnswer(resp)
+	p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
+		a := new(metapb.Ack)
+		if err == nil && wire.Unmarshal(resp, a, 0) != nil {
+			err = errMessage
 		}
-		done(a.Store, err)
+		done(a, err)
 	})
+}
+
+// proof returns the proof for the store of a member that holds shards of ns, as far as this
+// node knows it.
+func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof, error) {
+	rep := p.rep.Load()
+	if rep == nil {
+		return nil, errSealed
+	}
+	store := rep.StoreOf(rep.PartitionOf(ns), to)
+	if store == (dsv.StoreID{}) {
+		return nil, replica.ErrNotJoined
+	}
+	return proof.to(store), nil
 }
 
 var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "this node is sealed"}
 
 // Revoke asks a holder to drop what was staged there. It does not wait for the answer.
-func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID, inc dsv.Incarnation) {
+func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			_ = rep.Revoke(ctx, p.self, inc, t)
+			_ = rep.Revoke(ctx, p.self, t)
 		}
 		return
 	}
-	p.pool.Go(to, kindRevoke, encodeRevoke(t, inc), func([]byte, error) {})
+	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
 }
 
 // Info asks another member about its copy.
@@ -77,8 +111,35 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, err
 	}
 	info := new(wire.Info)
-	if wire.Unmarshal(resp, info, 0) != nil {
+	if wire.Unmarshal(resp, info, maxPartitions) != nil {
 		return nil, errMessage
 	}
 	return info, nil
+}
+
+// Help asks a holder for its parts of shards that this node has lost.
+func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]replica.Part, error) {
+	resp, err := p.pool.Call(ctx, to, kindHelp, encodeHelp(q))
+	if err != nil {
+		return nil, err
+	}
+	defer clear(resp)
+	return decodeParts(resp, len(q.Lost))
+}
+
+// AskRemake asks a holder to make its shard of a version again before all others. It returns when
+// that is done.
+func (p *Peers) AskRemake(ctx context.Context, to dsv.NodeID, l replica.Lost) error {
+	if to == p.self {
+		return p.remake(ctx, l)
+	}
+	_, err := p.pool.Call(ctx, to, kindRemake, wire.Marshal(encodeLost(l)))
+	return err
+}
+
+func (p *Peers) remake(ctx context.Context, l replica.Lost) error {
+	if p.Remake == nil {
+		return errSealed
+	}
+	return p.Remake(ctx, l)
 }

@@ -36,6 +36,10 @@ type PoolConfig struct {
 	ClientTLS func(dsv.NodeID) *tls.Config
 	PeerName  func(*tls.ConnectionState) (dsv.NodeID, error)
 
+	// Stores is asked for each connection. A nil result: this node is sealed, and connects to
+	// nobody. If Stores itself is nil, hellos prove no store; that is for tests.
+	Stores func() Stores
+
 	Handler     Handler
 	MaxFrame    int // bytes of one frame, default 8 MiB
 	MaxInFlight int // requests of one peer handled at once, default 1024; more are answered KindTooMany
@@ -68,13 +72,12 @@ type Pool struct {
 	bufs      buffers
 	waiters   sync.Pool
 
-	remotes map[dsv.NodeID]*remote // not changed after NewPool
+	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
-	mu      sync.Mutex
+	mu      sync.Mutex // also held while remotes changes
 	started bool
 	closed  bool
-	refusal string // what logRefusal last said, and when
-	refused time.Time
+	refused map[string]time.Time // what logRefusal said, and when
 }
 
 // NewPool makes a pool; nothing runs before Start.
@@ -96,17 +99,48 @@ func NewPool(cfg PoolConfig) *Pool {
 	}
 	p := &Pool{
 		cfg: cfg, log: cfg.Logger, tooMany: encodeError(errTooMany), maxQueued: 2 * cfg.MaxFrame,
-		process: rand.Uint64(), work: make(chan job), remotes: map[dsv.NodeID]*remote{},
+		process: rand.Uint64(), work: make(chan job),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.waiters.New = func() any { return newWaiter() }
-	for id, addr := range cfg.Members {
-		if id != cfg.Self {
-			p.remotes[id] = &remote{id: id, addr: addr}
-		}
-	}
+	p.remotes.Store(&map[dsv.NodeID]*remote{})
+	p.SetMembers(cfg.Members)
 	return p
 }
+
+// SetMembers says who the members are from now on. Connections to others end.
+func (p *Pool) SetMembers(members map[dsv.NodeID]string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	old, now := *p.remotes.Load(), map[dsv.NodeID]*remote{}
+	for id, addr := range members {
+		if id == p.cfg.Self {
+			continue
+		}
+		if now[id] = old[id]; now[id] == nil || now[id].addr != addr {
+			now[id] = &remote{id: id, addr: addr}
+			if p.started && !p.closed {
+				p.dial(now[id])
+			}
+		}
+	}
+	p.remotes.Store(&now)
+	for id, r := range old {
+		if now[id] != r {
+			r.close()
+		}
+	}
+}
+
+// dial keeps a connection to a larger node. The others dial this one.
+func (p *Pool) dial(r *remote) {
+	if p.cfg.Self < r.id {
+		p.wg.Go(func() { p.dialLoop(r) })
+	}
+}
+
+// remote returns another member, nil if it is none.
+func (p *Pool) remote(id dsv.NodeID) *remote { return (*p.remotes.Load())[id] }
 
 // wholeRecords turns off the small records that crypto/tls begins with: they
 // would cut every batch into many writes.
@@ -128,10 +162,8 @@ func (p *Pool) Start(ctx context.Context) {
 	if p.cfg.Listener != nil {
 		p.wg.Go(p.acceptLoop)
 	}
-	for _, r := range p.remotes {
-		if p.cfg.Self < r.id {
-			p.wg.Go(func() { p.dialLoop(r) })
-		}
+	for _, r := range *p.remotes.Load() {
+		p.dial(r)
 	}
 }
 
@@ -163,21 +195,21 @@ func (p *Pool) stop() {
 	if p.cfg.Listener != nil {
 		_ = p.cfg.Listener.Close()
 	}
-	for _, r := range p.remotes {
+	for _, r := range *p.remotes.Load() {
 		r.close()
 	}
 }
 
 // Connected reports whether a call to the node would be sent now.
 func (p *Pool) Connected(id dsv.NodeID) bool {
-	r := p.remotes[id]
+	r := p.remote(id)
 	return r != nil && r.cur.Load() != nil
 }
 
 // RTT is the smoothed round trip to the node, measured each second; false
 // without a connection or before the first measurement.
 func (p *Pool) RTT(id dsv.NodeID) (time.Duration, bool) {
-	if r := p.remotes[id]; r != nil {
+	if r := p.remote(id); r != nil {
 		if m := r.cur.Load(); m != nil {
 			d := m.rtt.Load()
 			return time.Duration(d), d > 0

@@ -50,6 +50,9 @@ func (p *Pool) admit(raw net.Conn) {
 	})
 }
 
+// maxRefusals is how many refusals are remembered. Strangers can make new ones.
+const maxRefusals = 100
+
 // logRefusal logs a refused connection, the same reason and host once a minute.
 func (p *Pool) logRefusal(addr string, err error) {
 	if p.ctx.Err() != nil {
@@ -58,9 +61,12 @@ func (p *Pool) logRefusal(addr string, err error) {
 	host, _, _ := net.SplitHostPort(addr)
 	what := host + " " + err.Error()
 	p.mu.Lock()
-	again := p.refusal == what && time.Since(p.refused) < time.Minute
+	again := time.Since(p.refused[what]) < time.Minute
 	if !again {
-		p.refusal, p.refused = what, time.Now()
+		if p.refused == nil || len(p.refused) >= maxRefusals {
+			p.refused = map[string]time.Time{}
+		}
+		p.refused[what] = time.Now()
 	}
 	p.mu.Unlock()
 	if !again {
@@ -75,6 +81,7 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
+	var binding []byte
 	nc, name, good := raw, dsv.NodeID(""), func() error { return nil }
 	if p.cfg.ServerTLS != nil {
 		tc := tls.Server(raw, p.cfg.ServerTLS)
@@ -84,6 +91,9 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 		cs := tc.ConnectionState()
 		var err error
 		if name, err = p.cfg.PeerName(&cs); err != nil {
+			return nil, err
+		}
+		if binding, err = bindingOf(tc); err != nil {
 			return nil, err
 		}
 		nc, good = tc, recheck(p.cfg.ServerTLS, tc)
@@ -96,18 +106,27 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
+	var store dsv.StoreID
+	var stores Stores
 	r, err := p.judge(h, name)
+	if err == nil {
+		store, err = p.letIn(ctx, r.id, binding, h.Stores)
+	}
+	if err == nil {
+		stores, err = p.stores()
+	}
 	if err != nil {
 		refuse(nc, err)
 		return nil, err
 	}
-	if _, err := nc.Write(appendHello(nil, &wire.Hello{Process: p.process, Dial: h.Dial, Node: string(p.cfg.Self)})); err != nil {
+	mine := &wire.Hello{Process: p.process, Dial: h.Dial, Node: string(p.cfg.Self), Stores: stores.Prove(binding)}
+	if _, err := nc.Write(appendHello(nil, mine)); err != nil {
 		return nil, err
 	}
 	if !stop() {
 		return nil, ctx.Err()
 	}
-	m := newMux(p, r, h, nc, raw, br, good)
+	m := newMux(p, r, h, nc, raw, br, store, p.stillGood(good, r.id, binding, h))
 	if err := r.install(m); err != nil {
 		m.cancel()
 		return nil, err
@@ -118,7 +137,7 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 // judge checks who says hello. name is the certificate's, "" without TLS.
 func (p *Pool) judge(h *wire.Hello, name dsv.NodeID) (*remote, error) {
 	node := dsv.NodeID(h.Node)
-	r := p.remotes[node]
+	r := p.remote(node)
 	switch {
 	case p.cfg.ServerTLS != nil && name != node:
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, "the certificate is of another node than the hello")

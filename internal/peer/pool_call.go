@@ -62,7 +62,7 @@ func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, e
 }
 
 func (p *Pool) mux(to dsv.NodeID) (*mux, error) {
-	if r := p.remotes[to]; r != nil {
+	if r := p.remote(to); r != nil {
 		if m := r.cur.Load(); m != nil {
 			return m, nil
 		}

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -54,6 +55,13 @@ func (r *remote) install(m *mux) error {
 	return nil
 }
 
+// left reports whether it is no member any more.
+func (r *remote) left() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.closed
+}
+
 func (r *remote) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -67,8 +75,13 @@ func (r *remote) close() {
 // dialLoop keeps one connection to a larger node.
 func (p *Pool) dialLoop(r *remote) {
 	backoff, said := backoffMin, ""
-	for n := uint64(1); p.ctx.Err() == nil; n++ {
+	for n := uint64(1); p.ctx.Err() == nil && !r.left(); n++ {
+		began := time.Now()
 		m, err := p.connect(r, n)
+		if errors.Is(err, errSealed) { // here
+			p.pause(backoffMin)
+			continue
+		}
 		if err == nil {
 			p.log.Info("peer: connected", "peer", r.id, "addr", r.addr)
 			err = m.run()
@@ -82,6 +95,9 @@ func (p *Pool) dialLoop(r *remote) {
 		if err.Error() != said {
 			said = err.Error()
 			p.log.Warn("peer: no connection", "peer", r.id, "addr", r.addr, "err", err)
+		}
+		if m == nil && time.Since(began) >= admitFor { // it has waited at the other's door
+			backoff = backoffMin
 		}
 		p.pause(backoff/2 + rand.N(backoff/2+1))
 		backoff = min(2*backoff, backoffMax)
@@ -102,13 +118,17 @@ func (p *Pool) pause(d time.Duration) {
 func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
 	defer cancel()
+	stores, err := p.stores()
+	if err != nil {
+		return nil, err
+	}
 	raw, err := p.cfg.Dial(ctx, "tcp", r.addr)
 	if err != nil {
 		return nil, err
 	}
 	raw = eagerly(raw)
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	m, err := p.greet(ctx, r, raw, n)
+	m, err := p.greet(ctx, r, raw, stores, n)
 	if err == nil && !stop() {
 		err = ctx.Err()
 	}
@@ -123,7 +143,8 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	return m, nil
 }
 
-func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, n uint64) (*mux, error) {
+func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
+	var binding []byte
 	nc, good := raw, func() error { return nil }
 	if p.cfg.ClientTLS != nil {
 		cfg := wholeRecords(p.cfg.ClientTLS(r.id))
@@ -134,9 +155,13 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, n uint64) (*m
 		if err := p.checkName(tc, r.id); err != nil {
 			return nil, err
 		}
+		var err error
+		if binding, err = bindingOf(tc); err != nil {
+			return nil, err
+		}
 		nc, good = tc, recheck(cfg, tc)
 	}
-	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self)}
+	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self), Stores: stores.Prove(binding)}
 	if _, err := nc.Write(appendHello(nil, mine)); err != nil {
 		return nil, err
 	}
@@ -148,7 +173,11 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, n uint64) (*m
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	return newMux(p, r, mine, nc, raw, br, good), nil
+	store, err := p.letIn(ctx, r.id, binding, theirs.Stores)
+	if err != nil {
+		return nil, err
+	}
+	return newMux(p, r, mine, nc, raw, br, store, p.stillGood(good, r.id, binding, theirs)), nil
 }
 
 func (p *Pool) checkName(tc *tls.Conn, want dsv.NodeID) error {

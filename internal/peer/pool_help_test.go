@@ -147,7 +147,7 @@ func (c *cluster) pool(id dsv.NodeID) *Pool {
 }
 
 // conn is the connection from one running node to another.
-func (c *cluster) conn(from, to dsv.NodeID) *mux { return c.pool(from).remotes[to].cur.Load() }
+func (c *cluster) conn(from, to dsv.NodeID) *mux { return c.pool(from).remote(to).cur.Load() }
 
 // kill ends a process: its connections are reset, then its goroutines end.
 func (c *cluster) kill(id dsv.NodeID) {

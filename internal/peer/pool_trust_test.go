@@ -49,7 +49,7 @@ func TestWrongCertificate(t *testing.T) {
 	}{
 		{"another node's", identity.RoleNode, "n7", false, "another"},
 		{"a keeper's", identity.RoleKeeper, "", false, ""},
-		{"another CA's", identity.RoleNode, "", true, "not of our CA"},
+		{"another CA's", identity.RoleNode, "", true, "not trusted"},
 	} {
 		for _, impostor := range pair {
 			t.Run(c.name+" "+string(impostor), func(t *testing.T) {

@@ -87,6 +87,7 @@ func (p *Pool) serve(j job) {
 func (p *Pool) finish(j job, resp []byte, err error) {
 	j.m.answer(j.id, resp, err)
 	clear(resp)
+	j.m.held.Add(-int64(len(*j.buf)))
 	p.bufs.put(j.buf)
 }
 

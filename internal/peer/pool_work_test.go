@@ -3,10 +3,16 @@ package peer
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"io"
 	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+
+	"github.com/dsvault/dsv"
 )
 
 // What went through the buffers of a connection does not stay in them: neither in
@@ -58,3 +64,28 @@ func TestAnnouncedFramesTakeNoMemory(t *testing.T) {
 type broken struct{}
 
 func (broken) Read([]byte) (int, error) { return 0, io.ErrUnexpectedEOF }
+
+// Requests that wait for what never comes, such as a revision of the settings that is not there,
+// hold a bounded part of the other node's memory. Small ones are served on.
+func TestWaitingRequestsHoldLittle(t *testing.T) {
+	bubble(t, false, func(cfg *PoolConfig) { cfg.MaxFrame = 10_000 }, pair, func(t *testing.T, c *cluster) {
+		p := c.pool("n1")
+		ctx, cancel := context.WithCancel(t.Context())
+		var wg sync.WaitGroup
+		var refused atomic.Int32
+		for range 10 * framesHeld {
+			wg.Go(func() {
+				if _, err := p.Call(ctx, "n2", kindHang, make([]byte, 9000)); dsv.KindOf(err) == dsv.KindTooMany {
+					refused.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		if n := refused.Load(); n < 8*framesHeld {
+			t.Errorf("%d of %d are refused", n, 10*framesHeld)
+		}
+		echo(t, p, "n2", "small")
+		cancel()
+		wg.Wait()
+	})
+}

@@ -3,6 +3,9 @@ package peer
 import (
 	"crypto/tls"
 	"errors"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // recheckPings is how many pings pass between two looks at the certificates of a
@@ -24,6 +27,20 @@ func recheck(c *tls.Config, conn *tls.Conn) func() error {
 			return nil
 		}
 		return c.VerifyConnection(cs)
+	}
+}
+
+// stillGood also looks whether the peer's store is still in force.
+func (p *Pool) stillGood(good func() error, node dsv.NodeID, binding []byte, theirs *wire.Hello) func() error {
+	return func() error {
+		if err := good(); err != nil {
+			return err
+		}
+		stores, err := p.stores()
+		if err == nil {
+			_, err = stores.Admit(node, binding, theirs.Stores)
+		}
+		return err
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -23,7 +23,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return nil, errSealed
 	}
 	if kind == kindFetch { // only judge may wait, and it has a limit of its own
-		return p.serveFetch(ctx, rep, from, req)
+		return p.serveFetch(ctx, rep, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
@@ -31,11 +31,35 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	case kindStage:
 		return p.serveStage(ctx, rep, from, req)
 	case kindRevoke:
-		t, inc, err := decodeRevoke(req)
+		m := new(wire.Revoke)
+		if wire.Unmarshal(req, m, 0) != nil {
+			return nil, errMessage
+		}
+		t, err := dsv.TxIDFromBytes(m.Txid)
+		if err != nil {
+			return nil, errMessage
+		}
+		return nil, rep.Revoke(ctx, from, t)
+	case kindHelp:
+		q, err := decodeHelp(req)
 		if err != nil {
 			return nil, err
 		}
-		return nil, rep.Revoke(ctx, from, inc, t)
+		parts, err := rep.Help(ctx, from, q)
+		if err != nil {
+			return nil, err
+		}
+		return encodeParts(parts), nil
+	case kindRemake:
+		m := new(wire.Lost)
+		if wire.Unmarshal(req, m, 0) != nil {
+			return nil, errMessage
+		}
+		l, err := decodeLost(m)
+		if err != nil {
+			return nil, err
+		}
+		return nil, p.remake(ctx, l)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}
@@ -43,54 +67,51 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 }
 
 func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
-	q, proof, err := decodeStage(req)
-	defer wipe(q, proof)
+	m, err := decodeStage(req)
+	defer wipe(m)
 	if err != nil {
 		return nil, err
 	}
-	if int(q.Tx.Partition) >= rep.Partitions() {
-		return nil, dsv.Invalid("txid", "is of a partition that does not exist")
+	q := replica.StageRequest{From: from, Shards: m.Shards}
+	if q.Prepare, err = rep.ReadPrepare(m.Prepare); err != nil {
+		return nil, err
 	}
-	q.Coordinator = from
-	for _, o := range q.Ops {
-		repair := o.Kind == metapb.OpKind_REPAIR
-		if repair != proof.Repair {
-			return nil, dsv.Invalid("kind", "does not go with its proof")
-		}
+	if q.Msg.GetCaller() != "token:"+m.Proof.GetToken() {
+		return nil, dsv.Invalid("caller", "is not who has signed")
+	}
+	for i, o := range q.Msg.GetOps() {
 		verb, ok := auth.VerbsOf(o.Kind)
 		if !ok {
 			return nil, dsv.Invalid("kind", "is not one this node knows")
 		}
-		proof.Verbs = verb
-		if err := p.judge(ctx, rep, from, proof, dsv.Path{NS: q.NS, Key: o.Key}); err != nil {
+		if err := p.judge(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
 			return nil, err
 		}
 	}
-	id, err := rep.Stage(ctx, q)
+	ack, err := rep.Stage(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	return encodeAnswer(replica.Answer{Store: id}), nil
+	return wire.Marshal(ack), nil
 }
 
 // wipe ends the copies that decodeStage made.
-func wipe(q replica.StageRequest, proof Proof) {
-	proof.Token.Wipe()
-	for _, o := range q.Ops {
-		clear(o.Shard)
+func wipe(m *wire.Stage) {
+	for _, s := range m.Shards {
+		clear(s)
 	}
 }
 
-func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
+func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte) ([]byte, error) {
 	q, proof, err := decodeFetch(req)
-	defer proof.Token.Wipe()
 	if err != nil {
 		return nil, err
 	}
-	if !proof.Repair && !q.Set.IsZero() && !q.Probe {
-		proof.Verbs |= auth.Read
+	verbs := auth.Verb(proof.GetVerbs())
+	if !q.Set.IsZero() && !q.Probe {
+		verbs |= auth.Read
 	}
-	if err := p.judge(ctx, rep, from, proof, q.Path); err != nil {
+	if err := p.judge(ctx, rep, proof, verbs, q.Path); err != nil {
 		return nil, err
 	}
 	a, err := rep.Fetch(ctx, q)
@@ -101,55 +122,47 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, from dsv.N
 	return encodeAnswer(a), nil
 }
 
-// judge decides whether a request may be served: a repair by the identity of
-// the node that asks (a holder of the namespace), everything else by the
-// caller's own proof, at the revision the coordinator judged by or a newer one.
-func (p *Peers) judge(ctx context.Context, rep *replica.Replica, from dsv.NodeID, proof Proof, path dsv.Path) error {
-	if proof.Repair {
-		holders, err := rep.Holders(path.NS)
-		if err != nil {
-			return err
-		}
-		for _, h := range holders {
-			if h == from {
-				return nil
-			}
-		}
-		return dsv.E(dsv.KindDenied, dsv.CodeDenied, "only a holder of the namespace may repair it")
-	}
-	if proof.Verbs == 0 {
+// judge decides whether a request may be served, by the caller's own proof, at
+// the revision the coordinator judged by or a newer one.
+func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path) error {
+	if verbs == 0 {
 		return auth.ErrDenied
 	}
 	if err := rep.Judging(); err != nil {
 		return err
 	}
-	if rep.Book().Revision() < proof.Revision {
-		pos := dsv.Position{Partition: commitlog.Control, Offset: int64(proof.Revision) - 1}
+	if rep.Book().Revision() < proof.GetRevision() {
+		pos := dsv.Position{Partition: commitlog.Control, Offset: int64(proof.GetRevision()) - 1}
 		ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 		defer cancel()
 		if err := rep.WaitApplied(ctx, pos); err != nil {
 			return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node does not know the newest tokens yet; try again", Err: err}
 		}
 	}
-	token, err := auth.ParseToken(proof.Token.Reveal())
-	if err != nil {
-		return dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the caller's proof is not valid")
-	}
-	caller, err := rep.Book().Authenticate(token, time.Now().UnixMicro())
+	caller, err := rep.Book().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), rep.OwnStores(rep.PartitionOf(path.NS))...)
 	if err != nil {
 		return err
 	}
-	return caller.Allow(proof.Verbs, path.NS, path.Key)
+	if path.Key.IsZero() {
+		return caller.AllowNamespace(verbs, path.NS)
+	}
+	return caller.Allow(verbs, path.NS, path.Key)
 }
 
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	st := rep.Stats()
-	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision()}
+	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Whole: rep.Whole(), Owners: rep.Owners(),
+		Level: meta.Level, SettingsStopped: rep.Diverged(commitlog.Control) != ""}
 	if p.Describe != nil {
 		p.Describe(i)
 	}
 	for _, p := range st.Partitions {
 		i.Position += p.Head.Offset + 1
+		i.Positions = append(i.Positions, &wire.Position{Partition: uint32(p.Partition), Offset: p.Head.Offset, DigestOffset: p.DigestAt, Digest: p.Digest[:], Lost: rep.Damaged(p.Partition)})
+	}
+	for _, c := range rep.RecentChanges() {
+		i.Changes = append(i.Changes, &wire.Change{Namespace: c.Path.NS.String(), Key: c.Path.Key.String(), Version: c.Version, Live: c.Live,
+			ValidFromUs: c.ValidFrom, ValidToUs: c.ValidTo, Offset: c.Offset})
 	}
 	return i
 }

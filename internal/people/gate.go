@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -41,7 +40,6 @@ type Answer struct {
 type Gate struct {
 	File    string // that Renew writes
 	Cluster string // id
-	Node    dsv.NodeID
 	Keepers *keeper.Client
 	Log     *slog.Logger
 

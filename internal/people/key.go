@@ -194,6 +194,9 @@ func readYAML(path string, into any) error {
 	if _, other := errors.AsType[*yaml.TypeError](err); other { // its text can have a piece of a key
 		err = errors.New("it is another kind of file")
 	}
+	if err == io.EOF {
+		err = errors.New("it is empty")
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -233,5 +236,9 @@ func MakeFiles(name string) error {
 	if err := identity.WriteNew(name+".key", private, 0o600); err != nil {
 		return err
 	}
-	return identity.WriteNew(name+".pub", public, 0o644)
+	err = identity.WriteNew(name+".pub", public, 0o644)
+	if err != nil {
+		_ = os.Remove(name + ".key") // beside the public key of another one it would mislead
+	}
+	return err
 }

@@ -87,7 +87,7 @@ var askTime = talkTime
 // ask has one conversation. ended is when the node's certificate ended, zero if it has
 // not.
 func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ended time.Time, err error) {
-	conf, err := k.Cluster.tls(n.ID)
+	conf, err := k.Cluster.TLS(n.ID, Protocol)
 	if err != nil {
 		return a, ended, err
 	}
@@ -115,16 +115,16 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ended ti
 	return a, ended, nil
 }
 
-// tls demands the certificate of that node, from the cluster's authority. One that has
-// ended counts as long as a node starts with it: whoever finds an older one cannot pose as
-// the node and pass its shares on.
-func (c *Cluster) tls(node dsv.NodeID) (*tls.Config, error) {
+// TLS demands the certificate of that node, from the cluster's authority, for a protocol that is
+// not HTTP. One that has ended counts as long as a node starts with it: whoever finds an older one
+// cannot pose as the node and pass its shares on.
+func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(c.Authority)) {
 		return nil, errors.New("the person's file has no certificate under cluster.authority: take it from another copy")
 	}
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{Protocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},
 		InsecureSkipVerify: true, // no host name: VerifyConnection checks the chain and the ID
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			certs, between, at := cs.PeerCertificates, x509.NewCertPool(), time.Now()

@@ -121,7 +121,7 @@ func (s *site) sealed(node dsv.NodeID, known *keeper.Check, life time.Duration) 
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _ = l.Close() })
-	g := &Gate{File: s.file(node), Cluster: clusterID, Node: node, Keepers: s.client(node, []string{"127.0.0.1:1", "127.0.0.1:2"}), Log: slog.New(slog.DiscardHandler)}
+	g := &Gate{File: s.file(node), Cluster: clusterID, Keepers: s.client(node, []string{"127.0.0.1:1", "127.0.0.1:2"}), Log: slog.New(slog.DiscardHandler)}
 	g.Wait(known)
 	go func() {
 		for {
@@ -327,8 +327,21 @@ func TestKeyFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Remove("alice.key"); err != nil { // it lies in a safe
+		t.Fatal(err)
+	}
+	if err := MakeFiles("alice"); err == nil {
+		t.Error("a public key is overwritten")
+	}
+	if _, err := os.Stat("alice.key"); err == nil {
+		t.Error("a private key lies beside the public one of another")
+	}
 	at := bytes.Index(text, []byte("\nkey: ")) + 20
-	for name, damaged := range map[string][]byte{"changed": bytes.Replace(text, text[at:at+1], []byte("+"), -1), "cut": text[:at], "public": nil, "empty": {}} {
+	changed := bytes.Clone(text)
+	if changed[at] = '+'; text[at] == '+' {
+		changed[at] = '/'
+	}
+	for name, damaged := range map[string][]byte{"changed": changed, "cut": text[:at], "public": nil, "empty": {}} {
 		if name == "public" {
 			damaged, _ = os.ReadFile("alice.pub")
 		}
@@ -358,7 +371,7 @@ func TestCertificatesOfNodesEnd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conf, err := (&Cluster{Name: "prod", Authority: string(ca.PEM())}).tls("n1")
+		conf, err := (&Cluster{Name: "prod", Authority: string(ca.PEM())}).TLS("n1", Protocol)
 		if err != nil {
 			t.Fatal(err)
 		}

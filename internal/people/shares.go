@@ -101,12 +101,22 @@ func current(list []Share, c keeper.Check, g Group) bool {
 	return true
 }
 
+// RootCheck returns the check of the root key that the shares in a file are of, nil if there is
+// none. It has no generation: the key may have got a newer one.
+func RootCheck(path string) *keeper.Check {
+	list, _ := readShares(path)
+	if len(list) == 0 {
+		return nil
+	}
+	return &keeper.Check{Value: [32]byte(list[0].Check)}
+}
+
 // readShares reads the lines of a file that are not damaged. An error says why some or
 // all are missing; anybody may read it.
 func readShares(path string) (list []Share, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this node has no shares for people: it never ran since people were set")
+		return nil, errors.New("this node has no shares for people: if it ran before, its disk is not mounted")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("this node cannot read its file %s: %w", filepath.Base(path), errors.Unwrap(err))

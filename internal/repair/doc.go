@@ -1,20 +1,13 @@
-// Package repair keeps redundancy: read repair behind latest reads, and a
-// rate-limited scan that refills this node's holes. It sees no request and no
-// policy; holders judge its fetches and stages by this node's identity.
+// Package repair keeps redundancy: a holder that has lost a shard makes it again, the very
+// same bytes, with the help of k others (shard.Helpers). Nobody learns the value, and no
+// record is written. The package sees no request and no policy.
 //
-// A repair is a transaction of kind REPAIR {version, from share set}: a new
-// split of the same value under a new share set. It changes no version,
-// interval or author, and its precondition at COMMIT is that the version's
-// share set is still `from`, so two repairs of one version cannot both win.
+// Only the owner of a shard asks for it. What is lost stands in the replica's holes: a COMMIT
+// came and its shard did not, a read did not find it, or the check of all shards did not. A
+// loop makes due holes again in pages and rests between them. A holder that is merely away
+// has no holes, and causes no work.
 //
-// Available = holders of the current share set that answered with a good
-// shard; holes = holders that answered missing or damaged. Silence is no hole.
-// Read repair runs with at least one hole, when n - holes <= k + TriggerBuffer
-// and w holders can be reached, one at a time per version, and a missing shard
-// counts only 10 s after its share set's COMMIT (before, it is on its way).
-// COMMIT waits for max(w, n - holes) acknowledgements, so that no holder that
-// is merely away loses a good shard for less, and for those of the holders whose
-// holes it is to fill. If it fails for want of acknowledgements, this node asks
-// them for no repair for 5 s, then 10, up to 5 minutes: with a full disk a holder
-// refuses for long, and every attempt costs the others a write.
+// A latest read that finds a hole, and no more than k + TriggerBuffer holders that answer and
+// may have a good shard, asks all holders that did not show one to make theirs again before
+// all others. It waits until more than k are good, but 50 ms at most.
 package repair

@@ -1,98 +1,87 @@
 package repair
 
 import (
-	"context"
+	"math"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/replica"
 )
 
 const (
-	// scanFirst lets late fills and read repair go first after a start; the
-	// nodes of a cluster that starts as a whole do not scan at once.
-	scanFirst  = 5 * time.Second
-	scanJitter = 2 * time.Second
-	scanEvery  = time.Second
-	scanAtOne  = 256
-	scanHands  = 4 // repairs of the scan under way together
+	scanEvery = time.Second
+	pageSize  = 256 // holes
+	// fillFor is how long a new disk with most of its shards may get no fuller before it counts as
+	// filled. A holder that restarts is back by then. One that is dead, or a part of the log that is
+	// damaged, must not keep this node from its work.
+	fillFor = 5 * time.Minute
 )
 
-// scanLoop refills this node's holes, old versions too, at ScanRate a second. While the disk
-// is full it does not try, so that no pause is left when there is room.
-func (r *Repairer) scanLoop() {
-	pace := time.NewTicker(time.Duration(float64(time.Second) / r.cfg.ScanRate))
-	defer pace.Stop()
-	t := time.NewTimer(scanFirst + rand.N(scanJitter))
+// loop makes due holes again. While the disk is full it does not try.
+func (r *Repairer) loop() {
+	t := time.NewTimer(rand.N(scanEvery)) // the nodes of a cluster that starts as a whole take turns
 	defer t.Stop()
+	least, since := int64(math.MaxInt64), time.Now() // the fewest holes so far
 	for {
 		select {
 		case <-r.tasks.Ctx.Done():
 			return
 		case <-t.C:
-			t.Reset(scanEvery)
 		}
-		if r.rep.Ready() != nil || r.rep.Room() != nil || r.rep.Stats().Holes == 0 {
-			continue
+		began, made := time.Now(), 0
+		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling()) {
+			found := 0
+			for p := range r.rep.Partitions() {
+				f, m := r.scan(dsv.Partition(p))
+				found, made = found+f, made+m
+			}
+			st := r.rep.Stats()
+			if st.Holes < least {
+				least, since = st.Holes, time.Now()
+			}
+			if (found == 0 || st.Holes <= st.Shards && time.Since(since) > fillFor) && r.tasks.Ctx.Err() == nil {
+				if err := r.rep.EndFilling(); err != nil {
+					r.cfg.Logger.Warn("this node has its shards and could not note it; it tries again", "err", err)
+				}
+			}
 		}
-		for p := range r.rep.Partitions() {
-			r.scanPartition(dsv.Partition(p), pace.C)
+		wait := scanEvery
+		if made == 0 {
+			wait = max(wait, 10*time.Since(began)) // there may be many that cannot be helped now
 		}
+		t.Reset(wait)
 	}
 }
 
-// scanPartition refills the holes of one partition, one begun at each tick of
-// pace and few at once, and returns when all it began have ended.
-func (r *Repairer) scanPartition(p dsv.Partition, pace <-chan time.Time) {
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	hands := make(chan struct{}, scanHands)
+// scan makes the due holes of one partition again. It returns how many it found and how many it
+// made. After each page it rests for a quarter of the time that it took, so that reads and writes
+// get their turn.
+func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
 	for {
-		holes, next, err := r.rep.Holes(p, after, scanAtOne)
+		began := time.Now()
+		holes, next, err := r.rep.Holes(p, after, pageSize)
 		if err != nil {
-			r.count(false, err)
-			return
+			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
+			return found + 1, made
 		}
+		due := holes[:0]
 		for _, h := range holes {
-			if r.rep.Age(p, h.Since) < grace {
-				continue
+			if wait := h.Due.Sub(began); wait <= 0 || wait > unfixable { // more: the clock was set back
+				due = append(due, h)
 			}
-			if r.paused(r.rep.Node()) {
-				return
-			}
+		}
+		found += len(due)
+		if len(due) > 0 {
+			made += r.remake(r.tasks.Ctx, due)
 			select {
 			case <-r.tasks.Ctx.Done():
-				return
-			case <-pace:
+			case <-time.After(time.Since(began) / 4):
 			}
-			hands <- struct{}{}
-			wg.Go(func() {
-				r.refill(h)
-				<-hands
-			})
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
-			return
+			return found, made
 		}
 		after = next
 	}
-}
-
-// refill re-splits the version of one of this node's holes.
-func (r *Repairer) refill(h replica.Hole) {
-	id := versionID{h.Path, h.Version}
-	if !r.enter(id) {
-		return
-	}
-	defer r.leave(id)
-	ctx, cancel := context.WithTimeout(r.tasks.Ctx, repairFor)
-	defer cancel()
-	v, ok, err := r.lookup(h.Path, h.Version)
-	if err != nil || !ok || v.Destroyed || v.ShareSet != h.Set {
-		return // Apply drops the hole with the share set it names
-	}
-	r.count(r.repair(ctx, h.Path, v, dsv.Secret{}, false))
 }

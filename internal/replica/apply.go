@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -31,13 +32,15 @@ const (
 // not wait for the disk. After a crash of the machine the store can have an earlier
 // position, and the records from there are read from the log again.
 func (r *Replica) applyLoop(ctx context.Context) {
-	f := newFeed(r)
+	f := &feed{r: r}
 	for ctx.Err() == nil {
 		records, err := f.next(ctx)
 		began := time.Now()
 		if err == nil {
 			if err = r.applySome(ctx, records); err != nil {
 				err = fmt.Errorf("apply: %w", err)
+			} else if last := records[len(records)-1]; last.m.GetMark() != nil && last.Partition != commitlog.Control {
+				err = r.marked(ctx, last)
 			}
 		}
 		if err != nil {
@@ -52,10 +55,10 @@ func (r *Replica) applyLoop(ctx context.Context) {
 }
 
 // applySome applies records in one transaction, or in several if one is too big or takes
-// too long.
+// too long, or up to a record that this version does not understand.
 func (r *Replica) applySome(ctx context.Context, records []entry) error {
 	err := r.applyWithRetry(ctx, records)
-	if len(records) > 1 && (errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired)) {
+	if len(records) > 1 && (errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)) {
 		half := len(records) / 2
 		if err := r.applySome(ctx, records[:half]); err != nil {
 			return err
@@ -66,11 +69,12 @@ func (r *Replica) applySome(ctx context.Context, records []entry) error {
 }
 
 // applyWithRetry tries again every second while the disk is full, or if the transaction
-// of a single record has expired because the process was stopped for a while.
+// of a single record has expired because the process was stopped for a while. In front of a record that
+// only a later version understands it stays for good.
 func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 	for tries := 0; ; tries++ {
 		err := r.applyLatched(ctx, records)
-		if !errors.Is(err, store.ErrDiskFull) && (len(records) > 1 || !errors.Is(err, store.ErrExpired)) {
+		if !errors.Is(err, store.ErrDiskFull) && (len(records) > 1 || !errors.Is(err, store.ErrExpired) && !errors.Is(err, meta.ErrTooOld)) {
 			if r.stuck.Swap(nil) != nil && err == nil {
 				r.cfg.Logger.Info("the log is applied again")
 			}
@@ -99,6 +103,8 @@ func (r *Replica) Stuck() error {
 		return nil
 	case errors.Is(*err, store.ErrDiskFull):
 		return r.errFull()
+	case errors.Is(*err, meta.ErrTooOld):
+		return dsv.AsError(*err)
 	}
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Err: *err,
 		Detail: "this node cannot follow the log for now; use another node"}
@@ -121,8 +127,8 @@ func (r *Replica) errFull() error {
 func (r *Replica) applyLatched(ctx context.Context, records []entry) error {
 	var latched []dsv.TxID
 	for _, rec := range records {
-		if t, ok := decides(rec.m); ok {
-			latched = append(latched, t)
+		if rec.commit != nil && !slices.Contains(latched, rec.commit.Tx) {
+			latched = append(latched, rec.commit.Tx)
 		}
 	}
 	defer r.latch.lockAll(latched)()
@@ -134,30 +140,26 @@ func (r *Replica) applyLatched(ctx context.Context, records []entry) error {
 	return out.fatal
 }
 
-func decode(rec commitlog.Record) *metapb.Record {
-	if rec.Body == nil {
-		return nil
-	}
-	m, err := meta.Decode(rec.Body)
-	if err != nil {
-		return nil
-	}
-	return m
+// entry is a record of the log and what it says.
+type entry struct {
+	commitlog.Record
+	m      *metapb.Record // nil: it cannot be read
+	commit *meta.Commit
 }
 
-// decides returns the transaction that a COMMIT or ABORT is about.
-func decides(m *metapb.Record) (dsv.TxID, bool) {
-	var id []byte
-	switch b := m.GetBody().(type) {
-	case *metapb.Record_Commit:
-		id = b.Commit.GetTxid()
-	case *metapb.Record_Abort:
-		id = b.Abort.GetTxid()
-	default:
-		return dsv.TxID{}, false
+func (r *Replica) decode(rec commitlog.Record) entry {
+	e := entry{Record: rec}
+	if rec.Body == nil {
+		return e
 	}
-	t, err := dsv.TxIDFromBytes(id)
-	return t, err == nil
+	var err error
+	if e.m, err = meta.Decode(rec.Body); err != nil {
+		return e
+	}
+	if c := e.m.GetCommit(); c != nil {
+		e.commit = meta.ReadCommit(c, r.roots.signed)
+	}
+	return e
 }
 
 // applied collects what one store transaction changes. publish makes it visible after
@@ -166,17 +168,23 @@ type applied struct {
 	heads    map[dsv.Partition]meta.Head
 	confs    map[dsv.Partition]meta.Config
 	digests  []meta.Head     // at offsets divisible by 256
-	joins    []dsv.Partition // where any store has joined
+	joins    []dsv.Partition // where the stores in force may be others
+	walks    []dsv.Partition // where this node has got a rank
 	epochs   map[dsv.Partition]string
 	unstaged []dsv.TxID // whose row is removed
+	freed    []staged   // whose shards are removed or kept for good
 	events   []Event
 	settings bool
+	granted  []auth.Grant
+	revoked  []string // token ids
+	revision uint64   // of the settings, 0 if it is the one before
+	clearing bool     // versions are destroyed whose shards are still here
 	delta    deltas
 	fatal    error
 }
 
 // deltas are changes of the counters in Stats.
-type deltas struct{ shards, holes, staged, bytes int64 }
+type deltas struct{ shards, holes, staged int64 }
 
 func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, error) {
 	tx, err := r.begin(ctx, store.ReadWriteReserve)
@@ -190,14 +198,14 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	run := meta.NewRun(tx)
 	epochs := map[dsv.Partition]commitlog.Record{}
 	for _, rec := range records {
-		if r.part(rec.Partition).diverged.Load() != nil {
+		if r.part(rec.Partition).diverged.Load() != nil || r.ended(rec.Partition, out.confs) {
 			continue
 		}
 		epochs[rec.Partition] = rec.Record
 		if rec.Partition == commitlog.Control {
 			err = r.applySetting(tx, rec.Record, rec.m, out)
 		} else {
-			err = r.applyRecord(tx, run, rec.Record, rec.m, out)
+			err = r.applyRecord(tx, run, rec, out)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
@@ -206,21 +214,16 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	if err := run.Flush(); err != nil {
 		return nil, err
 	}
+	commit := tx.CommitNoSync
 	if out.settings {
-		sum, err := settingsDigest(tx)
-		if err == nil {
-			err = tx.Put(settingsDigestKey, sum)
-		}
-		if err != nil {
-			return nil, err
-		}
+		commit = tx.Commit // a node that starts without the log must know what was revoked
 	}
 	for p, rec := range epochs {
 		if err := r.putEpoch(tx, p, rec, out); err != nil {
 			return nil, err
 		}
 	}
-	if err := tx.CommitNoSync(); err != nil {
+	if err := commit(); err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -243,8 +246,8 @@ func (r *Replica) putEpoch(tx store.Txn, p dsv.Partition, rec commitlog.Record, 
 func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
 	err := r.View(func(tx store.Txn) error {
-		for _, p := range append([]*part{r.control}, r.parts...) {
-			c := commitlog.Cursor{Next: p.headNow().Offset + 1}
+		for _, p := range r.all() {
+			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At}
 			row, err := tx.Get(epochKey(p.id))
 			switch {
 			case err == nil && len(row) == 20:
@@ -252,6 +255,8 @@ func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 				copy(c.TopicID[:], row[4:])
 			case err != nil && !errors.Is(err, store.ErrNotFound):
 				return err
+			default: // the state came from a checkpoint
+				c.Epoch = -1
 			}
 			from[p.id] = c
 		}
@@ -260,84 +265,45 @@ func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	return from, err
 }
 
-func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec commitlog.Record, m *metapb.Record, out *applied) error {
+func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *applied) error {
 	eff, err := run.Apply(meta.Input{
-		Partition: rec.Partition, Offset: rec.Offset, AppendTime: rec.AppendTime, Incarnation: rec.Incarnation, Record: m,
+		Partition: rec.Partition, Offset: rec.Offset, AppendTime: rec.AppendTime, Record: rec.m, Commit: rec.commit,
 	})
 	if err != nil {
 		return err
 	}
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
-	for i := range eff.Decisions {
-		d := &eff.Decisions[i]
-		if err := r.decide(tx, d, eff.Head.E, out); err != nil {
+	if d := eff.Decided; d != nil {
+		if err := r.decide(tx, d, out); err != nil {
 			return err
 		}
 		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})
-	}
-	if rec.Incarnation == r.cfg.Incarnation {
-		r.addEvents(m, eff, pos, out)
+	} else if rec.commit != nil && rec.Incarnation == r.cfg.Incarnation {
+		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Position: pos})
 	}
 	if eff.Config != nil {
 		if err := r.checkConfig(*eff.Config); err != nil {
 			return err
 		}
+		if err := r.noteWalk(tx, rec.Partition, eff, out); err != nil {
+			return err
+		}
 		out.confs[rec.Partition] = *eff.Config
+		out.joins = append(out.joins, rec.Partition)
 	}
 	if j := eff.Join; j != nil {
 		out.joins = append(out.joins, rec.Partition)
-		if j.Node == r.cfg.Node && j.Replaces == r.storeID {
-			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s", r.storeID, j.StoreID, j.Node)
+		if j.Node == r.cfg.Node && j.Replaces == r.keys.ID {
+			r.part(rec.Partition).replaced.Store(true) // joinLoop may still run
+			if err := tx.Put(storeSeedKey, nil); err != nil {
+				return err
+			}
+			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s", r.keys.ID, j.StoreID, j.Node)
 		}
 	}
 	out.heads[rec.Partition] = eff.Head
 	if eff.Head.Offset%digestEvery == 0 {
 		out.digests = append(out.digests, eff.Head)
-	}
-	return nil
-}
-
-// addEvents adds events for a PREPARE or COMMIT of this process that took effect or was
-// void. Records of other processes under the same transaction id do not count.
-func (r *Replica) addEvents(m *metapb.Record, eff meta.Effects, pos dsv.Position, out *applied) {
-	if eff.Prepared != nil {
-		if r.wait.wants(*eff.Prepared) {
-			out.events = append(out.events, Event{Tx: *eff.Prepared, Prepared: true, Position: pos})
-		}
-		return
-	}
-	if eff.Void == "" || m == nil {
-		return
-	}
-	var id []byte
-	kind := byte('P')
-	switch b := m.GetBody().(type) {
-	case *metapb.Record_Prepare:
-		id = b.Prepare.GetTxid()
-	case *metapb.Record_Commit:
-		id, kind = b.Commit.GetTxid(), 'C'
-	default:
-		return
-	}
-	if t, err := dsv.TxIDFromBytes(id); err == nil && r.wait.wants(t) {
-		out.events = append(out.events, Event{Tx: t, Void: eff.Void, Record: kind, Position: pos})
-	}
-}
-
-// checkConfig refuses a CONFIG in the log that differs from this node's configuration.
-func (r *Replica) checkConfig(c meta.Config) error {
-	bad := func(what string, log, own any) error {
-		return fmt.Errorf("this node's configuration differs from the cluster's: %s is %v here, but the cluster was made with %v", what, own, log)
-	}
-	switch {
-	case c.ClusterID != r.cfg.ClusterID:
-		return bad("cluster.id", c.ClusterID, r.cfg.ClusterID)
-	case c.Q != r.cfg.Quorum:
-		return bad("quorum", c.Q, r.cfg.Quorum)
-	case c.Partitions != r.cfg.Partitions:
-		return bad("log.partitions", c.Partitions, r.cfg.Partitions)
-	case !slices.Equal(c.Members, slices.Sorted(slices.Values(r.cfg.Members))):
-		return bad("members", c.Members, r.cfg.Members)
 	}
 	return nil
 }
@@ -350,12 +316,20 @@ func (r *Replica) publish(out *applied) {
 	for _, t := range out.unstaged {
 		r.part(t.Partition).index.remove(t)
 	}
+	if out.clearing {
+		r.clearing.Store(true)
+	}
 	r.stats.shards.Add(out.delta.shards)
 	r.stats.holes.Add(out.delta.holes)
 	r.stats.staged.Add(out.delta.staged)
-	r.stats.stagedBytes.Add(out.delta.bytes)
-	for p, c := range out.confs {
-		r.part(p).conf.Store(&c)
+	for _, st := range out.freed {
+		r.stats.stagedBytes.give(st.coordinator, int64(st.bytes))
+	}
+	for _, p := range out.walks {
+		r.part(p).walk.Store(true)
+	}
+	if out.revision > 0 {
+		r.book.Store(r.Book().With(out.revision, out.granted, out.revoked))
 	}
 	err := r.refresh(out)
 	for errors.Is(err, store.ErrExpired) { // the process was stopped meanwhile
@@ -364,21 +338,37 @@ func (r *Replica) publish(out *applied) {
 	if err != nil {
 		out.fatal = err
 	}
+	// The stores come before CONFIG and that before the place: learnOwners reads them the other way round.
+	for p, c := range out.confs {
+		r.part(p).conf.Store(&c)
+	}
+	if len(out.confs) > 0 {
+		r.tellMembers()
+	}
 	for _, h := range out.digests {
 		r.part(h.Partition).setDigest(h.Offset, h.Digest)
 	}
 	for p, h := range out.heads {
 		r.part(p).setHead(h)
+		if h.Owners > r.part(p).known.Load() {
+			select {
+			case r.owners <- struct{}{}:
+			default:
+			}
+		}
 	}
 	for _, e := range out.events {
 		r.changes.add(e)
 	}
 	r.wait.publish(out.events)
+	if len(out.confs) > 0 {
+		r.leaveEnded()
+	}
 }
 
-// refresh reads changed store ids and settings into memory.
+// refresh reads changed store ids into memory.
 func (r *Replica) refresh(out *applied) error {
-	if len(out.joins) == 0 && !out.settings {
+	if len(out.joins) == 0 {
 		return nil
 	}
 	return r.View(func(tx store.Txn) error {
@@ -386,9 +376,6 @@ func (r *Replica) refresh(out *applied) error {
 			if err := r.loadStores(tx, p); err != nil {
 				return err
 			}
-		}
-		if out.settings {
-			return r.loadSettings(tx)
 		}
 		return nil
 	})

@@ -55,7 +55,6 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 		var off int64
 		for range 20 {
 			last = c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: "A", Value: "v"}, core.Op{Kind: metapb.OpKind_PUT, Key: "B", Value: "w"})
-			last.Prepare()
 			last.Stage(1, 2, 3, 4)
 			off = last.Commit()
 		}
@@ -89,7 +88,6 @@ func TestPauseWhileApplying(t *testing.T) {
 		n := c.Nodes[0]
 		st := hook(n)
 		h := c.Begin("app", create("K", "v"))
-		h.Prepare()
 		h.Stage(0, 1, 2, 3)
 		n.Applied(0, c.Tick(0))
 		began := time.Now()
@@ -115,7 +113,6 @@ func TestFullDiskWhileApplying(t *testing.T) {
 		st.full.Store(true)
 		before := n.Rep.Applied(0)
 		h := c.Begin("app", create("K", "v"))
-		h.Prepare()
 		h.Stage(1, 2, 3, 4)
 		off := h.Commit()
 		c.Nodes[1].Applied(0, off)
@@ -179,18 +176,16 @@ func TestWaitersEnd(t *testing.T) {
 	})
 }
 
-// A coordinator has a shard staged under one path and commits it under another.
-// The holder judged the first only, so it has no shard of the second.
-func TestStagedForAnotherPath(t *testing.T) {
+// A coordinator has a holder judge one transaction and commits another under its id. The
+// holder has no shard of that.
+func TestCommitOfOtherBytes(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
-		h.Prepare()
 		h.Stage(1, 2, 3, 4)
-		q := h.StageRequest(0)
-		q.Ops[0].Key = core.Path("app", "OTHER").Key
-		_, err := n.Rep.Stage(context.Background(), q)
-		c.Must(err)
+		h.Caller = "other"
+		h.Stage(0)
+		h.Caller = "hand"
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
 	})

@@ -2,7 +2,8 @@ package replica
 
 import (
 	"context"
-	"slices"
+	"errors"
+	"math/rand/v2"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -11,28 +12,65 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// auditOnce checks, after an unclean close, every shard that this node should have. A
-// missing or damaged one is stored as a hole, which repair fills. Each partition waits
-// until this store has joined it.
-func (r *Replica) auditOnce(ctx context.Context) {
-	defer close(r.audits)
-	if r.cfg.Clean {
-		return
+// auditEvery is how often all shards are read although nothing has happened: disks lose data
+// silently.
+const auditEvery = 7 * 24 * time.Hour
+
+// auditAgain is the pause after a check that failed, for example because the disk was full.
+const auditAgain = 10 * time.Second
+
+// auditLoop compares the shards of this node with the versions: at once and at full speed after an
+// unclean close, and else once in auditEvery, with rests.
+func (r *Replica) auditLoop(ctx context.Context) {
+	for !r.cfg.Clean && !(r.audit(ctx, 0) && r.noteChecked(ctx)) && ctx.Err() == nil { // till then nobody knows what is lost
+		select {
+		case <-ctx.Done():
+		case <-time.After(auditAgain):
+		}
 	}
+	close(r.audits)
+	wait := rand.N(auditEvery) // so that a node that often starts anew has its turn, too
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		r.audit(ctx, 10)
+		wait = auditEvery
+	}
+}
+
+// noteChecked notes that this store knows which shards it lacks, and reports whether that is stored.
+func (r *Replica) noteChecked(ctx context.Context) bool {
+	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		_, err := tx.Delete(uncheckedKey)
+		return err
+	})
+	if err == nil && r.cfg.Checked != nil {
+		r.cfg.Checked()
+	}
+	return err == nil
+}
+
+// audit looks for every shard that this node should have. A missing or damaged one is stored as a
+// hole, which repair fills. What is left of destroyed versions is removed, and with rests also what
+// has belonged to no version for long. Each partition waits until
+// this store has joined it. After each page it rests that many times as long as that took. It
+// reports whether it came to the end.
+func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	for _, p := range r.parts {
 		if !r.untilJoined(ctx, p) {
-			return
+			return false
 		}
-		if err := r.auditPartition(ctx, p.id); err != nil {
+		if err := r.auditPartition(ctx, p.id, rest); err != nil {
 			if ctx.Err() == nil {
 				r.cfg.Logger.Error("the shards of a partition could not be checked", "partition", p.id, "err", err)
 			}
-			return
+			return false
 		}
 	}
-	if r.cfg.Checked != nil {
-		r.cfg.Checked()
-	}
+	return true
 }
 
 // Audited is closed when the check of all shards after an unclean close is done, and
@@ -55,10 +93,14 @@ func (r *Replica) untilJoined(ctx context.Context, p *part) bool {
 // auditAtOnce is how many versions are checked in one snapshot.
 const auditAtOnce = 256
 
-func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition) error {
+func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time.Duration) error {
 	var next []byte
+	var known []uint64
+	e := r.part(p).headNow().E
 	for ctx.Err() == nil {
-		var bad []Hole
+		began := time.Now()
+		var lost []Lost
+		var gone []dsv.ShareSet
 		err := r.View(func(tx store.Txn) error {
 			var page []meta.Version
 			var err error
@@ -66,50 +108,78 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition) error {
 				return err
 			}
 			for _, v := range page {
-				reason, err := r.auditVersion(tx, v)
+				known = append(known, tagOf(v.ShareSet))
+				if v.Destroyed {
+					if _, err := tx.Get(shardKey(v.ShareSet)); err == nil {
+						gone = append(gone, v.ShareSet)
+					}
+					continue
+				}
+				state, b, err := r.ownShard(tx, v)
+				clear(b)
 				if err != nil {
 					return err
 				}
-				if reason != 0 {
-					bad = append(bad, Hole{Path: v.Path, Version: v.Number, Set: v.ShareSet})
+				if state == ShardMissing || state == ShardDamaged {
+					lost = append(lost, Lost{v.Path, v.Number})
 				}
 			}
 			return nil
 		})
-		if err != nil {
+		if err == nil && len(lost) > 0 {
+			err = r.NoteHoles(ctx, lost...)
+		}
+		if err == nil && len(gone) > 0 {
+			err = r.dropShards(ctx, gone)
+		}
+		if err != nil || next == nil && rest == 0 { // who is in a hurry looks for holes only
 			return err
 		}
-		for _, h := range bad {
-			if err := r.NoteHole(ctx, h.Path, h.Version, h.Set); err != nil {
-				return err
-			}
+		select {
+		case <-ctx.Done():
+		case <-time.After(rest * time.Since(began)):
 		}
 		if next == nil {
-			return nil
+			return r.dropStrays(ctx, p, rest, known, e)
 		}
 	}
 	return ctx.Err()
 }
 
-// auditVersion returns what is wrong with this node's shard of a version, 0 if nothing.
-func (r *Replica) auditVersion(tx store.Txn, v meta.Version) (HoleReason, error) {
-	holders, err := r.Holders(v.Path.NS)
-	if err != nil {
-		return 0, err
+// dropShards removes shards of destroyed versions.
+func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
+	out := &applied{}
+	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for _, s := range sets {
+			if err := r.dropShard(tx, s, out); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		r.publish(out)
 	}
-	rank := slices.Index(holders, r.cfg.Node)
-	if rank < 0 || rank >= len(v.Digests) {
-		return 0, nil
+	return err
+}
+
+// ownShard reads this node's shard of a version, and holds it against its digest. The state is
+// ShardNotAsked if this node should have none.
+func (r *Replica) ownShard(tx store.Txn, v meta.Version) (ShardState, []byte, error) {
+	rank, err := r.Rank(v.Path.NS)
+	if errors.Is(err, ErrNotHolder) || rank >= len(v.Digests) {
+		return 0, nil, nil
+	}
+	if err != nil {
+		return 0, nil, err
 	}
 	var a Answer
 	if err := r.readShard(tx, v.Path, v.ShareSet, rank, &a); err != nil {
-		return 0, err
+		return 0, nil, err
 	}
-	switch {
-	case a.State == ShardMissing:
-		return HoleMissing, nil
-	case a.State == ShardDamaged, shard.Check(a.Shard, v.ShareSet, rank, v.Digests[rank]) != nil:
-		return HoleDamaged, nil
+	if a.State == ShardGood && shard.Check(r.cfg.Quorum, a.Shard, v.ShareSet, rank, v.Digests[rank]) != nil {
+		clear(a.Shard)
+		return ShardDamaged, nil, nil
 	}
-	return 0, nil
+	return a.State, a.Shard, nil
 }

@@ -13,7 +13,18 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
+
+// A TICK that another topic of the same name took says nothing about the log.
+func TestBarrierInAnotherTopic(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		faults.SwallowProduce(c.Broker)
+		if pos, err := c.Nodes[0].Rep.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
+			t.Errorf("%v, %v", pos, err)
+		}
+	})
+}
 
 // A barrier is one that was sent after its caller asked: who comes while one
 // is under way gets the next, and all who wait for that share it.
@@ -111,20 +122,20 @@ func TestSettingsRevision(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		token, id := c.Grant("reader", auth.Read, "app")
-		n.Applied(commitlog.Control, 1)
+		n.Applied(commitlog.Control, 3)
 		rev := n.Rep.Book().Revision()
-		if rev != 2 {
-			t.Errorf("revision %d after the settings at 0 and 1", rev)
+		if rev != 4 {
+			t.Errorf("revision %d after the settings at 1 to 3", rev)
 		}
 		n.As(token)
 		void := []*metapb.Setting{
-			{Type: "unknown", Id: "x", Value: []byte("y")},
-			{Type: replica.TokenType, Id: "0123456789abcdef"}, // removes nobody
-			{Type: replica.TokenType, Id: "0123456789abcdef", Value: []byte("no token")},
-			{Type: replica.TokenType, Id: id, Value: make([]byte, replica.MaxSetting+1)},
+			{Type: "unknown", Id: "x", Revision: 1, Value: []byte("y")},
+			auth.Revocation("0123456789abcdef"), // removes nobody
+			{Type: auth.TokenType, Id: "0123456789abcdef", Revision: 1, Value: []byte("no token")},
+			{Type: auth.TokenType, Id: id, Revision: 2, Value: make([]byte, replica.MaxSetting+1)},
 		}
 		for _, s := range void {
-			c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
+			c.Append(commitlog.Control, c.Signed(s))
 		}
 		last := c.Tick(commitlog.Control)
 		n.Applied(commitlog.Control, last)
@@ -151,18 +162,21 @@ func TestSettingsRevision(t *testing.T) {
 func TestPutSettingOutcome(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		set := func() *metapb.Setting {
-			return &metapb.Setting{Type: replica.TokenType, Id: "0123456789abcdef", Author: "test"}
+		put := func(ctx context.Context) error {
+			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
+			c.Must(err)
+			_, err = n.Rep.PutSetting(ctx, c.Signed(s).GetSetting())
+			return err
 		}
-		c.Must(n.Rep.PutSetting(context.Background(), set()))
+		c.Must(put(context.Background()))
 		c.CutLog(0)
 		ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
 		defer cancel()
-		if err := n.Rep.PutSetting(ctx, set()); dsv.KindOf(err) != dsv.KindUnknownOutcome {
+		if err := put(ctx); dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			t.Errorf("handed over and not heard of again: %v", err)
 		}
 		time.Sleep(2 * time.Second)
-		if err := n.Rep.PutSetting(context.Background(), set()); dsv.KindOf(err) != dsv.KindUnavailable || dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+		if err := put(context.Background()); dsv.KindOf(err) != dsv.KindUnavailable || dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 			t.Errorf("on a silent log: %v", err)
 		}
 	})

@@ -8,7 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Change is the newest decided change of one key, for gossip. Times are
+// Change is the newest decided change of one key, for other nodes. Times are
 // microseconds; ValidTo is 0 while the version is live.
 type Change struct {
 	Path               dsv.Path
@@ -36,7 +36,7 @@ func (c *changes) add(e Event) {
 	defer c.mu.Unlock()
 	for i, o := range e.Decided.Ops {
 		r := e.Decided.Status.Results[i]
-		if o.Kind == metapb.OpKind_REPAIR || o.Kind == metapb.OpKind_DESTROY && r.ValidTo == 0 {
+		if o.Kind == metapb.OpKind_DESTROY && r.ValidTo == 0 {
 			continue // which version is live stays the same
 		}
 		c.ring[c.next%maxChanges] = Change{Path: o.Path, Version: r.Version, Live: r.ValidTo == 0, ValidFrom: r.ValidFrom, ValidTo: r.ValidTo, Offset: e.Position.Offset}

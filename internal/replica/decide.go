@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -13,56 +12,33 @@ import (
 // decide changes this node's rows for a decided transaction. Staged shards stay if it
 // committed and are removed if not. Shards of replaced and destroyed share sets are
 // removed. A shard that this node should hold now and has not staged is a hole.
-func (r *Replica) decide(tx store.Txn, d *meta.Decision, e int64, out *applied) error {
+func (r *Replica) decide(tx store.Txn, d *meta.Decision, out *applied) error {
 	committed := d.Status.State == meta.TxCommitted
 	st, err := r.dropStaged(tx, d.Tx, out)
 	if err != nil {
 		return err
 	}
-	have := map[uint16]bool{}
-	if st != nil {
-		for _, o := range st.ops {
-			switch {
-			case committed && o.shard && int(o.op) < len(d.Ops) && d.Ops[o.op].HasShards &&
-				d.Ops[o.op].Path == (dsv.Path{NS: st.ns, Key: o.key}):
-				have[o.op] = true
-			case o.shard:
-				if err := r.dropShard(tx, dsv.ShareSet{Tx: d.Tx, Op: o.op}, out); err != nil {
-					return err
-				}
-			}
+	have := committed && st != nil && !st.revoked && st.prepare == d.Digest
+	if st != nil && !have {
+		if err := r.unstageShards(tx, d.Tx, st, out); err != nil {
+			return err
 		}
 	}
 	if !committed {
 		return nil
 	}
-	rank := slices.Index(d.Holders, r.cfg.Node)
+	rank, left := d.Config.Rank(d.Tx.Partition, r.cfg.Node), clearAtOnce
 	for _, o := range d.Ops {
-		if err := r.dropGone(tx, o, out); err != nil {
+		if err := r.dropGone(tx, o, out, &left); err != nil {
 			return err
 		}
-		if rank < 0 || !o.HasShards || have[o.Op] {
+		if rank < 0 || !o.HasShards || have {
 			continue
 		}
-		h := Hole{Path: o.Path, Version: o.Version, Set: o.ShareSet, Since: e, Reason: HoleMissing}
+		h := Hole{Path: o.Path, Version: o.Version, Set: o.ShareSet, State: ShardMissing, Due: r.due(d.Tx.Partition)}
 		if err := r.putHole(tx, d.Tx.Partition, h, out); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-// dropGone removes the shards and holes of share sets that an operation ended.
-func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied) error {
-	for _, g := range o.Gone {
-		if err := r.dropShard(tx, g.ShareSet, out); err != nil {
-			return err
-		}
-		n, err := tx.Delete(holeKey(g.ShareSet.Tx.Partition, g.Path, g.Version))
-		if err != nil {
-			return err
-		}
-		out.delta.holes -= int64(n)
 	}
 	return nil
 }
@@ -79,7 +55,7 @@ func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*staged, e
 	}
 	out.unstaged = append(out.unstaged, t)
 	out.delta.staged--
-	out.delta.bytes -= int64(st.bytes)
+	out.freed = append(out.freed, *st)
 	return st, nil
 }
 
@@ -103,8 +79,8 @@ func (r *Replica) putHole(tx store.Txn, p dsv.Partition, h Hole, out *applied) e
 // sweepAtOnce is how many staged transactions one store transaction removes at most.
 const sweepAtOnce = 64
 
-// sweep removes staged transactions that had no PREPARE in time. It also removes those
-// that expired while their rows were being written.
+// sweep removes staged transactions that can commit no more. If the outcome is too old to be
+// kept, a version may have the shards, so they stay.
 func (r *Replica) sweep(ctx context.Context, p *part) error {
 	for {
 		e := p.headNow().E
@@ -112,55 +88,47 @@ func (r *Replica) sweep(ctx context.Context, p *part) error {
 		if len(late) == 0 {
 			return nil
 		}
-		if n, err := r.sweepSome(ctx, late, e); err != nil || n == 0 {
+		if err := r.sweepSome(ctx, late); err != nil {
 			return err
 		}
 	}
 }
 
-// sweepSome removes those of the given transactions that were decided or expired at e,
-// and returns how many that were.
-func (r *Replica) sweepSome(ctx context.Context, late []dsv.TxID, e int64) (int, error) {
+func (r *Replica) sweepSome(ctx context.Context, late []dsv.TxID) error {
 	tx, err := r.begin(ctx, store.ReadWriteReserve)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	defer func() { _ = tx.Abort() }()
-	out := &applied{}
+	out := &applied{unstaged: late} // also those of which a failed write left no row
 	for _, t := range late {
-		status, err := meta.LookupTxAt(tx, t, e)
+		st, err := r.dropStaged(tx, t, out)
 		if err != nil {
-			return 0, err
+			return err
 		}
-		switch status.State {
-		case meta.TxPending:
+		status, err := meta.LookupTx(tx, t)
+		if err != nil {
+			return err
+		}
+		if st == nil || status.State == meta.TxCommitted || status.State == meta.TxForgotten {
 			continue
-		case meta.TxCommitted: // the shard stays
-			_, err = r.dropStaged(tx, t, out)
-		default:
-			out.unstaged = append(out.unstaged, t) // even if a failed write left no row
-			err = r.dropAll(tx, t, out)
 		}
-		if err != nil {
-			return 0, err
+		if err := r.unstageShards(tx, t, st, out); err != nil {
+			return err
 		}
 	}
 	if err := tx.CommitNoSync(); err != nil {
-		return 0, err
-	}
-	r.publish(out)
-	return len(out.unstaged), nil
-}
-
-// dropAll removes the row and the shards of a staged transaction.
-func (r *Replica) dropAll(tx store.Txn, t dsv.TxID, out *applied) error {
-	st, err := r.dropStaged(tx, t, out)
-	if err != nil || st == nil {
 		return err
 	}
-	for _, o := range st.ops {
-		if o.shard {
-			if err := r.dropShard(tx, dsv.ShareSet{Tx: t, Op: o.op}, out); err != nil {
+	r.publish(out)
+	return nil
+}
+
+// unstageShards removes the shards of a staged transaction.
+func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *staged, out *applied) error {
+	for i, o := range st.ops {
+		if meta.HasShards(o.kind) && !st.revoked {
+			if err := r.dropShard(tx, dsv.ShareSet{Tx: t, Op: uint16(i)}, out); err != nil {
 				return err
 			}
 		}

@@ -10,9 +10,16 @@
 //	'r' 's' share-set(28)                     a shard, encrypted (seal.go)
 //	'r' 'x' txid(26)                          a staged transaction: what it will change here
 //	'r' 'h' partition(2) ns 0x00 key 0x00 version(8)
-//	                                          a hole: share-set(28) since-E(8) reason(1)
-//	'r' 'i'                                   this store's id(16)
+//	                                          a hole: share-set(28) due(8) state(1)
+//	'r' 'a' share-set(28)                     when its shard was first found to belong to no version(8)
+//	'r' 'd' partition(2) ns 0x00 key 0x00     destroyed versions whose shards have to go: above this(8) up to this(8)
+//	'r' 'i'                                   what the keys of this store are made of
+//	'r' 'l'                                   where this store lies
+//	'r' 'o'                                   what the keys were made of where it lay before
+//	'r' 'f'                                   this store had all its shards once
 //	'r' 'e' partition(2)                      leader epoch(4) topic id(16) of the newest applied record
+//	'r' 'k' partition(2)                      place up to which all changes of owners are known(8)
+//	'r' 'w' partition(2)                      this node got a rank there, and has not looked yet which shards it lacks
 //	'r' 'p'                                   position and revision of the settings
 //
 // A row 'x' exists as long as its transaction is undecided here. Its shards have rows of

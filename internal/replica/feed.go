@@ -5,18 +5,16 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 const (
 	// applyAtOnce is how many records one store transaction applies at most. As many are
 	// applied without a pause.
 	applyAtOnce = 1024
-	// holdPrepare is how long a PREPARE waits for the next record of its partition, which
-	// is often its COMMIT. To apply both in one transaction writes half as much.
-	holdPrepare = 100 * time.Millisecond
+	// decodeAtOnce is how many bytes of records are decoded at a time, beside the last record.
+	// Whoever has the log key can write some that take seventy times as much memory then.
+	decodeAtOnce = 1 << 20
 	// maxPause is the longest pause between two transactions. A pause is as long as the
 	// transaction before it took. So a busy machine makes fewer and larger transactions,
 	// which cost less.
@@ -25,94 +23,45 @@ const (
 	lastPoll = time.Millisecond
 )
 
-// entry is a record of the log and its decoded message, nil if it has none.
-type entry struct {
-	commitlog.Record
-	m *metapb.Record
-}
-
-// feed reads the log and holds the records that are not applied yet. It keeps the order
-// within each partition. Only the apply loop uses it.
+// feed reads the log and holds the records that are not applied yet. Only the apply loop
+// uses it.
 type feed struct {
 	r          *Replica
-	parts      map[dsv.Partition]*queue
-	n          int       // entries in all parts
-	pauseUntil time.Time // the next transaction begins no earlier
+	records    []commitlog.Record // not decoded yet
+	entries    []entry            // for the next transaction
+	size       int                // bytes of entries, before they were decoded
+	pauseUntil time.Time          // the next transaction begins no earlier
 }
-
-// queue has the entries of one partition. Those after entries[:ready] are PREPAREs that
-// may wait until hold.
-type queue struct {
-	entries []entry
-	ready   int
-	hold    time.Time
-}
-
-func newFeed(r *Replica) *feed { return &feed{r: r, parts: map[dsv.Partition]*queue{}} }
 
 // next returns the records for the next transaction. It waits until there are some.
 func (f *feed) next(ctx context.Context) ([]entry, error) {
-	for ctx.Err() == nil {
-		at, ready := f.nextTime()
-		left := time.Until(at)
-		switch {
-		case f.n >= applyAtOnce, f.n > 0 && left <= 0:
-			return f.take(), nil
-		case f.n == 0:
-			if err := f.poll(ctx, 0); err != nil {
-				return nil, err
-			}
-		case !ready:
-			if err := f.poll(ctx, left); err != nil {
-				return nil, err
-			}
-		default:
-			if err := f.pause(ctx, left); err != nil {
-				return nil, err
-			}
-			return f.take(), nil
+	f.decode()
+	for len(f.entries) == 0 {
+		if err := f.poll(ctx, 0); err != nil {
+			return nil, err
 		}
 	}
-	return nil, ctx.Err()
+	if left := time.Until(f.pauseUntil); left > 0 && len(f.records) == 0 {
+		if err := f.pause(ctx, left); err != nil {
+			return nil, err
+		}
+	}
+	out := f.entries
+	f.entries, f.size = nil, 0
+	return out, nil
 }
 
-// nextTime returns when the next transaction begins if no more records come. ready is
-// false if only PREPAREs are waiting.
-func (f *feed) nextTime() (at time.Time, ready bool) {
-	for _, q := range f.parts {
-		switch {
-		case q.ready > 0:
-			ready = true
-		case len(q.entries) > 0 && (at.IsZero() || q.hold.Before(at)):
-			at = q.hold
-		}
+// decode decodes records for the next transaction, as long as there is room in it. A MARK is the last
+// one: nodes keep the state as of there.
+func (f *feed) decode() {
+	n := 0
+	ends := func() bool { return len(f.entries) > 0 && f.entries[len(f.entries)-1].m.GetMark() != nil }
+	for ; n < len(f.records) && len(f.entries) < applyAtOnce && f.size < decodeAtOnce && !ends(); n++ {
+		f.size += len(f.records[n].Body)
+		f.entries = append(f.entries, f.r.decode(f.records[n]))
 	}
-	if ready || at.Before(f.pauseUntil) {
-		at = f.pauseUntil
-	}
-	return at, ready
-}
-
-// take removes and returns the entries that are ready or have waited long enough,
-// applyAtOnce at most.
-func (f *feed) take() []entry {
-	out := make([]entry, 0, min(f.n, applyAtOnce))
-	now := time.Now()
-	for p, q := range f.parts {
-		n := q.ready
-		if f.n >= applyAtOnce || !now.Before(q.hold) {
-			n = len(q.entries)
-		}
-		n = min(n, applyAtOnce-len(out))
-		out = append(out, q.entries[:n]...)
-		if n == len(q.entries) {
-			delete(f.parts, p)
-			continue
-		}
-		q.entries, q.ready = q.entries[n:], max(q.ready-n, 0)
-	}
-	f.n -= len(out)
-	return out
+	clear(f.records[:n])
+	f.records = f.records[n:]
 }
 
 // pause waits for d and then reads what came meanwhile: the answer of the fetch that was
@@ -149,38 +98,15 @@ func (f *feed) poll(ctx context.Context, d time.Duration) error {
 		return fmt.Errorf("read the log: %w", err)
 	}
 	for _, d := range batch.Diverged {
-		reason := d.Reason
-		f.r.part(d.Partition).diverged.Store(&reason)
-		f.r.cfg.Logger.Error("the log no longer matches what this node has applied; the partition stops", "partition", d.Partition, "reason", reason)
+		p, reason := f.r.part(d.Partition), &d.Reason
+		if d.Begin > max(p.headNow().Offset+1, f.r.cfg.Log.First()) {
+			reason = &trimmed
+		}
+		p.diverged.Store(reason)
+		f.r.leaveEnded()
+		f.r.cfg.Logger.Error("the log no longer matches what this node has applied; the partition stops", "partition", d.Partition, "reason", d.Reason)
 	}
-	for _, rec := range batch.Records {
-		f.add(entry{rec, decode(rec)})
-	}
+	f.records = append(f.records, batch.Records...)
+	f.decode()
 	return nil
-}
-
-func (f *feed) add(e entry) {
-	q := f.parts[e.Partition]
-	if q == nil {
-		q = &queue{}
-		f.parts[e.Partition] = q
-	}
-	if len(q.entries) == q.ready {
-		q.hold = time.Now().Add(holdPrepare)
-	}
-	q.entries = append(q.entries, e)
-	f.n++
-	if !f.r.mayWait(e) {
-		q.ready = len(q.entries)
-	}
-}
-
-// mayWait reports whether a record is a PREPARE that nobody here waits for.
-func (r *Replica) mayWait(e entry) bool {
-	p, ok := e.m.GetBody().(*metapb.Record_Prepare)
-	if !ok {
-		return false
-	}
-	t, err := dsv.TxIDFromBytes(p.Prepare.GetTxid())
-	return err == nil && !r.wait.wantsPrepare(t)
 }

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -27,10 +26,11 @@ func (s ShardState) String() string {
 }
 
 // FetchRequest asks a holder about one key, and for its shard of Set if that is not
-// zero.
+// zero. Without a key it asks about the whole namespace.
 type FetchRequest struct {
-	Path dsv.Path
-	Set  dsv.ShareSet
+	Path    dsv.Path
+	Set     dsv.ShareSet
+	Version uint64 // that has Set, as the asker knows it
 	// Probe asks for the shard's state only, not its bytes.
 	Probe bool
 	// Local says that only the shard counts, since the asker knows the version already or
@@ -38,11 +38,15 @@ type FetchRequest struct {
 	Local bool
 }
 
+// MaxStaged is how many transactions an answer names at most.
+const MaxStaged = 256
+
 // Answer of a holder. All of it is from one snapshot, taken after the request came.
 type Answer struct {
 	Store   dsv.StoreID
-	Decided int64      // log offset of the newest change of the key that the holder has applied, -1 if none
-	Staged  []dsv.TxID // transactions that are staged for the key and not decided there, without repairs
+	Decided int64      // log offset of the newest change of the key that the holder has applied, -1 if none; of a namespace, of the newest record
+	Owners  int64      // log offset of the newest change of owners that the holder has applied, 0 if none
+	Staged  []dsv.TxID // transactions that are staged for the key and not decided there; with MaxStaged there may be more
 	State   ShardState
 	Shard   []byte
 }
@@ -54,20 +58,21 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	if err := r.Usable(p); err != nil {
 		return Answer{}, err
 	}
-	holders, err := r.Holders(q.Path.NS)
+	rank, err := r.Rank(q.Path.NS)
 	if err != nil {
 		return Answer{}, err
-	}
-	rank := slices.Index(holders, r.cfg.Node)
-	if rank < 0 {
-		return Answer{}, ErrNotHolder
 	}
 	if !q.Local && !r.joined(p) {
 		return Answer{}, ErrNotJoined
 	}
-	a := Answer{Store: r.storeID, Decided: -1}
+	a := Answer{Store: r.keys.ID, Decided: -1, Owners: r.part(p).headNow().Owners}
 	a.Staged = r.part(p).index.of(q.Path) // before the snapshot is taken: see stagedIndex
 	err = r.View(func(tx store.Txn) error {
+		if q.Path.Key.IsZero() {
+			h, err := meta.ReadHead(tx, p)
+			a.Decided = h.Offset
+			return err
+		}
 		s, ok, err := meta.LookupSecret(tx, p, q.Path)
 		if err != nil {
 			return err
@@ -78,11 +83,15 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		if q.Set.IsZero() {
 			return nil
 		}
-		return r.readShard(tx, q.Path, q.Set, rank, &a)
+		if err := r.readShard(tx, q.Path, q.Set, rank, &a); err != nil || a.State == ShardGood {
+			return err
+		}
+		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
+		if ok && !v.Destroyed && v.ShareSet == q.Set { // else anybody could fill the queue
+			r.reportLost(tx, Lost{q.Path, q.Version})
+		}
+		return err
 	})
-	if err == nil && (a.State == ShardDamaged || a.State == ShardMissing) {
-		r.reportMissing(q.Path, q.Set)
-	}
 	if q.Probe {
 		a.Shard = nil
 	}

@@ -15,7 +15,6 @@ func TestLateFill(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		all := func(h *core.Hand, but int) int64 {
-			h.Prepare()
 			for i := range c.Nodes {
 				if i != but {
 					h.Stage(i)
@@ -33,41 +32,26 @@ func TestLateFill(t *testing.T) {
 		quiet(t, n, 0, 3)
 
 		bad := h1.StageRequest(4) // the right share set and rank, another content
-		bad.Ops = bad.Ops[:1]
-		bad.Ops[0].Shard = append([]byte(nil), bad.Ops[0].Shard...)
-		bad.Ops[0].Shard[len(bad.Ops[0].Shard)-1] ^= 1
+		bad.Shards[0] = append([]byte(nil), bad.Shards[0]...)
+		bad.Shards[0][len(bad.Shards[0])-1] ^= 1
 		if _, err := n.Rep.Stage(context.Background(), bad); err == nil {
 			t.Error("a shard that does not fit its digest was taken")
 		}
 		quiet(t, n, 0, 3)
 
-		half := h1.StageRequest(4)
-		half.Ops = half.Ops[1:]
-		if _, err := n.Rep.Stage(context.Background(), half); err != nil {
-			t.Error(err)
-		}
-		quiet(t, n, 1, 2)
 		h1.Stage(4, 4) // both, twice; the older version of K too
 		quiet(t, n, 2, 1)
 		if a, err := h1.Answer(4, 0); err != nil || a.State != replica.ShardGood {
 			t.Errorf("%+v, %v", a, err)
 		}
 
-		// A repair without this node supersedes h2: its shard is not wanted any more.
-		rep := c.Begin("app", core.Op{Kind: metapb.OpKind_REPAIR, Key: "K", Value: "three", Version: 2, From: h2.Set(0)})
-		all(rep, 4)
 		h2.Stage(4)
-		quiet(t, n, 2, 1)
-		if a, _ := h2.Answer(4, 0); a.State != replica.ShardMissing {
-			t.Error("a superseded shard was kept")
-		}
-		rep.Stage(4)
 		quiet(t, n, 3, 0)
 
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", Versions: []uint64{2}})
 		all(d, -1)
 		quiet(t, n, 2, 0)
-		rep.Stage(4)
+		h2.Stage(4)
 		quiet(t, n, 2, 0)
 	})
 }
@@ -79,7 +63,7 @@ func TestLateFillHealsDamage(t *testing.T) {
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.All())
 		spoil(c, n, h.Set(0))
-		c.Must(n.Rep.NoteHole(context.Background(), core.Path("app", "K"), 1, h.Set(0)))
+		c.Must(n.Rep.NoteHoles(context.Background(), replica.Lost{Path: core.Path("app", "K"), Version: 1}))
 		quiet(t, n, 1, 1)
 		h.Stage(0)
 		quiet(t, n, 1, 0)

@@ -2,27 +2,26 @@ package replica
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxMissing is how many reports of missing shards can wait. One that does not fit is
+// maxMissing is how many reports of lost shards can wait. One that does not fit is
 // made again at the next read.
 const maxMissing = 256
 
-// missingShard is a shard that was asked for and is missing or damaged here.
-type missingShard struct {
-	path dsv.Path
-	set  dsv.ShareSet
-}
-
-// reportMissing has a shard checked that a read did not find. If this node should have
-// it, it is stored as a hole, which repair fills. It does not block.
-func (r *Replica) reportMissing(path dsv.Path, set dsv.ShareSet) {
+// reportLost has a shard of this node noted as a hole, which repair fills, unless it is one
+// already. It does not block.
+func (r *Replica) reportLost(tx store.Txn, l Lost) {
+	if _, err := tx.Get(holeKey(r.PartitionOf(l.Path.NS), l.Path, l.Version)); !errors.Is(err, store.ErrNotFound) {
+		return
+	}
 	select {
-	case r.missing <- missingShard{path, set}:
+	case r.missing <- l:
 	default:
 	}
 }
@@ -32,77 +31,76 @@ func (r *Replica) missingLoop(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case s := <-r.missing:
-			if err := r.checkMissing(ctx, s); err != nil && ctx.Err() == nil {
-				r.cfg.Logger.Error("a missing shard could not be checked", "path", s.path, "err", err)
+		case l := <-r.missing:
+			if err := r.NoteHoles(ctx, l); err != nil && ctx.Err() == nil {
+				r.cfg.Logger.Error("a lost shard could not be noted", "path", l.Path, "err", err)
 			}
 		}
 	}
 }
 
-// checkMissing stores a hole for a missing shard, unless that is done already.
-func (r *Replica) checkMissing(ctx context.Context, s missingShard) error {
-	var version uint64
-	err := r.View(func(tx store.Txn) error {
-		_, known, err := r.holeOfSet(tx, s.path, s.set)
-		if err == nil && !known {
-			version, err = versionOfSet(tx, s.path, s.set)
+// NoteHoles stores a hole for each version whose shard is missing or damaged here, unless it has
+// one.
+func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
+	out, damaged := &applied{}, int64(0)
+	err := r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for _, l := range lost {
+			h, known, err := r.holeAt(tx, l)
+			if err != nil {
+				return err
+			}
+			if known || h.State == ShardNotAsked {
+				continue
+			}
+			if h.State == ShardDamaged {
+				damaged++
+			}
+			if err := r.putHole(tx, h.Set.Tx.Partition, h, out); err != nil {
+				return err
+			}
 		}
-		return err
-	})
-	if err != nil || version == 0 {
-		return err
-	}
-	return r.NoteHole(ctx, s.path, version, s.set)
-}
-
-// versionOfSet returns the version that has a share set, 0 if there is none. The
-// outcome of the set's transaction names it. Where that is no longer kept, all versions
-// of the secret are searched.
-func versionOfSet(tx store.Txn, path dsv.Path, set dsv.ShareSet) (uint64, error) {
-	status, err := meta.LookupTx(tx, set.Tx)
-	switch {
-	case err != nil:
-		return 0, err
-	case status.State == meta.TxForgotten:
-	case status.State == meta.TxCommitted && int(set.Op) < len(status.Results) && status.Results[set.Op].Key == path.Key:
-		return status.Results[set.Op].Version, nil
-	default:
-		return 0, nil
-	}
-	all, err := meta.History(tx, set.Tx.Partition, path)
-	for _, v := range all {
-		if v.ShareSet == set {
-			return v.Number, err
-		}
-	}
-	return 0, err
-}
-
-// NoteHole stores a hole if this node's shard of a version is missing or damaged and the
-// version still has that share set.
-func (r *Replica) NoteHole(ctx context.Context, path dsv.Path, version uint64, set dsv.ShareSet) error {
-	out := &applied{}
-	var reason HoleReason
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-		v, ok, err := meta.LookupVersion(tx, set.Tx.Partition, path, version)
-		if err != nil || !ok || v.Destroyed || v.ShareSet != set {
-			return err
-		}
-		if reason, err = r.auditVersion(tx, v); err != nil || reason == 0 {
-			return err
-		}
-		h := Hole{Path: path, Version: version, Set: set, Since: v.ShareSetE, Reason: reason}
-		return r.putHole(tx, set.Tx.Partition, h, out)
+		return nil
 	})
 	if err != nil {
 		return err
 	}
 	r.publish(out)
-	if reason == HoleDamaged {
-		r.stats.damaged.Add(out.delta.holes)
-	}
+	r.stats.damaged.Add(damaged)
 	return nil
+}
+
+// holeAt looks for this node's shard of a version. State is ShardNotAsked if it is good or not to
+// be here; else known tells whether the hole is stored.
+func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
+	p := r.PartitionOf(l.Path.NS)
+	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
+	if err != nil || !ok || v.Destroyed {
+		return h, false, err
+	}
+	state, b, err := r.ownShard(tx, v)
+	clear(b)
+	if err != nil || state != ShardMissing && state != ShardDamaged {
+		return h, false, err
+	}
+	row, err := tx.Get(holeKey(p, l.Path, l.Version))
+	if errors.Is(err, store.ErrNotFound) {
+		return Hole{Path: l.Path, Version: l.Version, Set: v.ShareSet, State: state, Due: time.Now()}, false, nil
+	}
+	if err != nil {
+		return h, false, err
+	}
+	h, err = decodeHole(holeKey(p, l.Path, l.Version), row)
+	return h, true, err
+}
+
+// DueHole returns the hole at a version, false if this node's shard is good, was never to be here,
+// or is not due to be made again.
+func (r *Replica) DueHole(l Lost) (h Hole, due bool, err error) {
+	err = r.View(func(tx store.Txn) (err error) {
+		h, _, err = r.holeAt(tx, l)
+		return err
+	})
+	return h, h.State != ShardNotAsked && !h.Due.After(time.Now()), err
 }
 
 // Holes returns one page of this node's holes in a partition, limit at most. after is

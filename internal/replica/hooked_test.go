@@ -1,12 +1,16 @@
 package replica_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -84,7 +88,6 @@ func TestAnswerIsNotTorn(t *testing.T) {
 		n.Applied(0, c.Begin("app", create("K", "v")).All())
 		h := c.Begin("app", update("K", "w"))
 		h.Stage(0, 1, 2, 3, 4)
-		n.Applied(0, h.Prepare())
 		c.CutLog(1)
 		off := h.Commit() // from here on every answer has to name it
 		once(&st.view, func() {
@@ -119,18 +122,96 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		if s := n.Rep.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Revoke(leave(), core.Coordinator, h.StageRequest(0).Incarnation, h.Tx)
+		_ = n.Rep.Revoke(leave(), core.Coordinator, h.Tx)
+		c.Settled(time.Minute)
 		quiet(t, n, 0, 0)
 
 		h = c.Begin("app", create("K", "v"))
-		h.Prepare()
 		h.Stage(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
 		_, _ = n.Rep.Stage(leave(), h.StageRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
-		_ = n.Rep.NoteHole(leave(), core.Path("app", "K"), 1, h.Set(0))
+		_ = n.Rep.NoteHoles(leave(), replica.Lost{Path: core.Path("app", "K"), Version: 1})
 		quiet(t, n, 1, 1)
+	})
+}
+
+// A revocation is on the disk before anybody is told of it: a node that loses its power and
+// starts without the log would take the token again.
+func TestRevocationIsDurable(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		st := hook(c.Nodes[0])
+		tokens := func(want int) {
+			t.Helper()
+			c.Eventually(time.Minute, func() error {
+				if n := c.Nodes[0].Rep.Book().Len(); n != want {
+					return fmt.Errorf("%d tokens", n)
+				}
+				return nil
+			})
+		}
+		_, id := c.Grant("gone", auth.Read, "")
+		tokens(3) // and the first two
+		var synced atomic.Bool
+		once(&st.commit, func() { synced.Store(true) })
+		c.RevokeToken(id)
+		tokens(2)
+		if !synced.Load() {
+			t.Error("the token is revoked and the disk does not know it")
+		}
+	})
+}
+
+// holeless is a store that has no room for the next rows of holes.
+type holeless struct {
+	store.Store
+	refuse atomic.Int64
+}
+
+func (h *holeless) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
+	tx, err := h.Store.Begin(ctx, m)
+	return &holelessTxn{tx, h}, err
+}
+
+type holelessTxn struct {
+	store.Txn
+	h *holeless
+}
+
+func (t *holelessTxn) Put(key, value []byte) error {
+	if bytes.HasPrefix(key, []byte("rh")) && t.h.refuse.Add(-1) >= 0 {
+		return store.ErrDiskFull
+	}
+	return t.Txn.Put(key, value)
+}
+
+// A check of the shards that fails is made again. A node whose check has not ended does not say
+// that it has all: another machine would be replaced then.
+func TestFailedAuditIsMadeAgain(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		h := c.Begin("app", create("K", "v"))
+		n.Applied(0, h.All())
+		n.Crash()
+		change(c, n, func(tx store.Txn) error {
+			_, err := tx.Delete(shardKey(h.Set(0)))
+			return err
+		})
+		st := &holeless{Store: n.Store}
+		st.refuse.Store(1)
+		n.Store = st
+		n.Start()
+		n.Ready()
+		c.Eventually(time.Minute, func() error {
+			if n.Rep.Whole() {
+				t.Fatal("it says that it has all its shards")
+			}
+			if n.Rep.Stats().Holes != 1 {
+				return errors.New("the lost shard is not noticed")
+			}
+			return nil
+		})
 	})
 }

@@ -1,12 +1,16 @@
 package replica
 
 import (
+	"cmp"
 	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"math"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -16,43 +20,62 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // reader is a replica of n1 that is handed its records instead of reading a log.
 type reader struct {
-	t    testing.TB
-	rep  *Replica
-	conf meta.Config
-	next map[dsv.Partition]int64
-	txs  uint64
+	t     testing.TB
+	rep   *Replica
+	conf  meta.Config
+	first *metapb.Record // CONFIG
+	key   ed25519.PrivateKey
+	next  map[dsv.Partition]int64
+	txs   uint64
+	at    int64 // what the broker says is the time, 0 for a good one
 }
 
 func newReader(t testing.TB) *reader {
 	r := &reader{t: t, next: map[dsv.Partition]int64{}, conf: meta.Config{
-		ClusterID: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}}
-	st := store.OpenMemory()
-	t.Cleanup(func() { _ = st.Close() })
-	var err error
-	r.rep, err = New(Config{Node: "n1", ClusterID: r.conf.ClusterID, Members: r.conf.Members, Quorum: r.conf.Q, Partitions: 1,
-		Store: st, Log: new(commitlog.Log), RowKey: dsv.SecretOf(make([]byte, 32)), Clean: true})
+		Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}}
+	seed := make([]byte, 32) // of all keys here but the stores'
+	key := ed25519.NewKeyFromSeed(seed)
+	r.key = key
+	public := []byte(key.Public().(ed25519.PublicKey))
+	r.conf.Operators, r.conf.MemberKeys = [][]byte{public}, [][]byte{public, public, public}
+	config, err := r.conf.Sign(key, meta.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.record(0, &metapb.Record{Body: &metapb.Record_Config{Config: r.conf.Record()}})
+	r.first = &metapb.Record{Body: &metapb.Record_Config{Config: config}}
+	st := store.OpenMemory()
+	t.Cleanup(func() { _ = st.Close() })
+	r.rep, err = New(Config{Node: "n1", ClusterID: r.conf.ClusterID, Quorum: r.conf.Q, Partitions: 1,
+		Store: st, Log: new(commitlog.Log), RowKey: dsv.SecretOf(make([]byte, 32)), MemberKey: dsv.SecretOf(seed), Clean: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.record(0, r.first)
 	for i, m := range r.conf.Members {
-		r.record(0, &metapb.Record{Body: &metapb.Record_Join{Join: &metapb.Join{Node: string(m), StoreId: storeOfRank(i)}}})
+		r.record(0, &metapb.Record{Body: &metapb.Record_Join{Join: meta.NewJoin(r.conf.ClusterID, 0, m, 1, storeOf(t, i), key)}})
 	}
 	return r
 }
 
-func storeOfRank(i int) []byte { return binary.BigEndian.AppendUint64(make([]byte, 8), uint64(i)+1) }
+func storeOf(t testing.TB, i int) proof.Store {
+	s, err := proof.NewStore(binary.BigEndian.AppendUint64(nil, uint64(i)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
 
 // bytes applies what lies in the log; an error would stop every node, for good.
 func (r *reader) bytes(p dsv.Partition, body []byte) error {
-	rec := commitlog.Record{Partition: p, Offset: r.next[p], AppendTime: 1_700_000_000_000_000 + r.next[p]*1000, Body: body}
+	rec := commitlog.Record{Partition: p, Offset: r.next[p], AppendTime: cmp.Or(r.at, 1_700_000_000_000_000+r.next[p]*1000), Body: body}
 	r.next[p]++
-	return r.rep.applySome(context.Background(), []entry{{rec, decode(rec)}})
+	return r.rep.applySome(context.Background(), []entry{r.rep.decode(rec)})
 }
 
 // record applies a record in a partition; one that is too long for the log is
@@ -130,46 +153,65 @@ func repeat(l protoreflect.List, n int) {
 	l.Truncate(min(n, l.Len()))
 }
 
-// transaction is a PREPARE of one operation under a new txid, and the COMMIT of it.
-func (r *reader) transaction(kind metapb.OpKind) (prepare, commit *metapb.Record) {
+// transaction is the COMMIT of one operation under a new txid. seal puts the PREPARE into it,
+// which a test can change before.
+func (r *reader) transaction(kind metapb.OpKind) (p *metapb.Prepare, c *metapb.Commit, seal func() *metapb.Record) {
 	ns, err := dsv.ParseNamespace("app")
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	r.txs++
-	id := dsv.NewTxID(0, r.rep.Head(0).E).Bytes()
+	preimage := binary.BigEndian.AppendUint64(make([]byte, 24), r.txs)
 	op := &metapb.Op{Key: "K", Kind: kind}
 	switch kind {
 	case metapb.OpKind_DESTROY:
 		op.Versions = []uint64{1}
-	case metapb.OpKind_REPAIR:
-		op.RepairVersion, op.FromShareSet = 1, make([]byte, dsv.ShareSetSize)
+	case metapb.OpKind_KEEP:
+		op.KeptVersion, op.Asked = 1, metapb.OpKind_PUT
 	}
-	if kind <= metapb.OpKind_PUT || kind == metapb.OpKind_REPAIR {
+	if meta.HasShards(kind) {
 		op.Digests, op.PaddedSize = [][]byte{make([]byte, 32), make([]byte, 32), make([]byte, 32)}, 64
 	}
-	p := &metapb.Prepare{Txid: id, Coordinator: "n1", TtlUs: dsv.DefaultTTLMicros, Namespace: ns.String(), Ops: []*metapb.Op{op},
-		K: 2, N: 3, W: 3, RequestedAtUs: 1, Caller: "c", RequestId: "r", IdempotencyKey: fmt.Sprint("i", r.txs)}
-	c := &metapb.Commit{Txid: id}
+	p = &metapb.Prepare{Txid: dsv.TxIDOf(0, r.rep.Head(0).E, "n1", preimage).Bytes(), Coordinator: "n1", Namespace: ns.String(), Ops: []*metapb.Op{op},
+		RequestedAtUs: 1, Caller: "c", RequestId: "r", IdempotencyKey: fmt.Sprint("i", r.txs), Epoch: 1}
+	c = &metapb.Commit{Preimage: preimage}
+	var keys []proof.Store // of the holders
 	for rank, h := range r.conf.Holders(ns) {
-		p.Holders = append(p.Holders, string(h))
-		c.Acks = append(c.Acks, &metapb.Ack{Holder: uint32(rank), StoreId: storeOfRank(int(h[1] - '1'))})
+		c.Acks = append(c.Acks, &metapb.Ack{Holder: uint32(rank)})
+		keys = append(keys, storeOf(r.t, int(h[1]-'1')))
 	}
-	return &metapb.Record{Body: &metapb.Record_Prepare{Prepare: p}}, &metapb.Record{Body: &metapb.Record_Commit{Commit: c}}
+	return p, c, func() *metapb.Record {
+		if c.Prepare == nil {
+			c.Prepare, _ = proto.Marshal(p)
+			for i, a := range c.Acks[:min(len(c.Acks), len(keys))] {
+				if len(a.GetStoreId()) == 0 {
+					proto.Merge(a, meta.Acknowledge(r.conf.ClusterID, keys[i], sha256.Sum256(c.Prepare))[0])
+				}
+			}
+		}
+		return &metapb.Record{Body: &metapb.Record_Commit{Commit: c}}
+	}
 }
 
-func tokenSetting(t testing.TB) *metapb.Setting {
-	tok := auth.NewToken()
-	every, err := auth.ParsePrefix("")
+// founder signs the settings of these tests. Its own is the first.
+var founder = auth.NewToken()
+
+func (r *reader) tokenSetting() *metapb.Setting {
+	s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "n", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}, Life: time.Hour})
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	g := auth.Grant{ID: tok.ID, Name: "n", Hash: tok.Hash(), Verbs: auth.AllVerbs, Prefixes: []auth.Prefix{every}, CreatedBy: "c", CreatedMicros: 1, ExpiresMicros: 2}
-	value, err := proto.Marshal(g.ToProto())
+	founder.Sign(r.conf.ClusterID, s)
+	return s
+}
+
+func (r *reader) founding() *metapb.Record {
+	s, err := auth.Issue(founder, auth.Request{Name: "n", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
 	if err != nil {
-		t.Fatal(err)
+		r.t.Fatal(err)
 	}
-	return &metapb.Setting{Type: TokenType, Id: tok.ID, Value: value, Author: "a"}
+	founder.Sign(r.conf.ClusterID, s)
+	return &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}
 }
 
 // Whatever a record says, it is applied: an error would stop every node at it, and
@@ -185,55 +227,57 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 	setting := func(s *metapb.Setting) *metapb.Record {
 		return &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}
 	}
-	for _, m := range mutations(tokenSetting(t).ProtoReflect()) {
-		made := tokenSetting(t)
+	must("the first token", r.record(commitlog.Control, r.founding()))
+	for _, m := range mutations(r.tokenSetting().ProtoReflect()) {
+		made := r.tokenSetting()
 		must("setting", r.record(commitlog.Control, setting(made)))
-		for _, s := range []*metapb.Setting{tokenSetting(t), {Type: TokenType, Id: made.Id, Author: "a"}} {
+		for _, s := range []*metapb.Setting{r.tokenSetting(), auth.Revocation(made.Id)} {
+			m.do(s.ProtoReflect())
+			founder.Sign(r.conf.ClusterID, s)
+			must("signed setting, "+m.name, r.record(commitlog.Control, setting(s)))
 			m.do(s.ProtoReflect())
 			must("setting, "+m.name, r.record(commitlog.Control, setting(s)))
 			must("setting in a partition, "+m.name, r.record(0, setting(s)))
 		}
 	}
 	var token metapb.Token
-	must("token", proto.Unmarshal(tokenSetting(t).Value, &token))
+	must("token", proto.Unmarshal(r.tokenSetting().Value, &token))
 	for _, m := range mutations(token.ProtoReflect()) {
 		changed := proto.CloneOf(&token)
 		m.do(changed.ProtoReflect())
 		value, err := proto.Marshal(changed)
 		must("token", err)
-		must("token, "+m.name, r.record(commitlog.Control, setting(&metapb.Setting{Type: TokenType, Id: changed.Id, Value: value})))
+		s := &metapb.Setting{Type: auth.TokenType, Id: changed.Id, Revision: 1, Value: value}
+		founder.Sign(r.conf.ClusterID, s)
+		must("token, "+m.name, r.record(commitlog.Control, setting(s)))
 	}
-	for kind := metapb.OpKind_CREATE; kind <= metapb.OpKind_REPAIR; kind++ {
-		p, c := r.transaction(kind)
+	for _, r.at = range []int64{math.MinInt64, -1, math.MaxInt64} {
+		must(fmt.Sprint("setting at ", r.at), r.record(commitlog.Control, setting(r.tokenSetting())))
+	}
+	r.at = 0
+	for kind := metapb.OpKind_CREATE; kind <= metapb.OpKind_KEEP; kind++ {
+		p, _, seal := r.transaction(kind)
 		for _, m := range mutations(p.ProtoReflect()) {
-			what := fmt.Sprint(kind, ", ", m.name)
-			p, c := r.transaction(kind)
+			p, _, seal := r.transaction(kind)
 			m.do(p.ProtoReflect())
-			must("PREPARE of "+what, r.record(0, p))
-			must("COMMIT of "+what, r.record(0, c))
-			must("PREPARE in the control topic, "+what, r.record(commitlog.Control, p))
+			what := fmt.Sprint("COMMIT of ", kind, ", ", m.name)
+			must(what, r.record(0, seal()))
+			must(what+", in the control topic", r.record(commitlog.Control, seal()))
 		}
-		for _, m := range mutations(c.ProtoReflect()) {
-			p, c := r.transaction(kind)
+		for _, m := range mutations(seal().GetCommit().ProtoReflect()) {
+			_, c, seal := r.transaction(kind)
+			seal()
 			m.do(c.ProtoReflect())
-			must("PREPARE", r.record(0, p))
-			must(fmt.Sprint("COMMIT of ", kind, ", ", m.name), r.record(0, c))
+			must(fmt.Sprint("COMMIT of ", kind, ", ", m.name), r.record(0, seal()))
 		}
 	}
 	for _, base := range []*metapb.Record{
-		{Body: &metapb.Record_Abort{Abort: &metapb.Abort{Reason: metapb.AbortReason_UNCHANGED, UnchangedVersion: 1}}},
-		{Body: &metapb.Record_Join{Join: &metapb.Join{Node: "n2", StoreId: storeOfRank(7), Replaces: storeOfRank(1)}}},
-		{Body: &metapb.Record_Config{Config: r.conf.Record()}},
-		{Body: &metapb.Record_Checkpoint{Checkpoint: &metapb.Checkpoint{Digest: make([]byte, 32)}}},
+		{Body: &metapb.Record_Join{Join: meta.NewJoin(r.conf.ClusterID, 0, "n2", 2, storeOf(t, 7), r.key)}},
+		r.first,
 		{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}},
 	} {
 		for _, m := range mutations(base.ProtoReflect()) {
 			rec := proto.CloneOf(base)
-			if a := rec.GetAbort(); a != nil {
-				p, c := r.transaction(metapb.OpKind_PUT)
-				must("PREPARE", r.record(0, p))
-				a.Txid = c.GetCommit().GetTxid()
-			}
 			m.do(rec.ProtoReflect())
 			must(fmt.Sprintf("%T, %s", rec.Body, m.name), r.record(0, rec))
 		}
@@ -246,17 +290,15 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 // FuzzApply: no bytes in the log are an error of applying them.
 func FuzzApply(f *testing.F) {
 	r := newReader(f)
-	for kind := metapb.OpKind_CREATE; kind <= metapb.OpKind_REPAIR; kind++ {
-		p, c := r.transaction(kind)
-		for _, rec := range []*metapb.Record{p, c} {
-			b, err := meta.Encode(rec)
-			if err != nil {
-				f.Fatal(err)
-			}
-			f.Add(b, b)
+	for kind := metapb.OpKind_CREATE; kind <= metapb.OpKind_KEEP; kind++ {
+		_, _, seal := r.transaction(kind)
+		b, err := meta.Encode(seal())
+		if err != nil {
+			f.Fatal(err)
 		}
+		f.Add(b, b)
 	}
-	for _, s := range []*metapb.Setting{tokenSetting(f), {Type: TokenType, Id: "0123456789abcdef"}} {
+	for _, s := range []*metapb.Setting{r.tokenSetting(), auth.Revocation("0123456789abcdef")} {
 		b, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
 		if err != nil {
 			f.Fatal(err)
@@ -272,4 +314,17 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 	})
+}
+
+// What only a later version understands is void until an operator allows it, also for those who know it.
+func TestSettingOfAHigherLevel(t *testing.T) {
+	for version, want := range map[uint32]int{1: 1, meta.Level + 1: 0} {
+		r := newReader(t)
+		rec := r.founding()
+		rec.Version = version
+		e := entry{Record: commitlog.Record{Partition: commitlog.Control, AppendTime: 1_700_000_000_000_000}, m: rec}
+		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || r.rep.Book().Len() != want {
+			t.Errorf("version %d: %d tokens, %v", version, r.rep.Book().Len(), err)
+		}
+	}
 }

@@ -18,7 +18,7 @@ import (
 type stagedIndex struct {
 	mu     sync.Mutex
 	txs    map[dsv.TxID]*stagedEntry
-	byPath map[dsv.Path][]dsv.TxID // repairs left out: they change no value
+	byPath map[dsv.Path][]dsv.TxID // without those that change no value
 }
 
 type stagedEntry struct {
@@ -34,7 +34,7 @@ func newStagedIndex() *stagedIndex {
 func (x *stagedIndex) begin(t dsv.TxID, ns dsv.Namespace, ops []stagedOp) {
 	e := &stagedEntry{writing: true}
 	for _, o := range ops {
-		if o.kind != metapb.OpKind_REPAIR {
+		if o.kind != metapb.OpKind_KEEP {
 			e.paths = append(e.paths, dsv.Path{NS: ns, Key: o.key})
 		}
 	}
@@ -96,11 +96,24 @@ func (x *stagedIndex) empty() bool {
 	return len(x.txs) == 0
 }
 
-// of returns the transactions that are staged for a key.
+// of returns transactions that are staged for a key, or for a namespace if p has no key:
+// all, or MaxStaged of them.
 func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.Clone(x.byPath[p])
+	if !p.Key.IsZero() {
+		list := x.byPath[p]
+		return slices.Clone(list[:min(len(list), MaxStaged)])
+	}
+	var out []dsv.TxID
+	for t, e := range x.txs {
+		if len(e.paths) > 0 && e.paths[0].NS == p.NS { // all its paths are in one namespace
+			if out = append(out, t); len(out) == MaxStaged {
+				break
+			}
+		}
+	}
+	return out
 }
 
 // older returns up to limit transactions with an earlier T0 than t0, without those

@@ -1,78 +1,151 @@
 package replica
 
 import (
+	"bytes"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
-// openStoreID reads the id of the store. The store gets a new id if it has none, if the
-// last close was not clean, or if another process ran as this node meanwhile.
-func (r *Replica) openStoreID() error {
+// openStoreKeys reads the keys of the store. It gets new ones, and so a new id, if it has none,
+// if the last close was not clean, or if another store of this node took its place. Behind them
+// stay those that may still be in force: with them this node proves who it is to others that
+// have not read its JOIN.
+func (r *Replica) openStoreKeys() error {
 	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		id, err := tx.Get(storeIDKey)
-		switch {
-		case err == nil && len(id) == len(r.storeID) && r.cfg.Clean:
-			copy(r.storeID[:], id)
-			replaced, err := r.wasReplaced(tx)
-			if err != nil || !replaced {
-				return err
-			}
-			r.cfg.Clean = false
-		case err != nil && !errors.Is(err, store.ErrNotFound):
+		seeds, err1 := valueOf(tx, storeSeedKey)
+		home, err2 := valueOf(tx, homeKey)
+		elsewhere, err3 := valueOf(tx, elsewhereKey)
+		unchecked, err4 := valueOf(tx, uncheckedKey)
+		if err := errors.Join(err1, err2, err3, err4, r.compareKeys(tx)); err != nil {
 			return err
 		}
-		r.storeID = dsv.NewStoreID()
-		return tx.Put(storeIDKey, r.storeID[:])
+		r.cfg.Clean = r.cfg.Clean && (seeds == nil || len(seeds) > 0) && unchecked == nil
+		if string(home) != r.cfg.Home {
+			if !r.cfg.Clean {
+				elsewhere = seeds
+			}
+			if err := errors.Join(tx.Put(homeKey, []byte(r.cfg.Home)), tx.Put(elsewhereKey, elsewhere)); err != nil {
+				return err
+			}
+		}
+		if len(seeds) == 0 || !r.cfg.Clean {
+			var err error
+			if seeds, err = r.renewSeeds(tx, seeds); err == nil && !r.cfg.Clean {
+				err = tx.Put(uncheckedKey, nil)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		for seed := range slices.Chunk(seeds, proof.SeedSize) {
+			s, err := proof.NewStore(seed)
+			if err != nil {
+				return err
+			}
+			r.former = append(r.former, s)
+			if !bytes.Contains(elsewhere, seed) {
+				r.alone = append(r.alone, s)
+			}
+		}
+		r.keys, r.former = r.former[0], r.former[1:]
+		return nil
 	})
 }
 
-func (r *Replica) wasReplaced(tx store.Txn) (bool, error) {
+// valueOf returns the value of a row, nil if there is none.
+func valueOf(tx store.Txn, key []byte) ([]byte, error) {
+	value, err := tx.Get(key)
+	if errors.Is(err, store.ErrNotFound) {
+		err = nil
+	}
+	return value, err
+}
+
+// maxSeeds is how many stores of this node are remembered.
+const maxSeeds = 4
+
+// renewSeeds draws a new seed. Behind it come those in force, and then the newest others.
+func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
+	current := map[dsv.StoreID]bool{}
 	for _, p := range r.parts {
-		if yes, err := meta.Replaced(tx, p.id, r.storeID); err != nil || yes {
-			return yes, err
+		stores, err := meta.Stores(tx, p.id)
+		if err != nil {
+			return nil, err
+		}
+		current[stores[r.cfg.Node].ID] = true
+	}
+	fresh := make([]byte, proof.SeedSize)
+	_, _ = rand.Read(fresh)
+	var inForce, others []byte
+	for seed := range slices.Chunk(old, proof.SeedSize) {
+		s, err := proof.NewStore(seed)
+		if err != nil {
+			return nil, err
+		}
+		if current[s.ID] {
+			inForce = append(inForce, seed...)
+		} else {
+			others = append(others, seed...)
 		}
 	}
-	return false, nil
+	seeds := slices.Concat(fresh, inForce, others)
+	seeds = seeds[:min(len(seeds), maxSeeds*proof.SeedSize)]
+	return seeds, tx.Put(storeSeedKey, seeds)
 }
 
 // joined reports whether this store is the current one of this node in a partition.
-func (r *Replica) joined(p dsv.Partition) bool { return r.CurrentStore(p, r.cfg.Node, r.storeID) }
+func (r *Replica) joined(p dsv.Partition) bool { return r.CurrentStore(p, r.cfg.Node, r.keys.ID) }
 
 // joinEvery is how often joinLoop looks at the partitions.
 const joinEvery = 200 * time.Millisecond
 
 // joinLoop makes this store the current one of this node in every partition. For that it
-// applies the log to its end and appends a JOIN that names the store id before. If another
-// JOIN came first, this one is void, and it appends a new one.
+// applies the log to its end and appends a JOIN with the next number. If another JOIN came
+// first, this one is void, and it appends a new one.
 func (r *Replica) joinLoop(ctx context.Context) {
 	tick := time.NewTicker(joinEvery)
 	defer tick.Stop()
-	sent := map[dsv.Partition]int64{} // applied offset at which a JOIN was sent
 	ends := map[dsv.Partition]int64{}
 	for {
 		missing := 0
-		for _, p := range r.parts {
-			if r.joined(p.id) || p.diverged.Load() != nil {
+		for _, p := range r.all() {
+			joined := p == r.control || r.joined(p.id)
+			if joined && p.complete.Load() || p.diverged.Load() != nil {
 				continue
 			}
 			missing++
-			r.joinOne(ctx, p, sent, ends)
-		}
-		if !r.control.complete.Load() && r.control.diverged.Load() == nil {
-			missing++
-			if r.caughtUp(ctx, r.control, ends) {
-				r.control.complete.Store(true)
+			if !r.caughtUp(ctx, p, ends) || !r.isMember(p) {
+				continue
+			}
+			if conf := p.conf.Load(); conf != nil {
+				if err := r.checkMemberKey(*conf); err != nil {
+					r.fail(err)
+					return
+				}
+			}
+			p.complete.Store(true)
+			if !joined {
+				r.joinOne(p)
 			}
 		}
 		if missing == 0 {
+			if r.stats.holes.Load() == 0 { // of a new cluster; else repair knows when
+				_ = r.EndFilling()
+			}
 			return
 		}
 		select {
@@ -84,11 +157,12 @@ func (r *Replica) joinLoop(ctx context.Context) {
 }
 
 // caughtUp reports whether a partition is applied up to the end that the log had at the
-// first call.
+// first call. It never is if the log has lost some of that: whoever wrote to it then could hide the loss.
 func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
 	if _, ok := ends[p.id]; !ok {
+		applied := p.headNow().Offset
 		end, err := r.cfg.Log.EndOffset(ctx, p.id)
-		if err != nil {
+		if err != nil || end <= applied {
 			return false
 		}
 		ends[p.id] = end
@@ -96,33 +170,38 @@ func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]
 	return p.headNow().Offset >= ends[p.id]-1
 }
 
-func (r *Replica) joinOne(ctx context.Context, p *part, sent, ends map[dsv.Partition]int64) {
-	if !r.caughtUp(ctx, p, ends) || p.conf.Load() == nil {
+func (r *Replica) joinOne(p *part) {
+	if p.conf.Load() == nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() {
+		return // or the last JOIN is still to be applied
+	}
+	before := (*p.stores.Load())[r.cfg.Node]
+	if !r.mayFollow(before) {
 		return
 	}
-	applied := p.headNow().Offset
-	if at, ok := sent[p.id]; ok && applied <= at && !p.joinLost.Swap(false) {
-		return // the last JOIN may still arrive
-	}
-	var replaces []byte
-	if id, ok := (*p.stores.Load())[r.cfg.Node]; ok {
-		replaces = id[:]
-	}
-	rec := &metapb.Record{Version: 1, Body: &metapb.Record_Join{Join: &metapb.Join{
-		Node: string(r.cfg.Node), StoreId: r.storeID[:], Replaces: replaces,
-	}}}
-	err := r.append(p.id, rec, func(_ int64, err error) {
-		if err != nil {
-			p.joinLost.Store(true)
+	join := meta.NewJoin(r.cfg.ClusterID, p.id, r.cfg.Node, before.Number+1, r.keys, r.member)
+	for _, s := range r.alone {
+		if s.ID == before.ID {
+			meta.GoOn(r.cfg.ClusterID, p.id, join, s)
 		}
+	}
+	p.joinAt.Store(math.MaxInt64) // until the log has answered
+	err := r.Append(p.id, &metapb.Record{Body: &metapb.Record_Join{Join: join}}, func(at int64, err error) {
+		if err != nil { // it may be in the log all the same, and then one of the two is void
+			at = 0
+		}
+		p.joinAt.Store(at)
 	})
-	if err == nil {
-		sent[p.id] = applied
+	if err != nil {
+		p.joinAt.Store(0)
 	}
 }
 
-// append encodes a record and appends it to the log.
-func (r *Replica) append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
+// Append encodes a record and hands it to the log. If done is not nil, it is called once the log
+// has answered.
+func (r *Replica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
+	if r.Ended(p) {
+		return ErrEnded
+	}
 	body, err := meta.Encode(rec)
 	if err != nil {
 		return err
@@ -130,41 +209,55 @@ func (r *Replica) append(p dsv.Partition, rec *metapb.Record, done func(int64, e
 	return r.cfg.Log.Append(p, body, done)
 }
 
-// Ready returns nil when this node has all that it needs: this store has joined every
-// partition and the settings are read. Until then the error says what is missing.
+// Reading reports whether the log gives this node records that were in it before the start.
+func (r *Replica) Reading() bool {
+	return slices.ContainsFunc(r.all(), func(p *part) bool { return !p.complete.Load() && !r.cfg.Log.Silent(p.id) })
+}
+
+// Ready returns nil when this node has all that it needs: it has read the log, and this store has
+// joined every partition that has not stopped. Until then the error says what is missing.
 func (r *Replica) Ready() error {
 	if err := r.Readable(); err != nil {
 		return err
 	}
 	join := 0
 	for _, p := range r.parts {
-		if !r.joined(p.id) {
+		if p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) {
 			join++
 		}
 	}
 	switch {
+	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
+		return errStranger
 	case join > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet", join, len(r.parts))
-	case !r.control.complete.Load():
+	case !r.control.complete.Load() && r.control.diverged.Load() == nil:
 		return errors.New("reading the settings from the log")
 	}
 	return nil
 }
 
 // Readable returns nil when this node can answer reads from what it has applied, even if it
-// cannot follow the log now: it knows each partition's configuration and some tokens, and no
-// partition has stopped.
+// cannot follow the log now: it knows some tokens, and the configuration of each partition that
+// has not stopped. One of those is enough.
 func (r *Replica) Readable() error {
-	if err := r.Sound(); err != nil {
+	if err := r.Err(); err != nil {
 		return err
 	}
-	conf := 0
+	if r.Waits() {
+		return errors.New(EmptyDisk(r.cfg.Quorum.K, r.cfg.Node))
+	}
+	conf, stopped := 0, 0
 	for _, p := range r.parts {
-		if p.conf.Load() == nil {
+		if p.diverged.Load() != nil {
+			stopped++
+		} else if p.conf.Load() == nil {
 			conf++
 		}
 	}
 	switch {
+	case stopped == len(r.parts):
+		return r.Sound()
 	case conf > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions have no configuration yet; if this does not change, run dsvctl init", conf, len(r.parts))
 	case r.Book().Len() == 0:
@@ -173,21 +266,24 @@ func (r *Replica) Readable() error {
 	return nil
 }
 
-// Sound returns why this node has stopped, or has stopped to follow a partition for good, nil
-// if neither is so.
+// Sound returns an error if partitions have stopped for good, or the settings: the log does not
+// have any more what this node has applied of them.
 func (r *Replica) Sound() error {
-	if err := r.Err(); err != nil {
-		return err
-	}
-	for _, p := range r.parts {
+	var stopped []string
+	why := ""
+	for _, p := range r.all() {
 		if d := p.diverged.Load(); d != nil {
-			return fmt.Errorf("the log of partition %d no longer matches what this node has applied: %s", p.id, *d)
+			name := fmt.Sprintf("partition %d", p.id)
+			if p == r.control {
+				name = "the settings, so no token can be made or revoked"
+			}
+			stopped, why = append(stopped, name), *d
 		}
 	}
-	if d := r.control.diverged.Load(); d != nil {
-		return fmt.Errorf("the log of the settings no longer matches what this node has applied: %s", *d)
+	if len(stopped) == 0 {
+		return nil
 	}
-	return nil
+	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s). Everything else goes on. `dsvctl log rebuild --close` makes the log anew", strings.Join(stopped, ", "), why)
 }
 
 // Diverged returns why a partition has stopped, "" if it has not.
@@ -198,24 +294,77 @@ func (r *Replica) Diverged(p dsv.Partition) string {
 	return ""
 }
 
+// Damaged reports whether the log has lost records of a partition that this node has applied.
+func (r *Replica) Damaged(p dsv.Partition) bool {
+	d := r.part(p).diverged.Load()
+	return d != nil && d != &lostElsewhere && d != &trimmed
+}
+
+var (
+	// lostElsewhere stops a partition that this node reads without a fault.
+	lostElsewhere = "other nodes have applied records that the log has lost"
+	// trimmed stops one where this node was behind, and knows nothing that the log has lost.
+	trimmed = "the log begins behind what this node has; if it has a state there, this node takes that by itself"
+)
+
 // Judging returns an error if this node may not check tokens: its copy of the settings has
-// stopped, or is older than that of another node and the log was not read to its end since the
-// start. A token that was revoked would be valid here.
+// stopped while k others read on, or is older than those of k others. A token that was revoked would be
+// valid here. Where all copies have stopped, none can be revoked, and the cluster goes on.
 func (r *Replica) Judging() error {
-	if d := r.Diverged(commitlog.Control); d != "" {
+	b := r.behind.Load()
+	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
 	}
-	if r.heard.Load() > r.Book().Revision() && !r.control.complete.Load() {
+	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-			Detail: "the tokens have changed while this node was off, and the log does not answer, from which it would learn them; use another node"}
+			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
 	}
 	return nil
 }
 
-// HeardOf notes the revision of the settings that another node has.
-func (r *Replica) HeardOf(revision uint64) {
-	for old := r.heard.Load(); revision > old && !r.heard.CompareAndSwap(old, revision); old = r.heard.Load() {
+// maxBehind is how long a node that has read the log once may be behind others in the settings.
+const maxBehind = 5 * time.Second
+
+// behind says how many others read on in the settings, which revision others have, and since when this
+// node has lacked what they have.
+type behind struct {
+	readOn   int
+	revision uint64
+	since    time.Time
+}
+
+// HeardOf takes what other nodes say of their copies now. What fewer than k of them say does not count:
+// these could lie, to keep this node from serving. If k call a partition Damaged, nobody can write there, and
+// what this node reads is not the newest state. What it wrote would hide the loss from the others.
+func (r *Replica) HeardOf(said []*wire.Info) {
+	var revisions []uint64
+	readOn, lost := 0, make([]int, len(r.parts))
+	for _, i := range said {
+		revisions = append(revisions, i.GetSettings())
+		if !i.GetSettingsStopped() {
+			readOn++
+		}
+		for p, at := range i.GetPositions()[:min(len(lost), len(i.GetPositions()))] {
+			if at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) { // not of the log before
+				lost[p]++
+			}
+		}
 	}
+	for p, nodes := range lost {
+		if nodes >= r.cfg.Quorum.K && r.parts[p].diverged.CompareAndSwap(nil, &lostElsewhere) {
+			r.leaveEnded()
+			r.cfg.Logger.Error("this node was behind when the log lost records: the partition stops", "partition", p)
+		}
+	}
+	slices.Sort(revisions)
+	b := behind{readOn: readOn, since: time.Now()}
+	if k := r.cfg.Quorum.K; len(revisions) >= k {
+		b.revision = revisions[len(revisions)-k]
+	}
+	if old := r.behind.Load(); old != nil && old.revision > r.Book().Revision() {
+		b.revision, b.since = max(b.revision, old.revision), old.since
+	}
+	r.behind.Store(&b)
 }
 
 // UnknownToken returns an error if a token that this node does not know may be a new one: it
@@ -234,7 +383,7 @@ func (r *Replica) Usable(p dsv.Partition) error {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node has stopped", Err: err}
 	}
 	if d := r.Diverged(p); d != "" {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the data no longer matches the log: " + d}
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the part of the log that this namespace lies in is damaged (" + d + "); `dsvctl status` says what to do"}
 	}
 	return nil
 }

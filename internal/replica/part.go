@@ -15,11 +15,16 @@ import (
 type part struct {
 	id       dsv.Partition
 	conf     atomic.Pointer[meta.Config]
-	stores   atomic.Pointer[map[dsv.NodeID]dsv.StoreID]
-	complete atomic.Bool // applied up to the end that the log had at the start; of the control topic only
+	stores   atomic.Pointer[map[dsv.NodeID]meta.Store]
+	before   atomic.Pointer[dsv.StoreID] // this node's store before this one
+	replaced atomic.Bool                 // another store took the place of this one
+	known    atomic.Int64                // all changes of owners up to this place are known
+	marked   atomic.Bool                 // a checkpoint is being made here
+	complete atomic.Bool                 // applied up to the end that the log had at the start
 	diverged atomic.Pointer[string]
-	joinLost atomic.Bool // the last JOIN of this process may not be in the log
-	synced   atomic.Bool // SyncClock has applied what was in the log at the start
+	joinAt   atomic.Int64 // offset of the last JOIN of this process, 0 if it is not in the log
+	walk     atomic.Bool  // this node has got a rank here, and not looked yet which shards it lacks
+	synced   atomic.Bool  // SyncClock has applied what was in the log at the start
 
 	barMu   sync.Mutex
 	barBusy bool     // a barrier is under way

@@ -2,40 +2,54 @@ package replica
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Config of a replica. Everything but Logger is required.
+// Config of a replica. Everything but Logger and Home is required.
 type Config struct {
 	Node       dsv.NodeID
 	ClusterID  string
-	Members    []dsv.NodeID
 	Quorum     dsv.Quorum
 	Partitions int
 	Store      store.Store
 	Log        *commitlog.Log
 	RowKey     dsv.Secret // 32 bytes, derived from the node's root key
+	MemberKey  dsv.Secret // seed of the key that CONFIG has for this node, 32 bytes
 	// Clean means that the store is new or was closed cleanly. If not, it gets a new id
 	// and all its rows are checked.
 	Clean bool
+	// Home tells where the store lies. With another one than before, and not Clean, a process may still
+	// have the directory that this one was copied from.
+	Home string
 	// Checked is called when that is done. Until then the store must not pass for Clean, however
 	// often it is opened and closed. nil: nobody has to know.
 	Checked func()
+	// Changed is called with each newer CONFIG, first of all with the one that the store has. It must
+	// not block. nil: nobody has to know.
+	Changed func(meta.Config)
 	// Room returns whether new writes may begin: the disk has space for what comes until they
 	// end. nil: always.
-	Room        func() bool
+	Room func() bool
+	// Filled returns the other members that have their shards, as far as this node hears. See EmptyDisk.
+	// nil: it takes no notice of them.
+	Filled      func() []dsv.NodeID
 	Incarnation dsv.Incarnation
 	StagedBytes int64 // the most bytes of staged shards; more are refused
-	Logger      *slog.Logger
+	// KeepLog is how long records stay in the log at least; 0: nobody deletes any.
+	KeepLog time.Duration
+	Logger  *slog.Logger
 }
 
 // Replica is one node's copy of the cluster's data.
@@ -47,24 +61,39 @@ type Replica struct {
 	parts      []*part
 	control    *part
 	book       atomic.Pointer[auth.Book]
-	heard      atomic.Uint64 // the newest revision of the settings that another node told of
-	storeID    dsv.StoreID
+	behind     atomic.Pointer[behind]
+	keys       proof.Store   // of this store
+	former     []proof.Store // earlier ones, which may still be in force at others
+	alone      []proof.Store // keys, and those of former that no other process can have
+	member     ed25519.PrivateKey
+	signer     signer
+	roots      roots
 	stats      counters
+	summing    sync.Mutex // one state of a partition
+	mayNotTrim atomic.Pointer[string]
 	placements placements
 	changes    changes
 	audits     chan struct{} // closed when the audit after an unclean close is done
+	filled     atomic.Bool   // this store had all its shards once
+	waits      atomic.Bool   // see EmptyDisk
+	rekeyed    bool          // the node has another member key than when this directory was new
+	told       uint64        // the epoch that Config.Changed has heard of
+	clearing   atomic.Bool   // there may be work for clearDestroyed
 
 	tasks   *Tasks
-	missing chan missingShard // to be checked by missingLoop
-	failed  chan struct{}     // closed when the replica cannot go on
-	done    chan struct{}     // closed when the replica has failed or is closed
+	owners  chan struct{} // has one element after a change of owners
+	missing chan Lost     // to be noted by missingLoop
+	helping sync.Map      // by member: a chan struct{} that is full while Help is at work for it
+	failed  chan struct{} // closed when the replica cannot go on
+	done    chan struct{} // closed when the replica has failed or is closed
 	fatal   atomic.Pointer[error]
 	stuck   atomic.Pointer[error] // why no record is applied for now
 	stopped sync.Once
 }
 
 type counters struct {
-	shards, holes, staged, stagedBytes, damaged atomic.Int64
+	shards, holes, staged, damaged atomic.Int64
+	stagedBytes                    quota
 }
 
 // New reads the state from the store. After an unclean close it checks all metadata, and
@@ -73,8 +102,8 @@ func New(cfg Config) (*Replica, error) {
 	if err := cfg.Quorum.Validate(); err != nil {
 		return nil, err
 	}
-	if cfg.RowKey.Len() != 32 {
-		return nil, errors.New("replica: the row key must have 32 bytes")
+	if cfg.RowKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
+		return nil, errors.New("replica: the row key and the member key must have 32 bytes")
 	}
 	if cfg.Partitions < 1 || cfg.Partitions >= int(commitlog.Control) {
 		return nil, dsv.Invalid("log.partitions", "must be 1 to 65534")
@@ -84,6 +113,7 @@ func New(cfg Config) (*Replica, error) {
 	}
 	r := &Replica{
 		cfg:    cfg,
+		member: ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
 		latch:  newLatches(),
 		wait:   newWaiters(),
@@ -92,15 +122,18 @@ func New(cfg Config) (*Replica, error) {
 		audits: make(chan struct{}),
 
 		tasks:   NewTasks(),
-		missing: make(chan missingShard, maxMissing),
+		owners:  make(chan struct{}, 1),
+		missing: make(chan Lost, maxMissing),
 	}
 	for p := range cfg.Partitions {
 		r.parts = append(r.parts, &part{id: dsv.Partition(p), index: newStagedIndex()})
 	}
 	r.control = &part{id: commitlog.Control}
-	if err := r.openStoreID(); err != nil {
+	r.clearing.Store(true)
+	if err := r.openStoreKeys(); err != nil {
 		return nil, err
 	}
+	r.signer.cluster, r.signer.keys, r.roots.cluster = cfg.ClusterID, r.keys, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {
 			return nil, err
@@ -109,17 +142,13 @@ func New(cfg Config) (*Replica, error) {
 	if err := r.View(r.load); err != nil {
 		return nil, err
 	}
+	r.tellMembers()
 	return r, nil
 }
 
 // load reads into memory what is needed often: positions, clocks, settings and counters.
 func (r *Replica) load(tx store.Txn) error {
-	for _, p := range r.parts {
-		h, err := meta.ReadHead(tx, p.id)
-		if err != nil {
-			return err
-		}
-		p.setHead(h)
+	for _, p := range r.all() {
 		conf, ok, err := meta.ReadConfig(tx, p.id)
 		if err != nil {
 			return err
@@ -130,11 +159,21 @@ func (r *Replica) load(tx store.Txn) error {
 			}
 			p.conf.Store(&conf)
 		}
-		if err := r.loadStores(tx, p.id); err != nil {
+	}
+	for _, p := range r.parts {
+		h, err := meta.ReadHead(tx, p.id)
+		if err != nil {
+			return err
+		}
+		p.setHead(h)
+		if err := errors.Join(r.loadStores(tx, p.id), loadKnown(tx, p)); err != nil {
 			return err
 		}
 	}
-	if err := r.loadSettings(tx); err != nil {
+	if err := errors.Join(r.loadSettings(tx), r.loadWalks(tx)); err != nil {
+		return err
+	}
+	if err := r.loadFilled(tx); err != nil {
 		return err
 	}
 	return r.loadCounters(tx)
@@ -161,7 +200,7 @@ func (r *Replica) loadCounters(tx store.Txn) error {
 		if err != nil || int(t.Partition) >= len(r.parts) {
 			return errRow
 		}
-		r.stats.stagedBytes.Add(int64(s.bytes))
+		r.stats.stagedBytes.give(s.coordinator, -int64(s.bytes))
 		index := r.parts[t.Partition].index
 		index.begin(t, s.ns, s.ops)
 		index.written(t, true)
@@ -171,7 +210,7 @@ func (r *Replica) loadCounters(tx store.Txn) error {
 
 // Start begins to read the log. It returns at once; Ready reports when the node may
 // serve.
-func (r *Replica) Start() error {
+func (r *Replica) Start(ask Ask) error {
 	from, err := r.cursors()
 	if err != nil {
 		return err
@@ -179,9 +218,11 @@ func (r *Replica) Start() error {
 	if err := r.cfg.Log.Start(from); err != nil {
 		return err
 	}
-	for _, loop := range []func(context.Context){r.applyLoop, r.joinLoop, r.settleLoop, r.auditOnce, r.missingLoop} {
+	r.leaveEnded()
+	for _, loop := range []func(context.Context){r.applyLoop, r.joinLoop, r.membersLoop, r.settleLoop, r.auditLoop, r.missingLoop, r.trimLoop} {
 		r.tasks.Go(func() { loop(r.tasks.Ctx) })
 	}
+	r.tasks.Go(func() { r.ownersLoop(r.tasks.Ctx, ask) })
 	return nil
 }
 
@@ -233,6 +274,16 @@ func (r *Replica) View(f func(store.Txn) error) error {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
+	return r.commit(ctx, mode, f, store.Txn.Commit)
+}
+
+// changeShards is change for what concerns only shards that are lost or were made again. It does
+// not wait for the disk: after a power cut all shards are looked at anyway.
+func (r *Replica) changeShards(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
+	return r.commit(ctx, mode, f, store.Txn.CommitNoSync)
+}
+
+func (r *Replica) commit(ctx context.Context, mode store.Mode, f, commit func(store.Txn) error) error {
 	tx, err := r.begin(ctx, mode)
 	if err != nil {
 		return err
@@ -241,7 +292,7 @@ func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn)
 	if err := f(tx); err != nil {
 		return err
 	}
-	return r.noteFailure(tx.Commit())
+	return r.noteFailure(commit(tx))
 }
 
 func (r *Replica) begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
@@ -267,8 +318,11 @@ func (r *Replica) Quorum() dsv.Quorum           { return r.cfg.Quorum }
 func (r *Replica) Log() *commitlog.Log          { return r.cfg.Log }
 func (r *Replica) ClusterID() string            { return r.cfg.ClusterID }
 func (r *Replica) Incarnation() dsv.Incarnation { return r.cfg.Incarnation }
-func (r *Replica) StoreID() dsv.StoreID         { return r.storeID }
+func (r *Replica) StoreID() dsv.StoreID         { return r.keys.ID }
 func (r *Replica) Partitions() int              { return r.cfg.Partitions }
+
+// all returns the control partition and the others.
+func (r *Replica) all() []*part { return append([]*part{r.control}, r.parts...) }
 
 func (r *Replica) part(p dsv.Partition) *part {
 	if p == commitlog.Control {

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -39,30 +41,56 @@ func epochKey(p dsv.Partition) []byte {
 	return binary.BigEndian.AppendUint16([]byte{'r', 'e'}, uint16(p))
 }
 
-var storeIDKey = []byte{'r', 'i'}
+func strayKey(s dsv.ShareSet) []byte {
+	return s.AppendBinary(append(make([]byte, 0, 2+dsv.ShareSetSize), 'r', 'a'))
+}
 
-// HoleReason says why there is a hole.
-type HoleReason uint8
+func gonePrefix(p dsv.Partition) []byte {
+	return binary.BigEndian.AppendUint16([]byte{'r', 'd'}, uint16(p))
+}
 
-// Reasons of a hole.
-const (
-	HoleMissing HoleReason = iota + 1
-	HoleDamaged
-)
+func knownKey(p dsv.Partition) []byte {
+	return binary.BigEndian.AppendUint16([]byte{'r', 'k'}, uint16(p))
+}
+
+// walkKey is there while a partition has to be looked through for shards that this node has not got yet.
+func walkKey(p dsv.Partition) []byte {
+	return binary.BigEndian.AppendUint16([]byte{'r', 'w'}, uint16(p))
+}
+
+// storeSeedKey has the random bytes that the keys of this store are made of, and behind them
+// those of earlier ones; empty once another store of this node has taken its place.
+var storeSeedKey = []byte{'r', 'i'}
+
+// homeKey has Config.Home, and elsewhereKey what storeSeedKey had when that changed: processes with
+// these keys may go on elsewhere.
+var homeKey, elsewhereKey = []byte{'r', 'l'}, []byte{'r', 'o'}
+
+// uncheckedKey is there until a store that may lack shards has looked for all of them, over any number of starts.
+var uncheckedKey = []byte{'r', 'u'}
+
+// filledKey is there once this store had all its shards.
+var filledKey = []byte{'r', 'f'}
+
+// firstKey has the public member key that this node had when its directory was new.
+var firstKey = []byte{'r', 'm'}
 
 // Hole is a version whose shard this node should have and has not.
 type Hole struct {
 	Path    dsv.Path
 	Version uint64
 	Set     dsv.ShareSet
-	Since   int64 // E, microseconds
-	Reason  HoleReason
+	State   ShardState // missing or damaged
+	Due     time.Time  // when it is to be made again, by this node's clock
 }
+
+// holeGrace is how long after its COMMIT a shard may still be on its way.
+const holeGrace = 2 * time.Second
 
 func (h Hole) encode() []byte {
 	b := h.Set.AppendBinary(make([]byte, 0, dsv.ShareSetSize+9))
-	b = binary.BigEndian.AppendUint64(b, uint64(h.Since))
-	return append(b, byte(h.Reason))
+	b = binary.BigEndian.AppendUint64(b, uint64(h.Due.UnixMicro()))
+	return append(b, byte(h.State))
 }
 
 func decodeHole(key, value []byte) (Hole, error) {
@@ -71,8 +99,8 @@ func decodeHole(key, value []byte) (Hole, error) {
 	}
 	var h Hole
 	h.Set, _ = dsv.ShareSetFromBytes(value[:dsv.ShareSetSize])
-	h.Since = int64(binary.BigEndian.Uint64(value[dsv.ShareSetSize:]))
-	h.Reason = HoleReason(value[len(value)-1])
+	h.Due = time.UnixMicro(int64(binary.BigEndian.Uint64(value[dsv.ShareSetSize:])))
+	h.State = ShardState(value[len(value)-1])
 	h.Version = binary.BigEndian.Uint64(key[len(key)-8:])
 	ns, k, ok := cutPath(key[4 : len(key)-8])
 	if !ok {
@@ -92,27 +120,25 @@ func cutPath(b []byte) (ns, key string, ok bool) {
 	return "", "", false
 }
 
-// stagedOp is one operation of a staged transaction.
-type stagedOp struct {
-	op    uint16
-	kind  metapb.OpKind
-	key   dsv.Key
-	shard bool
-}
-
 // staged is the row 'x': what a transaction will change here if it commits.
 type staged struct {
 	coordinator dsv.NodeID
-	incarnation dsv.Incarnation
+	prepare     [sha256.Size]byte // of the PREPARE that this node judged
 	ns          dsv.Namespace
-	bytes       uint32 // of its shards, for Config.StagedBytes
+	bytes       uint32 // that it takes, for Config.StagedBytes
 	ops         []stagedOp
+	revoked     bool // the shards are gone
+}
+
+type stagedOp struct {
+	key  dsv.Key
+	kind metapb.OpKind
 }
 
 func (s *staged) encode() []byte {
-	m := &wire.StagedRow{Coordinator: string(s.coordinator), Incarnation: s.incarnation[:], Namespace: s.ns.String(), Bytes: s.bytes}
+	m := &wire.StagedRow{Coordinator: string(s.coordinator), Prepare: s.prepare[:], Namespace: s.ns.String(), Bytes: s.bytes, Revoked: s.revoked}
 	for _, o := range s.ops {
-		m.Ops = append(m.Ops, &wire.StagedOp{Op: uint32(o.op), Kind: uint32(o.kind), Key: o.key.String(), Shard: o.shard})
+		m.Ops = append(m.Ops, &wire.StagedOp{Key: o.key.String(), Kind: uint32(o.kind)})
 	}
 	return wire.Marshal(m)
 }
@@ -120,10 +146,10 @@ func (s *staged) encode() []byte {
 func decodeStaged(b []byte) (*staged, error) {
 	m := new(wire.StagedRow)
 	s := &staged{}
-	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil || copy(s.incarnation[:], m.Incarnation) != len(s.incarnation) {
+	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil || copy(s.prepare[:], m.Prepare) != len(s.prepare) {
 		return nil, errRow
 	}
-	s.coordinator, s.bytes = dsv.NodeID(m.Coordinator), m.Bytes
+	s.coordinator, s.bytes, s.revoked = dsv.NodeID(m.Coordinator), m.Bytes, m.Revoked
 	var err error
 	if s.ns, err = dsv.ParseNamespace(m.Namespace); err != nil {
 		return nil, errRow
@@ -133,7 +159,7 @@ func decodeStaged(b []byte) (*staged, error) {
 		if err != nil {
 			return nil, errRow
 		}
-		s.ops = append(s.ops, stagedOp{op: uint16(o.Op), kind: metapb.OpKind(o.Kind), key: key, shard: o.Shard})
+		s.ops = append(s.ops, stagedOp{key: key, kind: metapb.OpKind(o.Kind)})
 	}
 	return s, nil
 }

@@ -3,9 +3,12 @@ package replica
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,16 +21,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// TokenType is the type of settings that hold a token. The value is a metapb.Token.
-const TokenType = "token"
-
 // MaxSetting is the most bytes of one setting's value.
 const MaxSetting = 64 << 10
 
 // tokens are the tokens in force, as typed items of the store.
-var tokens = datastore.New[metapb.Token](TokenType, tokenCodec{}, datastore.Index[metapb.Token]{
-	Field: "name", Of: func(t *metapb.Token) []string { return []string{t.GetName()} },
-})
+var tokens = datastore.New[metapb.Token](auth.TokenType, tokenCodec{})
 
 // removedTokens keeps the ids of removed tokens for ever. Otherwise a copy of an old
 // record, appended again, would bring a token back.
@@ -55,17 +53,35 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	if err != nil {
 		return err
 	}
-	if rec.Offset != offset+1 {
+	if !meta.Follows(offset, rec.Offset) {
 		return fmt.Errorf("control topic: offset %d follows %d", rec.Offset, offset)
 	}
-	if s := m.GetSetting(); s != nil && len(s.GetValue()) <= MaxSetting {
-		changed, err := putSetting(tx, s)
+	var sum settingsSum
+	if c := m.GetConfig(); c != nil { // settings are judged by the keys of the operator in it
+		if err := keepConfig(tx, rec.Offset, c, &sum, out); err != nil {
+			return err
+		}
+	}
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err != nil {
+		return err
+	}
+	if s := m.GetSetting(); s != nil && m.GetVersion() <= max(conf.Level, 1) {
+		changed, err := r.putSetting(tx, s, meta.AppendTime(rec.AppendTime), &sum, out)
 		if err != nil {
 			return err
 		}
 		if changed {
+			sum.mix('r', binary.BigEndian.AppendUint64(nil, revision))
 			revision = uint64(rec.Offset) + 1
-			out.settings = true
+			sum.mix('r', binary.BigEndian.AppendUint64(nil, revision))
+			out.revision = revision
+		}
+	}
+	if sum != (settingsSum{}) {
+		out.settings = true
+		if err := sum.store(tx); err != nil {
+			return err
 		}
 	}
 	row := binary.BigEndian.AppendUint64(nil, uint64(rec.Offset))
@@ -88,65 +104,195 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 	return int64(binary.BigEndian.Uint64(row)), binary.BigEndian.Uint64(row[8:]), nil
 }
 
-// settingsDigestKey holds what settingsDigest returned after the newest setting.
+// settingsDigestKey holds the settingsSum of all settings.
 var settingsDigestKey = []byte{'r', 'q'}
 
-// settingsDigest returns SHA-256 over the revision and all tokens, also the removed ones.
-func settingsDigest(tx store.Txn) ([]byte, error) {
+// settingsSum is the XOR of the SHA-256 of each setting, so a change needs no look at the others:
+// CONFIG, the revision, the tokens and the ids of removed ones. It finds damage, not attacks.
+type settingsSum [sha256.Size]byte
+
+// mix adds a part, or takes it out if it is in.
+func (s *settingsSum) mix(kind byte, part []byte) {
+	h := sha256.Sum256(append([]byte{kind}, part...))
+	subtle.XORBytes(s[:], s[:], h[:])
+}
+
+// mixToken is mix for a token, in force or removed.
+func (s *settingsSum) mixToken(kind byte, t *metapb.Token) error {
+	b, err := tokenCodec{}.Encode(t)
+	s.mix(kind, b)
+	return err
+}
+
+// store changes the sum in the store by this one.
+func (s *settingsSum) store(tx store.Txn) error {
+	old, err := tx.Get(settingsDigestKey)
+	if errors.Is(err, store.ErrNotFound) {
+		first := settingsSum{} // nothing is there yet
+		first.mix('c', make([]byte, sha256.Size))
+		first.mix('r', make([]byte, 8))
+		old, err = first[:], nil
+	}
+	if err != nil {
+		return err
+	}
+	sum := make([]byte, len(s))
+	subtle.XORBytes(sum, old, s[:])
+	return tx.Put(settingsDigestKey, sum)
+}
+
+// sumOfSettings is what must be stored.
+func sumOfSettings(tx store.Txn) (s settingsSum, err error) {
 	_, revision, err := readSettings(tx)
+	if err != nil {
+		return s, err
+	}
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	s.mix('c', conf.Sum[:])
+	s.mix('r', binary.BigEndian.AppendUint64(nil, revision))
+	for kind, known := range map[byte]*datastore.Type[metapb.Token]{'t': tokens, 'x': removedTokens} {
+		list, e := known.List(tx)
+		err = errors.Join(err, e)
+		for _, t := range list {
+			err = errors.Join(err, s.mixToken(kind, t))
+		}
+	}
+	return s, err
+}
+
+// putSetting makes or removes a token, and returns false if the setting has no effect.
+func (r *Replica) putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out *applied) (bool, error) {
+	t, err := r.judgeSetting(tx, s, at)
+	if _, void := errors.AsType[*dsv.Error](err); void {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	if t == nil {
+		old, err := tokens.Get(tx, s.GetId())
+		if err != nil {
+			return false, err
+		}
+		gone := &metapb.Token{Id: s.GetId()}
+		out.revoked = append(out.revoked, s.GetId())
+		return true, errors.Join(sum.mixToken('t', old), sum.mixToken('x', gone), tokens.Delete(tx, s.GetId()), removedTokens.Put(tx, s.GetId(), gone))
+	}
+	g, err := auth.FromProto(t)
+	out.granted = append(out.granted, g)
+	return true, errors.Join(err, sum.mixToken('t', t), tokens.Put(tx, t.GetId(), t))
+}
+
+// judgeSetting returns the token that a setting makes at a time of the log, or nil if it removes
+// one. A setting that has no effect is a *dsv.Error. All nodes judge alike, by what stands before
+// the setting in the log: it counts if the operator or an administrator signed it whose key is in force, and if
+// its revision follows the last one of its id. So copies of old records do nothing.
+func (r *Replica) judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
+	made, err := readSetting(s, at)
+	if err == nil {
+		err = r.judgeSigner(tx, s, made, at) // before all that tells which tokens there are
+	}
 	if err != nil {
 		return nil, err
 	}
-	all := binary.BigEndian.AppendUint64(nil, revision)
-	for _, known := range []*datastore.Type[metapb.Token]{tokens, removedTokens} {
-		list, _, err := known.List(tx, store.Page{})
-		if err != nil {
-			return nil, err
-		}
-		all = binary.BigEndian.AppendUint64(all, uint64(len(list)))
-		for _, t := range list {
-			b, err := tokenCodec{}.Encode(t)
-			if err != nil {
-				return nil, err
-			}
-			all = append(binary.BigEndian.AppendUint64(all, uint64(len(b))), b...)
-		}
+	old, err := find(tokens, tx, s.GetId())
+	if err != nil {
+		return nil, err
 	}
-	sum := sha256.Sum256(all)
-	return sum[:], nil
+	gone, err := find(removedTokens, tx, s.GetId())
+	switch {
+	case err != nil:
+		return nil, err
+	case made == nil && old == nil, made != nil && gone != nil: // one that is there can go, whatever a state from a backup says
+		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token has this id")
+	case old != nil && made != nil:
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeExists, "there is a token with this id already")
+	}
+	return made, nil
 }
 
-// putSetting stores or removes a token, and returns false if the setting has no effect.
-// The first record of an id makes the token, and one without a value removes it for good.
-// All others have no effect, so copies of old records do nothing. An id that NewToken cannot
-// have made has no effect either, since the store may refuse it as a key.
-func putSetting(tx store.Txn, s *metapb.Setting) (bool, error) {
-	if _, err := auth.ParseID(s.GetId()); err != nil || s.GetType() != TokenType {
-		return false, nil
+// readSetting returns the token that a setting would make, nil if it is to remove one.
+func readSetting(s *metapb.Setting, at int64) (*metapb.Token, error) {
+	if _, err := auth.ParseID(s.GetId()); err != nil || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
+		return nil, dsv.Invalid("setting", "is not a token")
 	}
-	if len(s.GetValue()) == 0 {
-		err := tokens.Delete(tx, s.GetId())
-		if errors.Is(err, store.ErrNotFound) {
-			return false, nil
-		}
-		if err != nil {
-			return false, err
-		}
-		return true, removedTokens.Put(tx, s.GetId(), &metapb.Token{Id: s.GetId()})
+	switch {
+	case s.GetRevision() == 2 && len(s.GetValue()) == 0:
+		return nil, nil
+	case s.GetRevision() != 1 || len(s.GetValue()) == 0:
+		return nil, dsv.Invalid("revision", "must be 1 with a value, to make a token, or 2 without one, to remove it")
 	}
-	t := new(metapb.Token)
-	if proto.Unmarshal(s.GetValue(), t) != nil || t.GetId() != s.GetId() {
-		return false, nil
+	made := new(metapb.Token)
+	if proto.Unmarshal(s.GetValue(), made) != nil || made.GetId() != s.GetId() || made.GetLifeUs() < 0 || made.GetLifeUs() > maxLife {
+		return nil, dsv.Invalid("value", "is not a token")
 	}
-	if _, err := auth.FromProto(t); err != nil {
-		return false, nil
+	if _, err := auth.FromProto(made); err != nil {
+		return nil, err
 	}
-	for _, known := range []*datastore.Type[metapb.Token]{tokens, removedTokens} {
-		if found, err := has(known, tx, t.GetId()); found || err != nil {
-			return false, err
-		}
+	made.CreatedUs, made.CreatedBy, made.ExpiresUs = at, s.GetAuthor(), 0
+	if s.GetAuthor() != auth.Operator {
+		made.CreatedBy = "token:" + s.GetAuthor()
 	}
-	return true, tokens.Put(tx, t.GetId(), t)
+	if made.GetLifeUs() > 0 {
+		made.ExpiresUs = at + made.GetLifeUs()
+	}
+	return made, nil
+}
+
+// judgeSigner returns nil if the author of a setting may sign it. The first setting of a cluster has
+// nobody before it: it makes the administrator who signed it.
+func (r *Replica) judgeSigner(tx store.Txn, s *metapb.Setting, made *metapb.Token, at int64) error {
+	if s.GetAuthor() == auth.Operator {
+		return r.judgeOperator(tx, s)
+	}
+	if _, err := auth.ParseID(s.GetAuthor()); err != nil {
+		return dsv.Invalid("author", "is not a token id")
+	}
+	author, err := find(tokens, tx, s.GetAuthor())
+	if err == nil && author == nil && s.GetAuthor() == made.GetId() {
+		author, err = r.founder(tx, made)
+	}
+	if err != nil {
+		return err
+	}
+	return r.judgeAuthor(author, s, at)
+}
+
+func (r *Replica) judgeOperator(tx store.Txn, s *metapb.Setting) error {
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err == nil && !slices.ContainsFunc(conf.Operators, func(key []byte) bool { return auth.Signed(key, r.cfg.ClusterID, s) }) {
+		err = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
+	}
+	return err
+}
+
+// maxLife is the longest life of a token that ends, in microseconds: 10,000 years.
+const maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
+
+// founder returns t if there has never been a token.
+func (r *Replica) founder(tx store.Txn, t *metapb.Token) (*metapb.Token, error) {
+	_, revision, err := readSettings(tx)
+	if err != nil || revision > 0 {
+		return nil, err
+	}
+	return t, nil
+}
+
+func (r *Replica) judgeAuthor(author *metapb.Token, s *metapb.Setting, at int64) error {
+	var grants []auth.Grant
+	if g, err := auth.FromProto(author); err == nil { // else it is revoked, or never was
+		grants = append(grants, g)
+	}
+	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, func(key []byte) bool { return auth.Signed(key, r.cfg.ClusterID, s) })
+}
+
+// JudgeAdmin returns nil if an administrator's token is in force whose key has signed, which signed
+// reports, and this node may judge that.
+func (r *Replica) JudgeAdmin(id string, signed func(key []byte) bool) error {
+	if err := r.Judging(); err != nil {
+		return err
+	}
+	return r.Book().JudgeAdmin(id, time.Now().UnixMicro(), signed)
 }
 
 // loadSettings reads the tokens into memory.
@@ -169,23 +315,35 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 	}
 	r.book.Store(auth.NewBook(revision, grants))
 	r.control.setHead(meta.Head{Partition: commitlog.Control, Offset: offset})
-	return nil
+	conf, has, err := meta.ReadConfig(tx, commitlog.Control)
+	if has {
+		r.control.conf.Store(&conf)
+	}
+	return err
 }
 
-// PutSetting appends a setting and waits until it is applied here.
-func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) error {
+// PutSetting appends a setting and waits until it is applied here. It returns the revision of the
+// settings with it. One that would have no effect is refused and not appended.
+func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
 	if err := r.Stuck(); err != nil {
+		return 0, err
+	}
+	err := r.View(func(tx store.Txn) error {
+		_, err := r.judgeSetting(tx, s, time.Now().UnixMicro())
 		return err
+	})
+	if err != nil {
+		return 0, err
 	}
 	done := make(chan error, 1)
 	var offset int64
 	rec := &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
-	err := r.append(commitlog.Control, rec, func(off int64, err error) {
+	err = r.Append(commitlog.Control, rec, func(off int64, err error) {
 		offset = off
 		done <- err
 	})
 	if err != nil {
-		return LogError(err)
+		return 0, LogError(err)
 	}
 	select {
 	case err = <-done:
@@ -193,29 +351,29 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) error {
 		err = ctx.Err()
 	}
 	if err != nil { // it may be in the log all the same
-		return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
+		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
 			Detail: "it is not known yet whether the change took effect; list the tokens to find out"}
 	}
 	if err := r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset}); err != nil {
-		return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
+		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
 			Detail: "the change is in the log, but this node has not applied it yet; list the tokens to see it"}
 	}
-	return nil
+	if r.Book().Has(s.GetId()) != (len(s.GetValue()) > 0) { // its author was revoked, or its token is already
+		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens came first; nothing took effect")
+	}
+	return uint64(offset) + 1, nil
 }
 
 // Tokens returns the tokens in force, sorted by id.
 func Tokens(tx store.Txn) ([]*metapb.Token, error) {
-	list, _, err := tokens.List(tx, store.Page{})
-	return list, err
+	return tokens.List(tx)
 }
 
-// HasToken reports whether a token is in force.
-func HasToken(tx store.Txn, id string) (bool, error) { return has(tokens, tx, id) }
-
-func has(known *datastore.Type[metapb.Token], tx store.Txn, id string) (bool, error) {
-	_, err := known.Get(tx, id)
+// find returns a token, nil if there is none.
+func find(in *datastore.Type[metapb.Token], tx store.Txn, id string) (*metapb.Token, error) {
+	t, err := in.Get(tx, id)
 	if errors.Is(err, store.ErrNotFound) {
-		return false, nil
+		return nil, nil
 	}
-	return err == nil, err
+	return t, err
 }

@@ -1,34 +1,26 @@
 package replica_test
 
 import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
 	"testing"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// tokenRecord is the record that made a token, as a copy of it opens.
-func tokenRecord(c *core.Cluster, id string, change func(*metapb.Token)) *metapb.Record {
-	var value []byte
-	c.Nodes[0].View(func(tx store.Txn) error {
-		list, err := replica.Tokens(tx)
-		for _, t := range list {
-			if t.GetId() == id {
-				change(t)
-				value, err = proto.Marshal(t)
-			}
-		}
-		return err
-	})
-	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{
-		Setting: &metapb.Setting{Type: replica.TokenType, Id: id, Value: value, Author: "test"}}}
+// record is one that makes a token, which the administrator has signed.
+func record(c *core.Cluster, tok auth.Token, r auth.Request) *metapb.Record {
+	s, err := auth.Issue(tok, r)
+	c.Must(err)
+	return c.Signed(s)
 }
 
 // Whoever may write to Kafka appends copies of old token records, without any
@@ -37,16 +29,15 @@ func tokenRecord(c *core.Cluster, id string, change func(*metapb.Token)) *metapb
 func TestCopiesOfOldTokenRecords(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		text, id := c.Grant("dismissed", auth.AllVerbs, "")
-		n.Applied(commitlog.Control, 1)
-		made := tokenRecord(c, id, func(*metapb.Token) {})
-		c.RevokeToken(id)
+		tok := auth.NewToken()
+		made := record(c, tok, auth.Request{Name: "dismissed", Verbs: auth.AllVerbs.Names(), Prefixes: []string{""}})
 		c.Append(commitlog.Control, made)
-		c.RevokeToken(id)
+		c.RevokeToken(tok.ID)
+		c.Append(commitlog.Control, made)
+		c.RevokeToken(tok.ID)
 		last := c.Append(commitlog.Control, made)
 
-		token, err := auth.ParseToken(text.Reveal())
-		c.Must(err)
+		caller := auth.NewSigner(c.Config().ClusterID, tok)
 		for _, step := range []struct {
 			name string
 			do   func()
@@ -59,27 +50,169 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 			step.do()
 			n.Ready()
 			n.Applied(commitlog.Control, last)
-			if _, err := n.Rep.Book().Authenticate(token, time.Now().UnixMicro()); err == nil {
+			if _, err := n.Rep.Book().Authenticate(caller, time.Now().UnixMicro()); err == nil {
 				t.Errorf("%s: a revoked token counts again", step.name)
 			}
-			if rev := n.Rep.Book().Revision(); rev != 3 {
-				t.Errorf("%s: revision %d after copies of old records, want 3", step.name, rev)
+			if rev := n.Rep.Book().Revision(); rev != 5 {
+				t.Errorf("%s: revision %d after copies of old records, want 5", step.name, rev)
 			}
 		}
 	})
 }
 
-// No later record changes what a token in force may do.
-func TestTokenIsMadeOnce(t *testing.T) {
+// A setting counts only with the signature of an administrator whose token was in force where it
+// stands in the log, over exactly what it says. So whoever has the log key makes no token with it.
+func TestSettingsNeedAnAdministrator(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		text, id := c.Grant("reader", auth.Read, "app")
-		n.Applied(commitlog.Control, 1)
-		more := tokenRecord(c, id, func(t *metapb.Token) { t.Verbs = append(t.Verbs, "delete") })
-		n.Applied(commitlog.Control, c.Append(commitlog.Control, more))
-		path := core.Path("app", "K")
-		if n.As(text).Caller.Allow(auth.Delete, path.NS, path.Key) == nil {
-			t.Error("a second record gave a token more rights")
+		reader, _ := c.Grant("reader", auth.Read, "app")
+		second, dismissed := auth.NewToken(), auth.NewToken()
+		admin := auth.Request{Name: "administrator", Verbs: auth.Admin.Names(), Prefixes: []string{""}}
+		c.Append(commitlog.Control, record(c, second, admin))
+		c.Append(commitlog.Control, record(c, dismissed, admin))
+		ended := auth.NewToken()
+		short := admin
+		short.Life = time.Second
+		c.Append(commitlog.Control, record(c, ended, short))
+		c.RevokeToken(dismissed.ID)
+		time.Sleep(2 * time.Second)
+
+		everyday, err := auth.ParseToken(c.Token.Reveal())
+		c.Must(err)
+		stranger := auth.NewToken()
+		for name, forge := range map[string]func(s *metapb.Setting){
+			"unsigned":                func(s *metapb.Setting) { s.Author, s.Signature = second.ID, nil },
+			"a key that is no token":  func(s *metapb.Setting) { stranger.Sign(c.Config().ClusterID, s) },
+			"its own":                 func(s *metapb.Setting) { s.Author = s.Id },
+			"an everyday token":       func(s *metapb.Setting) { everyday.Sign(c.Config().ClusterID, s) },
+			"a dismissed one":         func(s *metapb.Setting) { dismissed.Sign(c.Config().ClusterID, s) },
+			"one that has ended":      func(s *metapb.Setting) { ended.Sign(c.Config().ClusterID, s) },
+			"another cluster":         func(s *metapb.Setting) { second.Sign("other", s) },
+			"another author's name":   func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Author = c.Admin.ID },
+			"another revision":        func(s *metapb.Setting) { s.Revision = 3; second.Sign(c.Config().ClusterID, s) },
+			"another id":              func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Id = stranger.ID },
+			"more rights than signed": func(s *metapb.Setting) { second.Sign(c.Config().ClusterID, s); s.Value = widened(c, s.Value) },
+		} {
+			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "forged", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+			c.Must(err)
+			forge(s)
+			at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
+			n.Applied(commitlog.Control, at)
+			if n.Rep.Book().Has(s.Id) {
+				t.Errorf("signed by %s: it counts", name)
+			}
+		}
+		s, err := auth.Issue(stranger, auth.Request{Name: "good", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		c.Must(err)
+		second.Sign(c.Config().ClusterID, s)
+		at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
+		n.Applied(commitlog.Control, at)
+		if !n.Rep.Book().Has(stranger.ID) {
+			t.Error("what the second administrator has signed does not count")
+		}
+		n.As(reader) // nothing of this has touched others
+	})
+}
+
+// Anybody may send settings. Who is no administrator does not learn from the answer which tokens
+// there are, or were.
+func TestStrangersLearnOfNoToken(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		_, there := c.Grant("there", auth.Read, "app")
+		_, gone := c.Grant("gone", auth.Read, "app")
+		c.RevokeToken(gone)
+		n, stranger := c.Nodes[0], auth.NewToken()
+		time.Sleep(time.Second)
+		if book := n.Rep.Book(); !book.Has(there) || book.Has(gone) {
+			t.Fatal("the tokens are not as the log has them")
+		}
+		for _, id := range []string{there, gone, stranger.ID} {
+			made, err := auth.Issue(auth.Token{ID: id, Secret: stranger.Secret}, auth.Request{Name: "x", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+			c.Must(err)
+			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
+				stranger.Sign(c.Config().ClusterID, s)
+				if _, err := n.Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+					t.Errorf("revision %d: %v", s.Revision, err)
+				}
+			}
+		}
+	})
+}
+
+// Where the last administrator's token is lost, a key of the operator makes a new one. A key that
+// CONFIG has replaced does not.
+func TestOperatorStandsAboveTokens(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		c.RevokeToken(c.Admin.ID)
+		n.Applied(commitlog.Control, 3)
+		if _, err := n.Rep.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
+			t.Errorf("signed by who was dismissed: %v", err)
+		}
+		put := func(key ed25519.PrivateKey) bool {
+			tok := auth.NewToken()
+			s, err := auth.Issue(tok, auth.Request{Name: "new", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
+			c.Must(err)
+			auth.SignAs(auth.Operator, key, c.Config().ClusterID, s)
+			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
+			return n.Rep.Book().Has(tok.ID)
+		}
+		_, stranger, err := ed25519.GenerateKey(nil)
+		c.Must(err)
+		if put(stranger) || !put(c.Operator) {
+			t.Error("the operator's key does not count, or another one does")
+		}
+		next := c.Config()
+		public, fresh, err := ed25519.GenerateKey(nil)
+		c.Must(err)
+		next.Operators = [][]byte{public}
+		config, err := next.Sign(c.Operator, c.Config())
+		c.Must(err)
+		c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
+		for _, restart := range []func(){func() {}, func() { n.Crash(); n.Start(); n.Ready() }} {
+			restart()
+			if put(c.Operator) || !put(fresh) {
+				t.Error("a replaced key of the operator counts, or the new one does not")
+			}
+		}
+	})
+}
+
+// widened is a token's value with one right more.
+func widened(c *core.Cluster, value []byte) []byte {
+	t := new(metapb.Token)
+	c.Must(proto.Unmarshal(value, t))
+	t.Verbs = append(t.Verbs, "delete")
+	b, err := proto.Marshal(t)
+	c.Must(err)
+	return b
+}
+
+// A new token costs the same however many there are, revoked ones too.
+func TestSettingsReadFewRows(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		s := hook(n)
+		var last string
+		for i := range 100 {
+			if _, last = c.Grant("t", auth.Read, "app"); i%2 == 0 {
+				c.RevokeToken(last)
+			}
+		}
+		until := func(known bool) {
+			c.Eventually(time.Minute, func() error {
+				if n.Rep.Book().Has(last) != known {
+					return fmt.Errorf("the last token: known is not %v", known)
+				}
+				return nil
+			})
+		}
+		until(true)
+		before := s.scanned.Load()
+		c.RevokeToken(last)
+		until(false)
+		if rows := s.scanned.Load() - before; rows > 0 || n.Rep.Book().Len() != 51 {
+			t.Errorf("%d rows scanned; %d tokens are left", rows, n.Rep.Book().Len())
 		}
 	})
 }

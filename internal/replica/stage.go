@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -11,24 +10,28 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // StageRequest asks a holder to store its part of one transaction durably. Whoever
 // calls Stage has checked the rights of the request's caller.
 type StageRequest struct {
-	Tx          dsv.TxID
-	NS          dsv.Namespace
-	Coordinator dsv.NodeID
-	Incarnation dsv.Incarnation
-	Ops         []StageOp
+	*meta.Prepare
+	From   dsv.NodeID // who asks
+	Shards [][]byte   // one for each operation; empty where it writes no value
 }
 
-// StageOp is one operation at one holder. Shard is nil for one that writes no value.
-type StageOp struct {
-	Op    uint16
-	Kind  metapb.OpKind
-	Key   dsv.Key
-	Shard []byte
+// ReadPrepare reads a PREPARE and refuses one that the log would never take.
+func (r *Replica) ReadPrepare(b []byte) (*meta.Prepare, error) {
+	p, void := (*meta.Prepare)(nil), meta.VoidOps
+	if len(b) <= meta.MaxRecord && wire.Few(b, dsv.MaxBatchOps) {
+		p = meta.ReadPrepare(b)
+		void = p.Void(meta.Config{Q: r.cfg.Quorum, Partitions: r.cfg.Partitions})
+	}
+	if void != "" {
+		return nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, "the cluster does not accept this request: "+void+"; nothing took effect")
+	}
+	return p, nil
 }
 
 // Errors of Stage, Fetch and Revoke.
@@ -36,55 +39,69 @@ var (
 	ErrNotHolder      = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
 	ErrNotJoined      = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node is still starting: it has not read the log to its end; try again"}
 	ErrTooEarly       = &dsv.Error{Kind: dsv.KindUnavailable, Code: "clock_ahead", Detail: "this node is more than 10 s behind in reading the log; try again"}
+	ErrEpoch          = &dsv.Error{Kind: dsv.KindUnavailable, Code: "epoch", Detail: "the cluster's configuration has changed; try again"}
 	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
 	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
+	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
 	ErrStagedFull     = &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this node has too many undecided writes; try again", RetryAfter: time.Second}
 )
 
 // Stage stores this node's part of a transaction. When it is durable Stage returns the
-// id of this store, which is the acknowledgement. It can be repeated. For a committed
-// transaction it fills the hole that is left.
-func (r *Replica) Stage(ctx context.Context, q StageRequest) (dsv.StoreID, error) {
-	if r.PartitionOf(q.NS) != q.Tx.Partition {
-		return dsv.StoreID{}, dsv.Invalid("txid", "is of another partition than its namespace")
+// acknowledgement, signed by this store. It can be repeated. For a committed transaction it
+// fills the hole that is left, and there is nothing to acknowledge.
+func (r *Replica) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error) {
+	r.signer.begin()
+	durable, err := r.stage(ctx, q)
+	if durable { // behind the disk: reads must see the stage before this store applies another change
+		err = r.awaitOwners(ctx, r.part(q.Tx.Partition))
+	}
+	if err != nil || !durable {
+		r.signer.giveUp()
+		return nil, err
+	}
+	return r.signer.acknowledge(q.Digest), nil
+}
+
+func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err error) {
+	if string(q.From) != q.Msg.GetCoordinator() || !q.Tx.Of(q.From) {
+		return false, ErrNotCoordinator
 	}
 	p := r.part(q.Tx.Partition)
 	if err := r.Usable(q.Tx.Partition); err != nil {
-		return dsv.StoreID{}, err
+		return false, err
 	}
-	holders, err := r.Holders(q.NS)
+	rank, err := r.Rank(q.NS)
 	if err != nil {
-		return dsv.StoreID{}, err
-	}
-	rank := slices.Index(holders, r.cfg.Node)
-	if rank < 0 {
-		return dsv.StoreID{}, ErrNotHolder
+		return false, err
 	}
 	if !r.joined(p.id) {
-		return dsv.StoreID{}, ErrNotJoined
+		return false, ErrNotJoined
 	}
-	r.awaitClock(ctx, p, q.Tx.T0)
+	r.awaitRecords(ctx, p, func() bool { return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.Epoch(q.NS) })
+	if q.Msg.GetEpoch() != r.Epoch(q.NS) {
+		return false, ErrEpoch
+	}
 	st, rows, err := r.stageRows(q, rank)
 	if err != nil {
-		return dsv.StoreID{}, err
+		return false, err
 	}
 	unlock := r.latch.lock(q.Tx)
 	defer unlock()
 	return r.stageLatched(ctx, q, p, rank, st, rows)
 }
 
-// maxClockWait is how long a stage waits for this node's log clock at most.
-const maxClockWait = 500 * time.Millisecond
+// maxRecordsWait is how long a stage waits for records at most.
+const maxRecordsWait = 500 * time.Millisecond
 
-// awaitClock waits for the record that the coordinator took T0 from. After a quiet
-// time the request can arrive before this node has applied that record.
-func (r *Replica) awaitClock(ctx context.Context, p *part, t0 int64) {
-	if t0 <= p.estimate()+meta.MaxSkew {
+// awaitRecords waits for the records that the coordinator took T0 and the epoch from, while
+// this node is behind. After a quiet time the request can arrive before they are applied here.
+func (r *Replica) awaitRecords(ctx context.Context, p *part, behind func() bool) {
+	if !behind() {
 		return
 	}
-	limit := time.NewTimer(maxClockWait)
+	limit := time.NewTimer(maxRecordsWait)
 	defer limit.Stop()
-	for t0 > p.estimate()+meta.MaxSkew {
+	for behind() {
 		c := p.until(p.headNow().Offset + 1)
 		if c == nil {
 			continue
@@ -101,25 +118,31 @@ func (r *Replica) awaitClock(ctx context.Context, p *part, t0 int64) {
 	}
 }
 
+// opBytes is what a staged operation counts beside its shard: it takes memory until it is decided.
+const opBytes = 300
+
 // stageRows returns the rows to store: one for each shard, encrypted, and one for the
 // transaction.
 func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, error) {
-	st := &staged{coordinator: q.Coordinator, incarnation: q.Incarnation, ns: q.NS}
-	rows := make([]store.Row, 0, 1+len(q.Ops))
-	for _, o := range q.Ops {
-		st.ops = append(st.ops, stagedOp{op: o.Op, kind: o.Kind, key: o.Key, shard: o.Shard != nil})
-		if o.Shard == nil {
+	ops := q.Msg.GetOps()
+	if len(q.Shards) != len(ops) {
+		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
+	}
+	st := &staged{coordinator: q.From, prepare: q.Digest, ns: q.NS, ops: make([]stagedOp, len(ops)), bytes: uint32(len(ops)) * opBytes}
+	rows := make([]store.Row, 0, 1+len(ops))
+	for i, o := range ops {
+		st.ops[i] = stagedOp{key: q.Keys[i], kind: o.GetKind()}
+		if !meta.HasShards(o.GetKind()) {
 			continue
 		}
-		set := dsv.ShareSet{Tx: q.Tx, Op: o.Op}
-		parsed, err := shard.Parse(o.Shard)
-		if err != nil {
-			return nil, nil, err
+		set := dsv.ShareSet{Tx: q.Tx, Op: uint16(i)}
+		if err := shard.Check(r.cfg.Quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
+			return nil, nil, dsv.Invalid("shard", "is not the one of this holder: "+err.Error())
 		}
-		if parsed.Set != set || parsed.Rank != rank {
-			return nil, nil, dsv.Invalid("shard", "is of another share set or another holder")
+		if len(q.Shards[i]) != shard.EncodedSize(int(o.GetPaddedSize()), r.cfg.Quorum.K) { // who makes it again takes as much memory
+			return nil, nil, dsv.Invalid("padded_size", "is not that of the shard")
 		}
-		row, err := r.seal.seal(dsv.Path{NS: q.NS, Key: o.Key}, set, rank, o.Shard)
+		row, err := r.seal.seal(q.Path(i), set, rank, q.Shards[i])
 		if err != nil {
 			return nil, nil, err
 		}
@@ -129,11 +152,11 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 	return st, append(rows, store.Row{Key: stagedKey(q.Tx), Value: st.encode()}), nil
 }
 
-func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, rows []store.Row) (dsv.StoreID, error) {
+func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, rows []store.Row) (durable bool, err error) {
 	var status meta.TxStatus
 	var again *staged
 	e := p.headNow().E
-	err := r.View(func(tx store.Txn) (err error) {
+	err = r.View(func(tx store.Txn) (err error) {
 		if status, err = meta.LookupTxAt(tx, q.Tx, e); err == nil && p.index.has(q.Tx) {
 			again, err = readStaged(tx, q.Tx)
 		}
@@ -141,34 +164,32 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	})
 	switch {
 	case err != nil:
-		return dsv.StoreID{}, err
+		return false, err
 	case status.State == meta.TxCommitted:
-		return r.storeID, r.fill(ctx, q, rank)
-	case status.State != meta.TxPending && status.State != meta.TxNone:
-		return dsv.StoreID{}, ErrTooLate
-	case again != nil && (again.coordinator != q.Coordinator || again.incarnation != q.Incarnation):
-		return dsv.StoreID{}, ErrNotCoordinator
+		return false, r.fill(ctx, q, rank, status)
+	case status.State != meta.TxNone, again != nil && again.revoked:
+		return false, ErrTooLate
+	case again != nil && again.prepare != q.Digest:
+		return false, ErrOtherBytes
 	case again != nil: // it may not be on the disk yet: this commit waits for it
-		return r.storeID, r.change(ctx, store.ReadOnly, func(store.Txn) error { return nil })
-	case status.State == meta.TxNone && q.Tx.T0+meta.MaxSkew < e:
-		return dsv.StoreID{}, ErrTooLate
+		err = r.change(ctx, store.ReadOnly, func(store.Txn) error { return nil })
+		return err == nil, err
 	case q.Tx.T0 > p.estimate()+meta.MaxSkew:
-		return dsv.StoreID{}, ErrTooEarly
+		return false, ErrTooEarly
 	}
-	if bytes := int64(st.bytes); r.stats.stagedBytes.Add(bytes) > r.cfg.StagedBytes {
-		r.stats.stagedBytes.Add(-bytes)
-		return dsv.StoreID{}, ErrStagedFull
+	if !r.stats.stagedBytes.take(q.From, int64(st.bytes), r.cfg.StagedBytes) {
+		return false, ErrStagedFull
 	}
 	p.index.begin(q.Tx, q.NS, st.ops)
 	err = r.put(ctx, rows)
 	p.index.written(q.Tx, err == nil)
 	if err != nil {
-		r.stats.stagedBytes.Add(-int64(st.bytes))
-		return dsv.StoreID{}, err
+		r.stats.stagedBytes.give(q.From, int64(st.bytes))
+		return false, err
 	}
 	r.stats.staged.Add(1)
 	r.stats.shards.Add(int64(len(rows) - 1))
-	return r.storeID, nil
+	return true, nil
 }
 
 // put writes rows durably.
@@ -194,80 +215,38 @@ func storeError(err error) error {
 	return err
 }
 
-// fill stores shards of a committed transaction for which this node has a hole. The
-// share set must still be that of the version.
-func (r *Replica) fill(ctx context.Context, q StageRequest, rank int) error {
-	var filled deltas
-	err := r.change(ctx, store.ReadWrite, func(tx store.Txn) error {
-		for _, o := range q.Ops {
-			if o.Shard == nil {
+// fill stores shards that came after their COMMIT.
+func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status meta.TxStatus) error {
+	var late []Remade
+	err := r.View(func(tx store.Txn) error {
+		for i, s := range q.Shards {
+			if len(s) == 0 || i >= len(status.Results) { // more than were committed: of another PREPARE
 				continue
 			}
-			d, err := r.fillOne(tx, q, o, rank)
+			v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, q.Path(i), status.Results[i].Version)
 			if err != nil {
 				return err
 			}
-			filled.holes += d.holes
-			filled.shards += d.shards
+			if !ok || v.Destroyed {
+				continue
+			}
+			if err := shard.Check(r.cfg.Quorum, s, v.ShareSet, rank, v.Digests[rank]); err != nil {
+				return err
+			}
+			late = append(late, Remade{v, s})
 		}
 		return nil
 	})
-	if err == nil {
-		r.stats.holes.Add(-filled.holes)
-		r.stats.shards.Add(filled.shards)
+	if err != nil || len(late) == 0 {
+		return err
 	}
-	return storeError(err)
+	return r.Refill(ctx, late)
 }
 
-func (r *Replica) fillOne(tx store.Txn, q StageRequest, o StageOp, rank int) (deltas, error) {
-	set := dsv.ShareSet{Tx: q.Tx, Op: o.Op}
-	path := dsv.Path{NS: q.NS, Key: o.Key}
-	hole, found, err := r.holeOfSet(tx, path, set)
-	if err != nil || !found {
-		return deltas{}, err
-	}
-	v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, path, hole.Version)
-	if err != nil {
-		return deltas{}, err
-	}
-	if !ok || v.Destroyed || v.ShareSet != set || rank >= len(v.Digests) {
-		return deltas{}, nil
-	}
-	if err := shard.Check(o.Shard, set, rank, v.Digests[rank]); err != nil {
-		return deltas{}, err
-	}
-	row, err := r.seal.seal(path, set, rank, o.Shard)
-	if err != nil {
-		return deltas{}, err
-	}
-	d := deltas{holes: 1}
-	if _, err := tx.Get(shardKey(set)); errors.Is(err, store.ErrNotFound) {
-		d.shards = 1
-	} else if err != nil {
-		return deltas{}, err
-	}
-	if _, err := tx.Delete(holeKey(q.Tx.Partition, path, hole.Version)); err != nil {
-		return deltas{}, err
-	}
-	return d, tx.Put(shardKey(set), row)
-}
-
-// holeOfSet finds this node's hole of a share set.
-func (r *Replica) holeOfSet(tx store.Txn, path dsv.Path, set dsv.ShareSet) (h Hole, found bool, err error) {
-	prefix := appendPath(holePrefix(set.Tx.Partition), path)
-	rows, _, err := tx.Scan(prefix, store.Page{})
-	for _, it := range rows {
-		if h, err = decodeHole(it.Key, it.Value); err != nil || h.Set == set {
-			return h, err == nil, err
-		}
-	}
-	return Hole{}, false, err
-}
-
-// Revoke removes what a coordinator staged here, for a transaction that it will not
-// commit. Only the same process of the same coordinator may do so. A decided or unknown
-// transaction is left as it is.
-func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, inc dsv.Incarnation, t dsv.TxID) error {
+// Revoke removes the shards of a transaction for which its coordinator has handed no COMMIT to
+// the log, and never will. Reads still name the transaction until its time is over: a false
+// coordinator could commit it all the same.
+func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	if int(t.Partition) >= len(r.parts) {
 		return dsv.Invalid("txid", "is of a partition that does not exist")
 	}
@@ -277,16 +256,18 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, inc dsv.Incarnati
 	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		st, err := readStaged(tx, t)
 		if err != nil || st == nil {
-			return err
+			return err // decided, or never here
 		}
-		if st.coordinator != from || st.incarnation != inc {
+		if st.coordinator != from {
 			return ErrNotCoordinator
 		}
-		status, err := meta.LookupTx(tx, t)
-		if err != nil || status.State == meta.TxCommitted {
+		if err := r.unstageShards(tx, t, st, out); err != nil {
 			return err
 		}
-		return r.dropAll(tx, t, out)
+		left := min(st.bytes, uint32(len(st.ops))*opBytes)
+		out.freed = append(out.freed, staged{coordinator: from, bytes: st.bytes - left})
+		st.bytes, st.revoked = left, true
+		return tx.Put(stagedKey(t), st.encode())
 	})
 	if err == nil {
 		r.publish(out)

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -69,41 +71,54 @@ func TestStageIsRefused(t *testing.T) {
 		want("too early", c.BeginAt("app", e+11*seconds, create("K", "v")).TryStage(holder), replica.ErrTooEarly)
 		want("too late", c.BeginAt("app", e-11*seconds, create("K", "v")).TryStage(holder), replica.ErrTooLate)
 
-		q := c.Begin("app", create("K", "v")).StageRequest(holder)
-		q.Tx.Partition = 7
-		_, err := n.Rep.Stage(context.Background(), q)
-		want("another partition than its namespace's", err, invalid)
 		h := c.Begin("app", create("K", "v"))
+		h.Tx.Partition = 7
+		_, err := n.Rep.ReadPrepare(h.Prepare().Bytes)
+		want("another partition than its namespace's", err, invalid)
+		h = c.Begin("app", create("K", "v"))
+		q := h.StageRequest(holder)
+		q.From = "n2"
+		_, err = n.Rep.Stage(context.Background(), q)
+		want("from another node than its coordinator", err, replica.ErrNotCoordinator)
+		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
-		q.Ops[0].Shard = h.Shard(0, (n.Rank(h.NS)+1)%5)
+		q.From, q.Msg.Coordinator = "n2", "n2"
+		b, err := proto.Marshal(q.Msg)
+		c.Must(err)
+		q.Prepare = meta.ReadPrepare(b)
 		_, err = n.Rep.Stage(context.Background(), q)
-		want("the shard of another rank", err, invalid)
-		q.Ops[0].Shard = c.Begin("app", create("K", "v")).Shard(0, n.Rank(h.NS))
-		_, err = n.Rep.Stage(context.Background(), q)
-		want("the shard of another share set", err, invalid)
-		q.Ops[0].Shard = []byte("no shard")
-		if _, err = n.Rep.Stage(context.Background(), q); err == nil {
-			t.Error("bytes that are no shard were stored")
+		want("under the id of another coordinator", err, replica.ErrNotCoordinator)
+		for name, s := range map[string][]byte{
+			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
+			"the shard of another share set": c.Begin("app", create("K", "v")).Shard(0, n.Rank(h.NS)),
+			"no shard":                       []byte("no shard"),
+			"a shard with another content":   append(h.Shard(0, n.Rank(h.NS))[:60:60], h.Shard(0, n.Rank(h.NS))[59:]...)[:len(h.Shard(0, 0))],
+		} {
+			q = h.StageRequest(holder)
+			q.Shards = [][]byte{s}
+			_, err = n.Rep.Stage(context.Background(), q)
+			want(name, err, invalid)
 		}
+		q.Shards = nil
+		_, err = n.Rep.Stage(context.Background(), q)
+		want("nothing", err, invalid)
 
-		done := c.Begin("app", create("DONE", "v"))
-		done.Prepare()
-		n.Applied(0, done.Abort())
-		want("aborted", done.TryStage(holder), replica.ErrTooLate)
-		lost := c.Begin("app", create("LOST", "v"))
-		lost.Prepare()
-		n.Applied(0, lost.Commit()) // no acknowledgements
+		q = c.Begin("app", create("K", "v")).StageRequest(holder)
+		q.Msg.Ops[0].PaddedSize = 1 << 31
+		_, err = n.Rep.Stage(context.Background(), q)
+		want("another size than that of the shard", err, invalid)
+
+		lost := c.Begin("app", update("LOST", "v"))
+		for i, n := range c.Nodes {
+			if n.Rank(lost.NS) >= 0 {
+				lost.Ack(i, n.Keys())
+			}
+		}
+		n.Applied(0, lost.Commit())
 		if s := lost.Status(holder); s.State != meta.TxRejected {
 			t.Fatalf("%v, want rejected", s.State)
 		}
 		want("rejected", lost.TryStage(holder), replica.ErrTooLate)
-		old := c.Begin("app", create("OLD", "v"))
-		old.Prepare()
-		for range 3 { // one record moves the clock by 5 s at most
-			time.Sleep(4 * time.Second)
-			n.Applied(0, c.Tick(0))
-		}
-		want("expired", old.TryStage(holder), replica.ErrTooLate)
 		quiet(t, n, 0, 0)
 	})
 }
@@ -148,16 +163,15 @@ func TestStageTwice(t *testing.T) {
 		}
 		// Another coordinator who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.StageRequest(0)
-		q.Coordinator = "n5"
+		q.From = "n5"
 		if _, err := c.Nodes[0].Rep.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
-		q = h.StageRequest(0)
-		q.Incarnation[3]++
-		if _, err := c.Nodes[0].Rep.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
-			t.Errorf("a stage of another incarnation under the same id: %v, want denied", err)
+		h.Caller = "other"
+		if err := h.TryStage(0); !errors.Is(err, replica.ErrOtherBytes) {
+			t.Errorf("other bytes under the same id: %v", err)
 		}
-		h.Prepare()
+		h.Caller = "hand"
 		h.Stage(1, 2, 3)
 		off := h.Commit()
 		for i := range 4 {
@@ -175,11 +189,8 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).Stage(0)
 		rep := c.Nodes[0].Rep
-		if err := rep.Revoke(context.Background(), "n2", h.StageRequest(0).Incarnation, h.Tx); dsv.KindOf(err) != dsv.KindDenied {
+		if err := rep.Revoke(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
-		}
-		if err := rep.Revoke(context.Background(), core.Coordinator, dsv.NewIncarnation(), h.Tx); dsv.KindOf(err) != dsv.KindDenied {
-			t.Errorf("another incarnation: %v, want denied", err)
 		}
 		if st := rep.Stats(); st.Staged != 1 || st.Shards != 1 {
 			t.Fatalf("staged %d, shards %d after refused revokes", st.Staged, st.Shards)
@@ -187,10 +198,17 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 		if err := h.Revoke(0); err != nil {
 			t.Fatal(err)
 		}
-		quiet(t, c.Nodes[0], 0, 0)
+		if a, err := h.Answer(0, 0); err != nil || len(a.Staged) != 1 || a.State != replica.ShardMissing {
+			t.Errorf("%+v, %v; want no shard, and the transaction still named to readers", a, err)
+		}
+		if err := h.TryStage(0); !errors.Is(err, replica.ErrTooLate) {
+			t.Errorf("a stage that came after its revoke: %v", err)
+		}
 		if err := h.Revoke(0); err != nil {
 			t.Errorf("again: %v", err)
 		}
+		c.Settled(time.Minute)
+		quiet(t, c.Nodes[0], 0, 0)
 		// One that is committed stays.
 		h = c.Begin("app", create("K", "v"))
 		c.Nodes[0].Applied(0, h.All())
@@ -198,7 +216,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Revoke(context.Background(), core.Coordinator, dsv.Incarnation{}, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := rep.Revoke(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -209,7 +227,6 @@ func TestDecisionMovesRows(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, other := c.Nodes[0], c.Nodes[4]
 		h1 := c.Begin("app", create("K", "one"))
-		h1.Prepare()
 		h1.Stage(0, 1, 2, 3)
 		if a, err := h1.Answer(0, 0); err != nil || a.State != replica.ShardGood || len(a.Staged) != 1 || a.Staged[0] != h1.Tx || a.Decided != -1 {
 			t.Errorf("staged: %+v, %v", a, err)
@@ -226,43 +243,17 @@ func TestDecisionMovesRows(t *testing.T) {
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
 		holes, _, err := other.Rep.Holes(0, nil, 10)
-		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].Reason != replica.HoleMissing {
+		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != replica.ShardMissing {
 			t.Fatalf("holes %+v, %v", holes, err)
 		}
 
 		h2 := c.Begin("app", update("K", "two"))
-		h2.Prepare()
 		h2.Stage(0, 1, 2, 3, 4)
-		off = h2.Abort()
-		n.Applied(0, off)
-		c.Nodes[1].Applied(0, off)
+		c.Settled(time.Minute)
 		quiet(t, n, 1, 0)
-
-		// A repair: the old share set goes everywhere, also its hole; who has no
-		// shard of the new one gets a hole of that.
-		rep := c.Begin("app", core.Op{Kind: metapb.OpKind_REPAIR, Key: "K", Value: "one", Version: 1, From: h1.Set(0)})
-		rep.Prepare()
-		rep.Stage(1, 2, 3, 4)
-		if a, _ := rep.Answer(1, 0); len(a.Staged) != 0 || a.State != replica.ShardGood {
-			t.Errorf("a staged repair: %+v, want it unnamed and its shard served", a)
-		}
-		off = rep.Commit()
-		n.Applied(0, off)
-		other.Applied(0, off)
-		c.Nodes[1].Applied(0, off)
-		quiet(t, n, 0, 1)
-		quiet(t, other, 1, 0)
-		if a, _ := h1.Answer(1, 0); a.State != replica.ShardMissing || a.Decided != off {
-			t.Errorf("the old share set: %+v", a)
-		}
-		holes, _, _ = n.Rep.Holes(0, nil, 10)
-		if len(holes) != 1 || holes[0].Set != rep.Set(0) {
-			t.Errorf("holes %+v, want one of the repair's share set", holes)
-		}
 
 		// A destroy takes shards and holes.
 		d := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true})
-		d.Prepare()
 		d.Stage(0, 1, 2, 3)
 		off = d.Commit()
 		for _, n := range c.Nodes {
@@ -278,23 +269,20 @@ func TestStageRacesDecision(t *testing.T) {
 	bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[4]
 		const rounds = 40
-		live, holes := int64(0), int64(0)
+		live := int64(0)
 		for i := range rounds {
-			h := c.Begin("app", create("K"+string(rune('A'+i%26))+strings.Repeat("x", i/26), "v"))
-			h.Prepare()
+			commit := i%2 == 0
+			op := create("K"+string(rune('A'+i%26))+strings.Repeat("x", i/26), "v")
+			if !commit {
+				op.Kind = metapb.OpKind_UPDATE // of nothing
+			}
+			h := c.Begin("app", op)
 			h.Stage(0, 1, 2, 3)
 			var wg sync.WaitGroup
 			var err error
 			q := h.StageRequest(4)
 			wg.Go(func() { _, err = n.Rep.Stage(context.Background(), q) })
-			var off int64
-			commit := i%2 == 0
-			if commit {
-				off = h.Commit()
-			} else {
-				off = h.Abort()
-			}
-			n.Applied(0, off)
+			n.Applied(0, h.Commit())
 			wg.Wait()
 			a, ferr := h.Answer(4, 0)
 			if ferr != nil || len(a.Staged) != 0 {
@@ -302,7 +290,7 @@ func TestStageRacesDecision(t *testing.T) {
 			}
 			switch {
 			case !commit && a.State != replica.ShardMissing:
-				t.Fatalf("round %d: the shard of an aborted transaction stayed", i)
+				t.Fatalf("round %d: the shard of a rejected transaction stayed", i)
 			case commit && err != nil:
 				t.Fatalf("round %d: stage: %v", i, err)
 			case commit && a.State != replica.ShardGood:
@@ -311,40 +299,7 @@ func TestStageRacesDecision(t *testing.T) {
 				live++
 			}
 		}
-		quiet(t, n, live, holes)
-	})
-}
-
-// The bound on staged bytes is given back whatever becomes of the rows.
-func TestStagedBytesAreBounded(t *testing.T) {
-	bubble(t, core.Options{StagedBytes: 3000}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[0]
-		var hs []*core.Hand
-		var err error
-		for range 100 {
-			h := c.Begin("app", create("K", strings.Repeat("v", 600)))
-			if err = h.TryStage(0); err != nil {
-				break
-			}
-			hs = append(hs, h)
-		}
-		if !errors.Is(err, replica.ErrStagedFull) || dsv.KindOf(err) != dsv.KindTooMany || len(hs) < 2 {
-			t.Fatalf("after %d stages: %v, want 429", len(hs), err)
-		}
-		if b := n.Rep.Stats().StagedBytes; b <= 0 || b > 3000 {
-			t.Errorf("%d staged bytes", b)
-		}
-		c.Must(hs[0].Revoke(0))
-		if err := c.Begin("app", create("K", strings.Repeat("v", 600))).TryStage(0); err != nil {
-			t.Errorf("after a revoke: %v", err)
-		}
-		c.Eventually(time.Minute, func() error { // the rest never gets a PREPARE
-			if n.Rep.Stats().Staged != 0 {
-				return errors.New("rows without a PREPARE are still there")
-			}
-			return nil
-		})
-		quiet(t, n, 0, 0)
+		quiet(t, n, live, 0)
 	})
 }
 
@@ -363,7 +318,7 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Revoke(ctx, core.Coordinator, h.StageRequest(0).Incarnation, h.Tx) })
+			wg.Go(func() { _ = n.Rep.Revoke(ctx, core.Coordinator, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}
@@ -383,7 +338,7 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 	})
 }
 
-// A row that never gets a PREPARE goes by itself, in an idle partition too.
+// A row that never gets a COMMIT goes by itself, in an idle partition too.
 func TestSweep(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		before := c.Nodes[0].Rep.Applied(0)
@@ -406,27 +361,5 @@ func TestSweep(t *testing.T) {
 		if ticks := c.Nodes[0].Rep.Applied(0) - before; ticks > 16 {
 			t.Errorf("%d records for it: a TICK per ttl and node is enough", ticks)
 		}
-	})
-}
-
-// A PREPARE whose coordinator is gone expires, and its rows go.
-func TestDeadCoordinatorSettles(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		h := c.Begin("app", create("K", "v"))
-		h.Prepare()
-		h.Stage(0, 1, 2, 3, 4)
-		began := time.Now()
-		c.Eventually(time.Minute, func() error {
-			for i, n := range c.Nodes {
-				if n.Rep.Stats().Staged != 0 || h.Status(i).State != meta.TxExpired {
-					return errors.New("pending")
-				}
-			}
-			return nil
-		})
-		if d := time.Since(began); d > 25*time.Second {
-			t.Errorf("settled after %v", d)
-		}
-		quiet(t, c.Nodes[2], 0, 0)
 	})
 }

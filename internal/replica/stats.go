@@ -5,7 +5,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // Stats counts what this node holds. Staged are transactions that are not decided yet,
@@ -13,6 +12,7 @@ import (
 type Stats struct {
 	Shards, Holes, Staged, Damaged int64
 	StagedBytes                    int64
+	Level                          uint32 // of records that may be written
 	Partitions                     []PartitionStats
 }
 
@@ -20,6 +20,7 @@ type Stats struct {
 type PartitionStats struct {
 	Partition dsv.Partition
 	Head      meta.Head
+	Begin     int64  // place of the oldest record in the log, as last heard
 	Diverged  string // why the partition stopped, "" if it did not
 	// Digest is the newest state digest, at offset DigestAt. Digests also has those before,
 	// so that nodes can compare them at equal offsets.
@@ -32,25 +33,18 @@ type PartitionStats struct {
 func (r *Replica) Stats() Stats {
 	s := Stats{
 		Shards: r.stats.shards.Load(), Holes: r.stats.holes.Load(), Staged: r.stats.staged.Load(),
-		Damaged: r.stats.damaged.Load(), StagedBytes: r.stats.stagedBytes.Load(),
+		Damaged: r.stats.damaged.Load(), StagedBytes: r.stats.stagedBytes.used(),
+	}
+	if c := r.parts[0].conf.Load(); c != nil {
+		s.Level = c.Level
 	}
 	for _, p := range r.parts {
 		p.mu.Lock()
 		s.Partitions = append(s.Partitions, PartitionStats{
-			Partition: p.id, Head: p.head, Diverged: r.Diverged(p.id), DigestAt: p.digestAt,
+			Partition: p.id, Head: p.head, Begin: r.cfg.Log.LastBegin(p.id), Diverged: r.Diverged(p.id), DigestAt: p.digestAt,
 			Digest: p.digests[p.digestAt], Digests: maps.Clone(p.digests),
 		})
 		p.mu.Unlock()
 	}
 	return s
-}
-
-// Pending returns how many transactions of a partition are undecided here.
-func (r *Replica) Pending(p dsv.Partition) (n int, err error) {
-	err = r.View(func(tx store.Txn) error {
-		pending, err := meta.Pending(tx, p)
-		n = len(pending)
-		return err
-	})
-	return n, err
 }

@@ -1,38 +1,80 @@
 package replica
 
 import (
+	"fmt"
+	"slices"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // CurrentStore reports whether id is the current store id of a node, as far as this node
-// has applied the partition. Only then do acknowledgements of that store count.
+// has applied the partition. Only then do acknowledgements and answers of that store count.
 func (r *Replica) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
-	ids := r.part(p).stores.Load()
-	return ids != nil && (*ids)[n] == id
-}
-
-// ReplacedStore reports whether this node knows that a store id was replaced by another.
-// Answers of such a store do not count.
-func (r *Replica) ReplacedStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
-	if r.CurrentStore(p, n, id) {
+	stores := r.part(p).stores.Load()
+	if stores == nil {
 		return false
 	}
-	replaced := true
-	err := r.View(func(tx store.Txn) (err error) {
-		replaced, err = meta.Replaced(tx, p, id)
-		return err
-	})
-	return err != nil || replaced
+	s, joined := (*stores)[n]
+	return joined && !s.Ended && s.ID == id
 }
 
-// loadStores reads the store ids of a partition into memory. A coordinator checks
+// StoreOf returns the current store id of a node, as far as this node has applied the
+// partition; the zero id if it has none.
+func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
+	if stores := r.part(p).stores.Load(); stores != nil {
+		return (*stores)[n].ID
+	}
+	return dsv.StoreID{}
+}
+
+// OwnStores returns the ids under which other nodes may know this node's store in a
+// partition: its own and, for those that have not applied its JOIN yet, the one before.
+func (r *Replica) OwnStores(p dsv.Partition) []dsv.StoreID {
+	own := []dsv.StoreID{r.keys.ID}
+	if before := r.part(p).before.Load(); before != nil {
+		own = append(own, *before)
+	}
+	return own
+}
+
+// loadStores reads the stores in force in a partition into memory. A coordinator checks
 // acknowledgements with them, to append no COMMIT that would be rejected.
 func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
-	ids, err := meta.StoreIDs(tx, p)
-	if err == nil {
-		r.part(p).stores.Store(&ids)
+	stores, err := meta.Stores(tx, p)
+	if err != nil {
+		return err
 	}
-	return err
+	if own, ok := stores[r.cfg.Node]; ok && own.ID != r.keys.ID {
+		r.part(p).before.Store(&own.ID)
+	}
+	r.part(p).stores.Store(&stores)
+	return nil
+}
+
+// Prove signs binding with the key of this store, and with those of earlier ones.
+func (r *Replica) Prove(binding []byte) (proofs []*wire.StoreProof) {
+	for _, s := range append([]proof.Store{r.keys}, r.former...) {
+		proofs = append(proofs, &wire.StoreProof{StoreId: s.ID[:], Signature: proof.Sign(s.Sign, proof.Hello, r.cfg.ClusterID, binding)})
+	}
+	return proofs
+}
+
+// Admit returns the store that a node has now, if it proves that one, and one that is in force
+// as far as this node has read the log.
+func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {
+	inForce := func(p *wire.StoreProof) bool {
+		return copy(id[:], p.GetStoreId()) == len(id) && slices.ContainsFunc(r.parts, func(p *part) bool { return r.CurrentStore(p.id, node, id) })
+	}
+	forged := func(p *wire.StoreProof) bool {
+		return !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)
+	}
+	// Signatures come last: who only has the node's certificate is asked about a hundred times a second.
+	if !slices.ContainsFunc(proofs, inForce) || slices.ContainsFunc(proofs, forged) {
+		return id, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))
+	}
+	return dsv.StoreID(proofs[0].GetStoreId()), nil
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 const (
@@ -22,9 +21,10 @@ const (
 	quietFor = time.Duration(meta.MaxStep) * time.Microsecond
 )
 
-// settleLoop removes staged transactions that are too late for a PREPARE. In a partition
-// that gets no records it appends a TICK every quietFor while a transaction is undecided:
-// without records the log clock stands still, and the transaction would never expire.
+// settleLoop removes the shards of destroyed versions that a record has left, and staged
+// transactions that can commit no more. In a partition that gets
+// no records it appends a TICK every quietFor while something is staged: without records the
+// log clock stands still, and the transaction would never expire.
 func (r *Replica) settleLoop(ctx context.Context) {
 	t := time.NewTicker(settleEvery)
 	defer t.Stop()
@@ -33,6 +33,9 @@ func (r *Replica) settleLoop(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-t.C:
+		}
+		if err := r.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
+			r.cfg.Logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}
 		for _, p := range r.parts {
 			if p.diverged.Load() != nil || r.stuck.Load() != nil {
@@ -43,7 +46,7 @@ func (r *Replica) settleLoop(ctx context.Context) {
 			}
 			if r.needsTick(p) {
 				p.lastTick = time.Now()
-				_ = r.append(p.id, tickRecord(), nil)
+				_ = r.Append(p.id, tickRecord(), nil)
 			}
 		}
 	}
@@ -52,18 +55,10 @@ func (r *Replica) settleLoop(ctx context.Context) {
 // needsTick reports whether this node should append a TICK now. It says so one time in
 // three, so that not all nodes append one at once.
 func (r *Replica) needsTick(p *part) bool {
-	if p.idle() < quietFor || time.Since(p.lastTick) < quietFor || rand.IntN(3) > 0 {
+	if p.idle() < quietFor || time.Since(p.lastTick) < quietFor || r.cfg.Log.Blocked(p.id) || rand.IntN(3) > 0 {
 		return false
 	}
-	if !p.index.empty() {
-		return true
-	}
-	waits := false
-	err := r.View(func(tx store.Txn) (err error) {
-		waits, err = meta.Unsettled(tx, p.id)
-		return err
-	})
-	return err == nil && waits
+	return !p.index.empty()
 }
 
 func tickRecord() *metapb.Record {
@@ -72,14 +67,14 @@ func tickRecord() *metapb.Record {
 
 // ErrLogSilent refuses a request that needs the log while the log does not answer.
 var ErrLogSilent = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
-	Detail: "the log does not answer; nothing took effect", RetryAfter: time.Second}
+	Detail: "the log does not answer; nothing took effect (`dsvctl status` says why)", RetryAfter: time.Second}
 
 // silenceCheck is how often Barrier checks whether the log still answers.
 const silenceCheck = 50 * time.Millisecond
 
 // Barrier appends a TICK and waits until it is applied here. Then all records that were
 // in the log when Barrier was called are applied. Calls that come while a TICK is under
-// way share the next one. If the log does not answer, it returns ErrLogSilent. While this
+// way share the next one. If the log takes none, it returns ErrLogSilent. While this
 // node applies no records, it returns the error of Stuck and appends no TICK.
 func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, error) {
 	if err := cmp.Or(r.Usable(p), r.Stuck()); err != nil {
@@ -100,7 +95,7 @@ func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, e
 			if err := r.Stuck(); err != nil {
 				return dsv.Position{}, err
 			}
-			if r.cfg.Log.Silent(p) {
+			if r.cfg.Log.Silent(p) || r.cfg.Log.Blocked(p) {
 				return dsv.Position{}, ErrLogSilent
 			}
 		}
@@ -154,13 +149,17 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		err    error
 	}
 	done := make(chan appended, 1)
-	if err := r.append(p, tickRecord(), func(offset int64, err error) { done <- appended{offset, err} }); err != nil {
+	before := r.Applied(p)
+	if err := r.Append(p, tickRecord(), func(offset int64, err error) { done <- appended{offset, err} }); err != nil {
 		return dsv.Position{}, LogError(err)
 	}
 	select {
 	case a := <-done:
 		if a.err != nil {
 			return dsv.Position{}, LogError(a.err)
+		}
+		if a.offset <= before { // it is in a topic that was made anew a moment ago
+			return dsv.Position{}, ErrLogSilent
 		}
 		pos := dsv.Position{Partition: p, Offset: a.offset}
 		return pos, r.WaitApplied(context.Background(), pos)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -14,6 +15,10 @@ import (
 // ErrDamaged means that the store has lost some metadata, after a crash or on a bad disk.
 // The node then needs a new directory, which it fills from the log and the other nodes.
 var ErrDamaged = errors.New("replica: the metadata on disk are damaged")
+
+// ErrSettings means that the settings were damaged and are removed. A log that was made anew begins
+// with them as a state, which package rescue takes from it.
+var ErrSettings = errors.New("replica: the settings on disk were damaged")
 
 // verify checks the metadata after an unclean close. The store may lack its newest
 // commits, which does no harm: the log has them. But it may also have lost rows of earlier
@@ -32,16 +37,23 @@ func (r *Replica) verify() error {
 	if err != nil {
 		return err
 	}
-	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
+	again := false
+	err = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
 		noted, err := tx.Get(settingsDigestKey)
 		if err != nil && !errors.Is(err, store.ErrNotFound) {
 			return err
 		}
-		if found, err := settingsDigest(tx); err == nil && bytes.Equal(found, noted) {
+		if found, err := sumOfSettings(tx); err == nil && bytes.Equal(found[:], noted) {
 			return nil
 		}
-		return forgetSettings(tx)
+		g, err := ReadGeneration(tx)
+		again = g.Number > 0
+		return errors.Join(err, forgetSettings(tx))
 	})
+	if err == nil && again {
+		err = ErrSettings
+	}
+	return err
 }
 
 func verifyPartition(tx store.Txn, p dsv.Partition) error {
@@ -65,8 +77,8 @@ func verifyPartition(tx store.Txn, p dsv.Partition) error {
 
 // forgetSettings removes the settings, so that the control topic is read from its start.
 func forgetSettings(tx store.Txn) error {
-	if _, err := tx.Delete(settingsKey); err != nil {
-		return err
-	}
-	return errors.Join(tokens.Clear(tx), removedTokens.Clear(tx))
+	_, err1 := tx.Delete(settingsKey)
+	_, err2 := tx.Delete(settingsDigestKey)
+	_, err3 := tx.DeletePrefix(meta.Prefix(commitlog.Control))
+	return errors.Join(err1, err2, err3, tokens.Clear(tx), removedTokens.Clear(tx))
 }

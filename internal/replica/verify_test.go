@@ -2,10 +2,14 @@ package replica_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -119,12 +123,12 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 			c.Eventually(time.Minute, func() error {
 				return n.Rep.View(func(tx store.Txn) error {
 					list, err := replica.Tokens(tx)
-					if err != nil || len(list) != len(want)+1 { // and the operator's
+					if err != nil || len(list) != len(want)+2 { // and the first two
 						return errors.Join(err, errors.New("not the tokens"))
 					}
 					for _, w := range want {
-						if ok, err := replica.HasToken(tx, w); err != nil || !ok {
-							return errors.Join(err, errors.New(w+" is missing"))
+						if !slices.ContainsFunc(list, func(t *metapb.Token) bool { return t.Id == w }) {
+							return errors.New(w + " is missing")
 						}
 					}
 					row, err = tx.Get([]byte("dtoken:" + id))
@@ -144,9 +148,19 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		n.Start()
 		n.Ready()
 		settings(kept)
-		if tok, err := auth.ParseToken(text.Reveal()); err != nil || n.Rep.Book().Len() != 2 {
+		state := func(n *core.Node) (at meta.Place) { // with the sum that finds damage at the next start
+			n.View(func(tx store.Txn) (err error) {
+				at, err = replica.Place(tx, commitlog.Control)
+				return err
+			})
+			return at
+		}
+		if x, y := state(n), state(c.Nodes[1]); x != y {
+			t.Errorf("the settings are %v, and those of another node %v", x, y)
+		}
+		if tok, err := auth.ParseToken(text.Reveal()); err != nil || n.Rep.Book().Len() != 3 {
 			t.Errorf("%d tokens in the book, %v", n.Rep.Book().Len(), err)
-		} else if _, err := n.Rep.Book().Authenticate(tok, time.Now().UnixMicro()); err == nil {
+		} else if _, err := n.Rep.Book().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}
 	})

@@ -13,9 +13,7 @@ import (
 // Event tells a coordinator what a record did to its transaction, after it is applied.
 type Event struct {
 	Tx       dsv.TxID
-	Prepared bool   // its PREPARE took effect
-	Void     string // why its PREPARE or COMMIT was void
-	Record   byte   // which one was void: 'P' or 'C'
+	Void     string // why a COMMIT of this process was void
 	Decided  *meta.Decision
 	Position dsv.Position
 }
@@ -24,16 +22,12 @@ type Event struct {
 type waiters struct {
 	mu     sync.Mutex
 	tx     map[dsv.TxID][]chan Event
-	prompt map[dsv.TxID]bool // ExpectPrepare was called
 	closed bool
 }
 
-func newWaiters() *waiters {
-	return &waiters{tx: map[dsv.TxID][]chan Event{}, prompt: map[dsv.TxID]bool{}}
-}
+func newWaiters() *waiters { return &waiters{tx: map[dsv.TxID][]chan Event{}} }
 
-// eventBuffer has room for all events of one transaction: a PREPARE, void COMMITs and the
-// decision.
+// eventBuffer has room for all events of one transaction: void COMMITs and the decision.
 const eventBuffer = 8
 
 // Follow returns the events of one transaction from now on, until stop is called. The
@@ -52,22 +46,6 @@ func (r *Replica) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	return c, func() { w.drop(t, c) }
 }
 
-// ExpectPrepare has the PREPARE of a followed transaction applied at once. Otherwise a
-// PREPARE waits a moment for the next record.
-func (r *Replica) ExpectPrepare(t dsv.TxID) {
-	r.wait.mu.Lock()
-	defer r.wait.mu.Unlock()
-	if len(r.wait.tx[t]) > 0 {
-		r.wait.prompt[t] = true
-	}
-}
-
-func (w *waiters) wantsPrepare(t dsv.TxID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.prompt[t]
-}
-
 func (w *waiters) drop(t dsv.TxID, c chan Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,7 +54,6 @@ func (w *waiters) drop(t dsv.TxID, c chan Event) {
 		return
 	}
 	delete(w.tx, t)
-	delete(w.prompt, t)
 }
 
 func (w *waiters) publish(events []Event) {
@@ -102,12 +79,6 @@ func (w *waiters) publish(events []Event) {
 	}
 }
 
-func (w *waiters) wants(t dsv.TxID) bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return len(w.tx[t]) > 0
-}
-
 func (w *waiters) closeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -120,7 +91,7 @@ func (w *waiters) closeAll() {
 			close(c)
 		}
 	}
-	w.tx, w.prompt = nil, nil
+	w.tx = nil
 }
 
 // ErrStopped is returned when the replica stops while a caller waits.
@@ -159,6 +130,9 @@ func (r *Replica) Head(p dsv.Partition) meta.Head { return r.part(p).headNow() }
 // appended now, in microseconds.
 func (r *Replica) EstimateE(p dsv.Partition) int64 { return r.part(p).estimate() }
 
+// Idle returns how long ago the newest record of a partition was applied here.
+func (r *Replica) Idle(p dsv.Partition) time.Duration { return r.part(p).idle() }
+
 // Age returns how long ago, at least, the partition's clock E was at e. It also counts the
 // time since the newest record, so it grows while the partition is quiet.
 func (r *Replica) Age(p dsv.Partition, e int64) time.Duration {
@@ -167,10 +141,11 @@ func (r *Replica) Age(p dsv.Partition, e int64) time.Duration {
 }
 
 // Lag returns how old a local answer may be: 0, or the time since the newest record was
-// applied, 1 ms at least, if the log does not answer or this node does not apply it.
+// applied, 1 ms at least, if the log does not answer or this node does not apply it, or has not
+// read it to its end since the start.
 func (r *Replica) Lag(p dsv.Partition) time.Duration {
 	pt := r.part(p)
-	if !r.cfg.Log.Silent(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
+	if pt.complete.Load() && !r.cfg.Log.Silent(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
 		return 0
 	}
 	idle := pt.idle() // since the start at most

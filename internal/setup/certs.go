@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"io"
@@ -84,9 +85,10 @@ func Renew(dir string, life time.Duration, out io.Writer) error {
 // AddAuthority makes a second authority. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
 func AddAuthority(dir string, out io.Writer) error {
-	return changeAuthority(dir, out, func(r *run, ca *identity.CA) (*identity.CA, error) {
+	const done = "has two authorities already: run dsvctl certs renew, then dsvctl certs authority drop"
+	return changeAuthority(dir, out, done, func(r *run, ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {
-			return nil, conflict(r.lay.CACert(), "has two authorities already: run dsvctl certs renew, then dsvctl certs authority drop")
+			return ca, nil
 		}
 		return ca.Successor(authorityLife)
 	})
@@ -95,43 +97,45 @@ func AddAuthority(dir string, out io.Writer) error {
 // DropAuthority takes the older authority out, so that nobody trusts it any more. It refuses
 // while a certificate in the directory is signed by that one.
 func DropAuthority(dir string, out io.Writer) error {
-	return changeAuthority(dir, out, func(r *run, ca *identity.CA) (*identity.CA, error) {
+	const done = "has one authority: to change it, run dsvctl certs authority add first"
+	return changeAuthority(dir, out, done, func(r *run, ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()
 		for _, o := range r.owners() {
 			f := Identity(o.dir)
-			cert, err1 := os.ReadFile(f.Cert)
-			key, err2 := os.ReadFile(f.Key)
-			if err := errors.Join(err1, err2); err != nil {
-				return nil, local(o.dir, err)
-			}
+			cert, _ := os.ReadFile(f.Cert)
+			key, _ := os.ReadFile(f.Key)
 			_, err := identity.FromPEM(next.PEM(), cert, key)
 			clear(key)
 			if err != nil {
-				return nil, conflict(f.Cert, "is not good without the older authority: run dsvctl certs renew first")
+				return nil, conflict(f.Cert, "is missing, or not good without the older authority: run dsvctl certs renew first")
 			}
 		}
 		return next, nil
 	})
 }
 
-// changeAuthority replaces the authorities and gives everybody the new ca.crt.
-func changeAuthority(dir string, out io.Writer, change func(*run, *identity.CA) (*identity.CA, error)) error {
+// changeAuthority replaces the authorities and gives everybody the new ca.crt. Run again, it
+// completes what was cut short. If there is nothing to do, it refuses with done.
+func changeAuthority(dir string, out io.Writer, done string, change func(*run, *identity.CA) (*identity.CA, error)) error {
 	r, err := existing(dir, out)
 	if err != nil {
 		return err
 	}
 	defer r.unlock()
-	ca, err := r.authority()
+	old, err := r.authority()
 	if err != nil {
 		return err
 	}
-	if ca, err = change(r, ca); err != nil {
+	ca, err := change(r, old)
+	if err != nil {
 		return err
 	}
 	if err := ca.Save(r.lay.CA()); err != nil {
 		return err
 	}
-	r.note(r.lay.CACert())
+	if !bytes.Equal(ca.PEM(), old.PEM()) {
+		r.note(r.lay.CACert())
+	}
 	for _, o := range r.owners() {
 		if err := r.write(Identity(o.dir).CA, ca.PEM(), 0o644); err != nil {
 			return err
@@ -140,7 +144,9 @@ func changeAuthority(dir string, out io.Writer, change func(*run, *identity.CA) 
 	if _, err := r.writePeopleCluster(); err != nil {
 		return err
 	}
-	r.note(r.lay.PeopleCluster())
+	if r.made == 0 {
+		return conflict(r.lay.CACert(), done)
+	}
 	return nil
 }
 
@@ -155,8 +161,7 @@ func existing(dir string, out io.Writer) (*run, error) {
 		return nil, conflict(dir, "is not the directory of a cluster: dsvctl init makes one")
 	}
 	r.t = *t
-	r.lock, err = lockDir(dir)
-	return r, err
+	return r, r.lockDir()
 }
 
 // owner is who has a certificate.
@@ -172,8 +177,8 @@ func (r *run) owners() []owner {
 	for _, n := range r.t.Nodes {
 		list = append(list, owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)})
 	}
-	for _, k := range r.t.Keepers {
-		list = append(list, owner{r.lay.Keeper(k.ID), identity.RoleKeeper, string(k.ID), []string{k.Host}})
+	for _, k := range r.t.Keepers.Keepers {
+		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), []string{hostOf(k.Addr)}})
 	}
 	return append(list, owner{r.lay.Broker(), identity.RoleBroker, "broker", r.t.brokerHosts()},
 		owner{r.lay.Operator(), identity.RoleOperator, "operator", nil})
@@ -186,8 +191,8 @@ func (r *run) authority() (*identity.CA, error) {
 	if err != nil {
 		return nil, conflict(dir, err.Error())
 	}
-	if ca.Cluster() != r.t.Cluster {
-		return nil, conflict(dir, "is the certificate authority of "+ca.Cluster()+", not of "+r.t.Cluster)
+	if ca.Cluster() != r.t.Cluster.Name {
+		return nil, conflict(dir, "is the certificate authority of "+ca.Cluster()+", not of "+r.t.Cluster.Name)
 	}
 	return ca, nil
 }
@@ -207,7 +212,7 @@ func (r *run) issue(ca *identity.CA, o owner) error {
 	}
 	defer clear(key)
 	f := Identity(o.dir)
-	if err := identity.WriteFiles(identity.Files(f), ca.PEM(), cert, key); err != nil {
+	if err := identity.WriteFiles(f, ca.PEM(), cert, key); err != nil {
 		return err
 	}
 	r.note(f.Cert)
@@ -225,9 +230,5 @@ func (r *run) keystore() error {
 	defer clear(key)
 	store := append(append(make([]byte, 0, len(key)+len(cert)), key...), cert...)
 	defer clear(store)
-	path := filepath.Join(r.lay.Broker(), keystoreFile)
-	if old, err := os.ReadFile(path); err == nil && string(old) == string(store) {
-		return nil
-	}
-	return r.write(path, store, 0o600)
+	return r.write(filepath.Join(r.lay.Broker(), keystoreFile), store, 0o600)
 }

@@ -5,12 +5,15 @@
 //
 // # The directory
 //
-//	cluster.yaml            the topology with all defaults, and the cluster id
+//	cluster.yaml            the topology with all defaults, the first CONFIG, and the cluster
+//	                        id that follows from it
+//	operator-1.key          either signs the next CONFIG, in which it may replace the other one
+//	operator-2.key          (0600), until each is in a safe
 //	ca/ca.crt ca/ca.key     the certificate authority; keep ca.key away from the cluster
 //	keys/log.key            encrypts the log     (0600)
 //	keys/gossip.key         encrypts the gossip  (0600)
 //	nodes/ID/               one folder for each node: ca.crt, tls.crt, tls.key, log.key,
-//	                        gossip.key, people.pub, dsv.yaml, and kafka-ca.crt, kafka.crt,
+//	                        gossip.key, member.key (of this node alone), people.pub, dsv.yaml, and kafka-ca.crt, kafka.crt,
 //	                        kafka.key, kafka.password as far as the topology names them
 //	keepers/ID/             ca.crt, tls.crt, tls.key
 //	broker/                 ca.crt, tls.crt, tls.key, and keystore.pem (key and certificate in one
@@ -19,18 +22,19 @@
 //	people/NAME.key         private keys of people (0600), until each has its own
 //	people/people.pub       their public keys, and how many are needed
 //	people/cluster.yaml     what NAME.key says of the cluster, for people who made their key
-//	operator.token          the text of the first token (0600), made with the log
+//	admin.token             the text of the administrator's token (0600), made with the log
+//	token                   the text of a token for every day, with all rights on secrets
 //	log.progress            that the log has had its first records; with it, or with
-//	                        operator.token alone, an empty log is refused
+//	                        admin.token alone, an empty log is refused
 //
 // Folders have mode 0700. Paths inside dsv.yaml are relative, so a folder can be copied to
 // its machine as it is.
 //
 // # The log
 //
-// Run makes the topics. The first record of every partition of NAME.log is CONFIG, with the
-// cluster id, the members, n, k, w and the number of partitions. NAME.control gets the
-// operator's token, as a hash.
+// Run makes the topics. The first record of every partition, also of NAME.control, is CONFIG:
+// the members, n, k, w, the number of partitions, and public keys. Then NAME.control gets the
+// first two tokens: their public keys and rights.
 //
 // # Running it again
 //

@@ -25,6 +25,9 @@ func (r *run) files() error {
 			return err
 		}
 	}
+	if err := r.found(); err != nil {
+		return err
+	}
 	if err := r.people(); err != nil {
 		return err
 	}
@@ -38,9 +41,13 @@ func (r *run) files() error {
 			return err
 		}
 	}
-	if err := errors.Join(r.keystore(), r.copyKafka(r.lay.Operator())); err != nil {
-		return err
-	}
+	return errors.Join(r.keystore(), r.copyKafka(r.lay.Operator()))
+}
+
+// tell says where each file belongs, and what cannot be done without it.
+func (r *run) tell() error {
+	r.tellMachines()
+	r.tellOperators()
 	return r.tellPeople()
 }
 
@@ -56,7 +63,7 @@ func (r *run) ca() (*identity.CA, error) {
 			return nil, conflict(dir, "is missing, and it signed "+cert+": bring it back from where you keep it. What a new authority signs is refused by everything that runs")
 		}
 	}
-	ca, err := identity.NewCA(r.t.Cluster, authorityLife)
+	ca, err := identity.NewCA(r.t.Cluster.Name, authorityLife)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +92,7 @@ func (r *run) takeBack(path string) error {
 		text, err := os.ReadFile(filepath.Join(r.lay.Node(n.ID), filepath.Base(path)))
 		if err == nil {
 			defer clear(text)
-			return errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), r.write(path, text, 0o600))
+			return r.write(path, text, 0o600)
 		}
 		older = older || path == r.lay.People() && exists(r.lay.NodeConfig(n.ID))
 	}
@@ -104,6 +111,10 @@ func (r *run) key(path string) error {
 		key.Wipe()
 		return err
 	}
+	return r.newKey(path)
+}
+
+func (r *run) newKey(path string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return local(path, err)
 	}
@@ -123,6 +134,9 @@ func (r *run) node(n Node) error {
 			return err
 		}
 	}
+	if !exists(r.lay.MemberKey(n.ID)) {
+		r.say("%s has no %s, which is on its machine or in a copy of this directory: without it, %s cannot take part", dir, memberKeyFile, n.ID)
+	}
 	if err := errors.Join(r.copyPeople(n.ID), r.copyKafka(dir)); err != nil {
 		return err
 	}
@@ -131,7 +145,7 @@ func (r *run) node(n Node) error {
 		return nil // the operator may have changed it
 	}
 	var c node.Config // without defaults, so that the file has only what the topology says
-	r.t.configure(&c, r.t.ID, n)
+	r.t.configure(&c, n)
 	text, err := yaml.Marshal(c)
 	if err != nil {
 		return err
@@ -139,7 +153,7 @@ func (r *run) node(n Node) error {
 	if _, err := node.ParseConfig(text, dir, nil); err != nil {
 		return err
 	}
-	head := "# Node " + string(n.ID) + " of " + r.t.Cluster + ". Every key is explained in docs/OPERATIONS.md.\n"
+	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/OPERATIONS.md.\n"
 	return r.write(path, append([]byte(head), text...), 0o600)
 }
 
@@ -179,7 +193,7 @@ func (r *run) identity(ca *identity.CA, o owner) error {
 	case noKey != nil:
 		return conflict(o.dir, "has "+certFile+" without "+keyFile+": delete it to have a new pair")
 	}
-	if _, err := identity.Load(identity.Files(f)); err != nil {
+	if _, err := identity.Load(f); err != nil {
 		return conflict(o.dir, err.Error()+"; dsvctl certs renew makes new certificates")
 	}
 	return nil
@@ -187,10 +201,14 @@ func (r *run) identity(ca *identity.CA, o owner) error {
 
 func (t *Topology) brokerHosts() []string {
 	var hosts []string
-	for _, b := range t.Brokers {
-		host, _, _ := net.SplitHostPort(b)
-		hosts = append(hosts, host)
+	for _, b := range t.Log.Brokers {
+		hosts = append(hosts, hostOf(b))
 	}
 	slices.Sort(hosts)
 	return slices.Compact(hosts)
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
 }

@@ -41,11 +41,10 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	}
 	defer func() { _ = b.Close() }()
 	o := LogOptions{Topology: topology(ln.Addr().String()), Identity: issue(identity.RoleOperator, "operator"), Key: identity.NewKey()}
-	if _, err := InitLog(t.Context(), o); dsv.AsError(err).Field != "id" {
-		t.Errorf("without a cluster id: %v", err)
-	}
-	o.Topology.ID = "c1"
 	if err := o.Topology.Check(); err != nil {
+		t.Fatal(err)
+	}
+	if err := o.Topology.Found(NewKeys(&o.Topology)); err != nil {
 		t.Fatal(err)
 	}
 	text, err := InitLog(t.Context(), o)
@@ -57,21 +56,13 @@ func TestInitLogWithoutFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := logWork{LogOptions: o}
-	cfg, err := w.logConfig()
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := commitlog.Open(t.Context(), cfg)
+	l, found, err := w.open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
-	found, err := survey(t.Context(), l, w.config())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if len(found.configured) != o.Topology.Partitions || found.initToken != made.ID {
-		t.Errorf("%d partitions have CONFIG, first token %q; made %q", len(found.configured), found.initToken, made.ID)
+	if len(found.configured) != o.Topology.Log.Partitions+1 || !found.made[made.ID] {
+		t.Errorf("%d partitions have CONFIG, the log has made %v; the text is of %s", len(found.configured), found.made, made.ID)
 	}
 	if _, err := InitLog(t.Context(), o); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("a second first token: %v", err)

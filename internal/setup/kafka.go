@@ -22,19 +22,18 @@ func kafkaIn(dir string, k node.KafkaConfig) node.KafkaConfig {
 }
 
 // topics returns what the names of both topics begin with.
-func (t *Topology) topics() string { return t.Kafka.TopicPrefix + t.Cluster }
+func (t *Topology) topics() string { return t.Log.Kafka.TopicPrefix + t.Cluster.Name }
 
 // checkKafka reads the files that the topology names.
 func (t *Topology) checkKafka() error {
-	config, f := &node.Faults{}, &node.Faults{}
-	t.Kafka.CheckFiles(config)
-	addRenamed(f, config.Err("", ""))
+	f := &node.Faults{}
+	t.Log.Kafka.CheckFiles(f)
 	return f.Err("topology", "")
 }
 
 // copyKafka makes the files that dir lacks. Those that are there may be its own.
 func (r *run) copyKafka(dir string) error {
-	from, to := r.t.Kafka, kafkaIn(dir, r.t.Kafka)
+	from, to := r.t.Log.Kafka, kafkaIn(dir, r.t.Log.Kafka)
 	for i, p := range to.Files() {
 		if *p == "" || exists(*p) {
 			continue

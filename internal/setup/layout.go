@@ -1,10 +1,11 @@
 package setup
 
 import (
+	"fmt"
 	"path/filepath"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/identity"
 )
 
 // Names of files inside the folders of a cluster's directory.
@@ -19,9 +20,11 @@ const (
 	gossipKeyFile = "gossip.key"
 	configFile    = "dsv.yaml"
 	keystoreFile  = "keystore.pem"
-	tokenFile     = "operator.token"
+	adminFile     = "admin.token"
+	tokenFile     = "token"
 	progressFile  = "log.progress"
 	peopleFile    = "people.pub"
+	memberKeyFile = "member.key"
 )
 
 // Layout returns the paths in the directory of a cluster. The package introduction says what
@@ -30,26 +33,31 @@ type Layout struct{ Dir string }
 
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
 // people's public keys, PeopleCluster what a person has to know of the cluster.
-func (l Layout) Topology() string      { return filepath.Join(l.Dir, topologyFile) }
-func (l Layout) CA() string            { return filepath.Join(l.Dir, caDir) }
-func (l Layout) CACert() string        { return filepath.Join(l.Dir, caDir, caFile) }
-func (l Layout) LogKey() string        { return filepath.Join(l.Dir, keysDir, logKeyFile) }
-func (l Layout) GossipKey() string     { return filepath.Join(l.Dir, keysDir, gossipKeyFile) }
-func (l Layout) OperatorToken() string { return filepath.Join(l.Dir, tokenFile) }
+func (l Layout) Topology() string  { return filepath.Join(l.Dir, topologyFile) }
+func (l Layout) CA() string        { return filepath.Join(l.Dir, caDir) }
+func (l Layout) CACert() string    { return filepath.Join(l.Dir, caDir, caFile) }
+func (l Layout) LogKey() string    { return filepath.Join(l.Dir, keysDir, logKeyFile) }
+func (l Layout) GossipKey() string { return filepath.Join(l.Dir, keysDir, gossipKeyFile) }
+func (l Layout) OperatorKey(i int) string {
+	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
+}
+func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, adminFile) }
+func (l Layout) Token() string         { return filepath.Join(l.Dir, tokenFile) }
 func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 func (l Layout) progress() string      { return filepath.Join(l.Dir, progressFile) }
 
-// Folders of the processes and of the operator, the configuration file of a node, and a
+// Folders of the processes and of the operator, a node's configuration file and own key, and a
 // person's private key.
 func (l Layout) Node(id dsv.NodeID) string       { return filepath.Join(l.Dir, "nodes", string(id)) }
 func (l Layout) NodeConfig(id dsv.NodeID) string { return filepath.Join(l.Node(id), configFile) }
+func (l Layout) MemberKey(id dsv.NodeID) string  { return filepath.Join(l.Node(id), memberKeyFile) }
 func (l Layout) Keeper(id dsv.NodeID) string     { return filepath.Join(l.Dir, "keepers", string(id)) }
 func (l Layout) Broker() string                  { return filepath.Join(l.Dir, "broker") }
 func (l Layout) Operator() string                { return filepath.Join(l.Dir, "operator") }
 func (l Layout) PersonKey(name string) string    { return filepath.Join(l.Dir, "people", name+".key") }
 
 // Identity returns the files of the certificate and key in one of these folders.
-func Identity(dir string) node.Files {
-	return node.Files{CA: filepath.Join(dir, caFile), Cert: filepath.Join(dir, certFile), Key: filepath.Join(dir, keyFile)}
+func Identity(dir string) identity.Files {
+	return identity.Files{CA: filepath.Join(dir, caFile), Cert: filepath.Join(dir, certFile), Key: filepath.Join(dir, keyFile)}
 }

@@ -7,18 +7,19 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // LogOptions are the input of InitLog.
@@ -31,23 +32,21 @@ type LogOptions struct {
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
-// returns the text of the operator's token, which is stored nowhere; the caller wipes it. A
-// log that has a first token already is KindConflict. Other errors are those of Run.
+// returns the text of the everyday token, which is stored nowhere; the caller wipes it. That of
+// the administrator is dropped: nobody can change the tokens of such a cluster. A log that has a
+// first token already is KindConflict. Other errors are those of Run.
 func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
 	if err := o.Topology.Check(); err != nil {
 		return dsv.Secret{}, err
 	}
-	if o.Topology.ID == "" {
-		return dsv.Secret{}, dsv.Invalid("id", "is missing: the cluster needs an id before its log")
-	}
 	var text dsv.Secret
-	w := logWork{LogOptions: o, say: func(string, ...any) {}, first: func(made string) (auth.Token, bool, error) {
-		if made != "" {
-			return auth.Token{}, false, conflict("the log", "already has its first token, "+made)
+	w := logWork{LogOptions: o, say: func(string, ...any) {}, first: func(founder string) (firstTokens, bool, error) {
+		if founder != "" {
+			return firstTokens{}, false, conflict("the log", "already has its first token, "+founder)
 		}
-		t := auth.NewToken()
-		text = t.Text()
-		return t, true, nil
+		f := newTokens()
+		text = f.everyday.Text()
+		return f, true, nil
 	}}
 	if err := w.do(ctx); err != nil {
 		text.Wipe()
@@ -63,7 +62,7 @@ func (r *run) log(ctx context.Context) error {
 		return err
 	}
 	defer o.Key.Wipe()
-	w := logWork{LogOptions: o, say: r.say, first: r.firstToken, tokenAt: r.lay.OperatorToken(), progressAt: r.lay.progress()}
+	w := logWork{LogOptions: o, say: r.say, first: r.firstTokens, progressAt: r.lay.progress()}
 	if w.before, err = r.progress(); err != nil {
 		return err
 	}
@@ -77,11 +76,11 @@ func (r *run) logOptions() (LogOptions, error) {
 		return LogOptions{}, err
 	}
 	o := LogOptions{Topology: r.t, Key: key, Dial: r.Dial, Logger: r.Logger}
-	o.Topology.Kafka = kafkaIn(r.lay.Operator(), r.t.Kafka)
-	if !r.t.BrokerTLS {
+	o.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
+	if !r.t.Log.TLS {
 		return o, nil
 	}
-	if o.Identity, err = identity.Load(identity.Files(Identity(r.lay.Operator()))); err != nil {
+	if o.Identity, err = identity.Load(Identity(r.lay.Operator())); err != nil {
 		key.Wipe()
 	}
 	return o, err
@@ -91,10 +90,9 @@ func (r *run) logOptions() (LogOptions, error) {
 type logWork struct {
 	LogOptions
 	say func(format string, a ...any)
-	// first returns the first token. made is the id of the one that is in the log, "" if
-	// there is none. If ok is false, no token is needed. The caller wipes the secret.
-	first   func(made string) (t auth.Token, ok bool, err error)
-	tokenAt string // the file with its text
+	// first returns the first tokens. founder is the id of the administrator's that is in the
+	// log, "" if there is none. If ok is false, no token is needed. The caller wipes them.
+	first func(founder string) (f firstTokens, ok bool, err error)
 
 	progressAt string   // the progress file; "" for none
 	before     progress // what that file said when this run began
@@ -105,23 +103,23 @@ func (w *logWork) do(ctx context.Context) error {
 		return err
 	}
 	t := &w.Topology
-	cfg, err := w.logConfig()
+	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err
 	}
 	if err := commitlog.Init(ctx, cfg); err != nil {
 		return logError("topics", err)
 	}
-	l, err := commitlog.Open(ctx, cfg)
-	if err != nil {
-		return logError("topics", err)
+	w.say("log   topics %s.log (%d partitions) and %s.control are right", t.topics(), t.Log.Partitions, t.topics())
+	if cfg.Generation > 0 {
+		w.say("log   it was made anew %d times, and has all that the nodes had applied", cfg.Generation)
+		return nil
 	}
-	defer func() { _ = l.Close() }()
-	w.say("log   topics %s.log (%d partitions) and %s.control are right", t.topics(), t.Partitions, t.topics())
-	found, err := survey(ctx, l, w.config())
+	l, found, err := w.open(ctx)
 	if err != nil {
 		return err
 	}
+	defer func() { _ = l.Close() }()
 	if err := w.checkRecords(found); err != nil {
 		return err
 	}
@@ -131,44 +129,74 @@ func (w *logWork) do(ctx context.Context) error {
 	if err := w.reached(configured); err != nil {
 		return err
 	}
-	if err := w.token(ctx, l, found); err != nil {
+	if err := w.tokens(ctx, l, found, nil); err != nil {
 		return err
 	}
 	return w.reached(complete)
 }
 
-// config returns the CONFIG record for the topology.
-func (w *logWork) config() *metapb.Config {
-	t := &w.Topology
-	return meta.Config{ClusterID: t.ID, Members: t.members(), Q: t.Quorum.Quorum(), Partitions: t.Partitions}.Record()
+// lookTime bounds the search for a log that was made anew.
+const lookTime = 5 * time.Second
+
+// open opens the log and looks what some partitions have, or all if it names none. The caller closes it.
+func (w *logWork) open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log, *surveyed, error) {
+	cfg, err := w.logConfig(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	first, err := w.Topology.config()
+	if err != nil {
+		return nil, nil, err
+	}
+	l, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return nil, nil, logError("topics", err)
+	}
+	if ps == nil {
+		ps = l.Partitions()
+	}
+	found, err := survey(ctx, l, first, ps)
+	if err != nil {
+		_ = l.Close()
+	}
+	return l, found, err
 }
 
-func (w *logWork) logConfig() (commitlog.Config, error) {
+// logConfig is that of the newest log.
+func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 	t := &w.Topology
-	c := node.Config{Cluster: node.ClusterConfig{Name: t.Cluster, ID: t.ID}, Log: t.log(t.Kafka)}
+	c := node.Config{Cluster: t.Cluster, Log: t.Log}
 	cfg, _, err := c.LogClient(w.Identity)
 	cfg.Dial, cfg.Key, cfg.Incarnation, cfg.Logger = w.Dial, w.Key, dsv.NewIncarnation(), w.Logger
-	return cfg, err
+	if err != nil {
+		return cfg, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookTime)
+	defer cancel()
+	if g, err := rescue.Newer(ctx, cfg, meta.Config{}); err == nil { // else the caller will find out why
+		cfg.Generation = g
+	}
+	return cfg, nil
 }
 
-// configure appends CONFIG to all partitions that have none.
+// configure appends CONFIG where it is missing: first of all in the control topic, whose
+// settings are judged by it.
 func (w *logWork) configure(ctx context.Context, l *commitlog.Log, found *surveyed) error {
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Config{Config: w.config()}})
+	first, err := w.Topology.config()
 	if err != nil {
 		return err
 	}
-	var missing []dsv.Partition
-	for _, p := range l.Partitions() {
-		if p != commitlog.Control && !found.configured[p] {
-			missing = append(missing, p)
+	made := 0
+	for _, ps := range [][]dsv.Partition{{commitlog.Control}, dataPartitions(l)} {
+		missing := slices.DeleteFunc(ps, func(p dsv.Partition) bool { return found.configured[p] })
+		if err := appendConfig(ctx, l, first, missing...); err != nil {
+			return err
 		}
+		made += len(missing)
 	}
-	if err := appendAll(ctx, l, body, missing...); err != nil {
-		return logError("CONFIG", err)
-	}
-	if len(missing) > 0 {
+	if made > 0 {
 		t, q := &w.Topology, w.Topology.Quorum
-		w.say("log   CONFIG of cluster %s (n %d, k %d, w %d, %d members) in %d partitions", t.ID, q.N, q.K, q.W, len(t.Nodes), len(missing))
+		w.say("log   CONFIG of cluster %s (n %d, k %d, w %d, %d members) in %d partitions", t.Cluster.ID, q.N, q.K, q.W, len(t.Nodes), made)
 	}
 	return nil
 }
@@ -213,51 +241,68 @@ func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partiti
 // surveyed says which of the first records are in the log already.
 type surveyed struct {
 	configured map[dsv.Partition]bool
-	initToken  string // id of the token that an earlier run made, even if it was removed since
+	founder    string           // id of the first token, even if it was removed since
+	made       map[string]bool  // by id: tokens that the log has had
+	config     meta.Config      // in force in the control partition
+	configs    []*metapb.Config // all that have counted there, the first one first
+	chain      meta.Chain
 }
 
 // survey reads each partition up to its CONFIG, and the control partition to its end. It
 // refuses the log of another cluster.
-func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config) (*surveyed, error) {
-	s := &surveyed{configured: map[dsv.Partition]bool{}}
+func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv.Partition) (*surveyed, error) {
+	first, _ := meta.Accept(meta.Config{}, want)
+	s := &surveyed{configured: map[dsv.Partition]bool{}, made: map[string]bool{},
+		chain: meta.Chain{ClusterID: first.ClusterID, Generation: int(l.First() / dsv.LogPlaces)}}
+	return s, scan(ctx, l, ps, func(rec commitlog.Record) (bool, error) {
+		err := s.take(rec, want)
+		return s.configured[rec.Partition] && rec.Partition != commitlog.Control, err
+	})
+}
+
+// scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
+// enough of it.
+func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record) (enough bool, err error)) error {
 	left := map[dsv.Partition]int64{} // partitions to read on, and their ends
-	for _, p := range l.Partitions() {
-		end, err := l.EndOffset(ctx, p)
-		if err != nil {
-			return nil, logError("read", err)
+	for _, p := range ps {
+		begin, err1 := l.Begin(ctx, p)
+		end, err2 := l.EndOffset(ctx, p)
+		if err := errors.Join(err1, err2); err != nil {
+			return logError("read", err)
 		}
-		if end > 0 {
+		if end > begin {
 			left[p] = end
 		}
 	}
 	if len(left) == 0 {
-		return s, nil
+		return nil
 	}
-	if err := l.Start(nil); err != nil {
-		return nil, logError("read", err)
+	if err := l.Start(l.FromOldest()); err != nil {
+		return logError("read", err)
 	}
 	for len(left) > 0 {
 		b, err := l.Poll(ctx)
 		if err != nil {
-			return nil, logError("read", err)
+			return logError("read", err)
 		}
 		for _, d := range b.Diverged {
-			return nil, gone(fmt.Sprintf("partition %d cannot be read: %s", d.Partition, d.Reason))
+			return gone(fmt.Sprintf("partition %d cannot be read: %s", d.Partition, d.Reason))
 		}
 		for _, rec := range b.Records {
 			end, reading := left[rec.Partition]
 			if !reading {
 				continue
 			}
-			if err := s.take(rec, want); err != nil {
-				return nil, err
+			enough, err := take(rec)
+			if err != nil {
+				return err
 			}
-			if s.configured[rec.Partition] || rec.Offset+1 >= end {
+			if enough || rec.Offset+1 >= end {
 				delete(left, rec.Partition)
 			}
 		}
 	}
-	return s, nil
+	return nil
 }
 
 // take judges one record on the way.
@@ -272,21 +317,25 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 	}
 	if rec.Partition == commitlog.Control {
 		s.takeSetting(m.GetSetting())
-		return nil
+	} else if m.GetMark() != nil { // the log is trimmed, and its CONFIG was before
+		s.configured[rec.Partition] = true
 	}
 	c := m.GetConfig()
-	if c == nil {
-		return nil // before CONFIG everything is void
+	if !s.configured[rec.Partition] {
+		if _, void := meta.Accept(meta.Config{}, c); void != "" {
+			return nil // like all before CONFIG
+		}
+		if !proto.Equal(c, want) {
+			return conflict("the log", fmt.Sprintf("partition %d has another CONFIG than this directory: its topics are another cluster's", rec.Partition))
+		}
+		s.configured[rec.Partition] = true
 	}
-	if !proto.Equal(c, want) {
-		return conflict("the log", fmt.Sprintf("partition %d has another CONFIG: it says %s, the topology %s", rec.Partition, words(c), words(want)))
+	if rec.Partition != commitlog.Control {
+		return nil
 	}
-	s.configured[rec.Partition] = true
-	return nil
-}
-
-func words(c *metapb.Config) string {
-	return fmt.Sprintf("cluster %s, members %v, n %d, k %d, w %d, %d partitions", c.GetClusterId(), c.GetMembers(), c.GetN(), c.GetK(), c.GetW(), c.GetPartitions())
+	_, err = s.chain.Add(c)
+	s.config, s.configs = s.chain.Now()
+	return err
 }
 
 func logError(what string, err error) error {
@@ -294,6 +343,9 @@ func logError(what string, err error) error {
 		Detail: "the log does not work as it should; run init again once it does"}
 	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
 		e.Kind, e.Code, e.Detail = dsv.KindConflict, dsv.CodeExists, "the topics are not as they must be and cannot be made so"
+	}
+	if errors.Is(err, rescue.ErrOther) {
+		e.Kind, e.Code, e.Detail, e.Err = dsv.KindConflict, dsv.CodeExists, rescue.ErrOther.Error(), nil
 	}
 	return e
 }

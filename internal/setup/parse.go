@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"strconv"
@@ -23,10 +24,10 @@ func ParseNodes(s string) ([]Node, error) {
 
 // ParseKeepers reads the value of `dsvctl init --keepers`: ID=HOST or ID=HOST:PORT, separated
 // by commas.
-func ParseKeepers(s string) ([]Keeper, error) {
-	var out []Keeper
+func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
+	var out []dsv.KeeperAddress
 	err := parseList("keepers", s, func(id, host string, port int) {
-		out = append(out, Keeper{ID: dsv.NodeID(id), Host: host, Port: port})
+		out = append(out, dsv.KeeperAddress{Keeper: dsv.NodeID(id), Addr: join(host, cmp.Or(port, defaultKeeperPort))})
 	})
 	return out, err
 }

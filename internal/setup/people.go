@@ -15,7 +15,6 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/people"
 )
 
@@ -91,7 +90,7 @@ func SetPeople(dir, asked string, out io.Writer) error {
 			r.say("\n%s is no longer one of them.", p.Name)
 		}
 	}
-	r.say("\nNow carry nodes/ID/%s to each node, beside its %s, and send SIGHUP to its process. Until then the earlier people open that node.\n"+
+	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.\n"+
 		"Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.", peopleFile, configFile)
 	return nil
 }
@@ -168,18 +167,15 @@ func (r *run) writePeopleCluster() (*people.Cluster, error) {
 	if err != nil {
 		return nil, local(r.lay.CACert(), err)
 	}
-	c := &people.Cluster{Name: r.t.Cluster, ID: r.t.ID, Authority: string(authority)}
+	c := &people.Cluster{Name: r.t.Cluster.Name, ID: r.t.Cluster.ID, Authority: string(authority)}
 	for _, n := range r.t.Nodes {
-		c.Nodes = append(c.Nodes, people.Node{ID: n.ID, API: address(n.Host, n.Ports.API)})
+		c.Nodes = append(c.Nodes, people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)})
 	}
 	text, err := yaml.Marshal(map[string]any{"cluster": c})
 	if err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Dir(r.lay.People()), 0o700); err != nil {
-		return nil, local(r.lay.People(), err)
-	}
-	return c, identity.WriteWhole(r.lay.PeopleCluster(), text, 0o600)
+	return c, r.write(r.lay.PeopleCluster(), text, 0o600)
 }
 
 // writePeople writes the private keys before the public ones, which bring them into use.

@@ -54,6 +54,9 @@ func TestPeople(t *testing.T) {
 		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "x"), Topology: o.Topology, People: wrong, Offline: true}, dsv.KindInvalid, "")
 	}
 
+	if err := os.RemoveAll(l.Node("n5")); err != nil { // it was carried to its machine
+		t.Fatal(err)
+	}
 	out = ""
 	for _, asked := range []string{"2/alice,dana,erin", "2/alice,dana,erin"} {
 		var said strings.Builder
@@ -66,7 +69,7 @@ func TestPeople(t *testing.T) {
 	if err != nil || len(after.People) != 3 || !reflect.DeepEqual(after.People[0], before.People[0]) || after.People[1].Name != "dana" {
 		t.Errorf("a node has %+v, %v", after, err)
 	}
-	if strings.Count(out, "made  people/dana.key\n") != 1 || !strings.Contains(out, "SIGHUP") || !strings.Contains(out, "bob is no longer one of them") {
+	if strings.Count(out, "made  people/dana.key\n") != 1 || !strings.Contains(out, "bob is no longer one of them") {
 		t.Errorf("what is to be done:\n%s", out)
 	}
 	if err := SetPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindInvalid {

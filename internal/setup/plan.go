@@ -36,18 +36,19 @@ func (r *run) tellMachines() {
 		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\tdsvnode serve --config /etc/dsv/dsv.yaml\n", n.Host, r.lay.Node(n.ID))
 	}
 	keepers := map[string]int{}
-	for _, k := range r.t.Keepers {
-		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", k.Host, r.lay.Keeper(k.ID))
-		keepers[k.Host]++
+	for _, k := range r.t.Keepers.Keepers {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
+		keepers[hostOf(k.Addr)]++
 	}
-	if r.t.Kafka.CA == "" {
+	if r.t.Log.Kafka.CA == "" {
 		fmt.Fprintf(w, "  the brokers\t%s\tdocs/OPERATIONS.md says what for\t\n", r.lay.Broker())
 	}
 	_ = w.Flush()
 	for _, host := range slices.Sorted(maps.Keys(keepers)) {
-		if keepers[host] >= r.t.Threshold && slices.ContainsFunc(r.t.Nodes, func(n Node) bool { return n.Host == host }) {
-			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: who holds this machine reads its shards.", host, keepers[host], r.t.Threshold)
+		if keepers[host] >= r.t.Keepers.Threshold && slices.ContainsFunc(r.t.Nodes, func(n Node) bool { return n.Host == host }) {
+			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: who holds this machine reads its shards.", host, keepers[host], r.t.Keepers.Threshold)
 		}
 	}
-	r.say("%s stays off the cluster: who has it can be any node.", filepath.Join(r.lay.CA(), "ca.key"))
+	r.say("%s stays off the cluster: who has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
+		filepath.Join(r.lay.CA(), "ca.key"), r.lay.Node(""), memberKeyFile)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -32,7 +31,7 @@ const (
 // is of an older version, or lost that file, and its log had its first records.
 func (r *run) progress() (progress, error) {
 	p, err := readProgress(r.lay.progress())
-	if err != nil || p != begun || !exists(r.lay.OperatorToken()) {
+	if err != nil || p != begun || !exists(r.lay.AdminToken()) {
 		return p, err
 	}
 	return complete, identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
@@ -67,7 +66,7 @@ func (w *logWork) checkTopics(ctx context.Context) error {
 	if w.before == begun {
 		return nil
 	}
-	cfg, err := w.logConfig()
+	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err
 	}
@@ -79,19 +78,22 @@ func (w *logWork) checkTopics(ctx context.Context) error {
 	if !ok {
 		return logError("topics", err)
 	}
-	if i := slices.IndexFunc(wrong.Settings, func(s commitlog.Setting) bool { return s.Found == "missing" }); i >= 0 {
-		return gone("topic " + wrong.Settings[i].Topic + " is missing")
+	if topic := wrong.Missing(); topic != "" {
+		return gone("topic " + topic + " is missing")
 	}
 	return nil // commitlog.Init corrects or reports other settings
 }
 
 // checkRecords refuses a log that has lost one of its first records.
 func (w *logWork) checkRecords(found *surveyed) error {
-	t := &w.Topology
+	t, partitions := &w.Topology, len(found.configured)
+	if found.configured[commitlog.Control] {
+		partitions--
+	}
 	switch {
-	case w.before != begun && len(found.configured) < t.Partitions:
+	case w.before != begun && partitions < t.Log.Partitions:
 		return gone("topic " + t.topics() + ".log is empty or lacks its first records")
-	case w.before == complete && found.initToken == "":
+	case w.before == complete && found.founder == "":
 		return gone("topic " + t.topics() + ".control is empty or lacks its first records")
 	}
 	return nil

@@ -10,6 +10,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // TestLostLogIsNotFilledAnew: a cluster has lived, and its log is deleted, made
@@ -29,19 +32,19 @@ func TestLostLogIsNotFilledAnew(t *testing.T) {
 			}
 			broker(t, l, ln)
 		},
-		"log emptied":               func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, l, b, 0) },
-		"control partition emptied": func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, l, b, control) },
+		"log emptied":               func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, b, 0) },
+		"control partition emptied": func(t *testing.T, l Layout, b *commitlog.Broker) { recreate(t, b, control) },
 		"first records deleted by retention": func(t *testing.T, l Layout, b *commitlog.Broker) {
-			if err := b.TrimLog(logConfig(t, l), 1, 1); err != nil {
+			if err := b.Fake().DeleteRecords("prod.log", 1, 1); err != nil {
 				t.Fatal(err)
 			}
 		},
 		"log emptied after a run that stopped before the first token": func(t *testing.T, l Layout, b *commitlog.Broker) {
-			recreate(t, l, b, 0)
+			recreate(t, b, 0)
 			remember(t, l, configured)
 		},
 		"log emptied, and log.progress missing": func(t *testing.T, l Layout, b *commitlog.Broker) {
-			recreate(t, l, b, 0)
+			recreate(t, b, 0)
 			if err := os.Remove(l.progress()); err != nil {
 				t.Fatal(err)
 			}
@@ -75,7 +78,7 @@ func TestStoppedRunIsCompleted(t *testing.T) {
 		},
 		"before the first token": func(t *testing.T, l Layout, b *commitlog.Broker) {
 			do(t, Options{Dir: l.Dir})
-			recreate(t, l, b, commitlog.Control)
+			recreate(t, b, commitlog.Control)
 			remember(t, l, configured)
 		},
 		"records not remembered": func(t *testing.T, l Layout, _ *commitlog.Broker) {
@@ -89,8 +92,8 @@ func TestStoppedRunIsCompleted(t *testing.T) {
 			l, b := beginWithBroker(t)
 			stop(t, l, b)
 			do(t, Options{Dir: l.Dir})
-			if n := len(readLog(t, l)); n != 4 {
-				t.Errorf("%d records, want three CONFIGs and one token", n)
+			if n := len(readLog(t, l)); n != 6 {
+				t.Errorf("%d records, want four CONFIGs and two tokens", n)
 			}
 			if p, err := readProgress(l.progress()); p != complete || err != nil {
 				t.Errorf("the directory remembers %q, %v", p, err)
@@ -107,16 +110,16 @@ func logConfig(t *testing.T, l Layout) commitlog.Config {
 		t.Fatal(err)
 	}
 	w := logWork{LogOptions: o}
-	cfg, err := w.logConfig()
+	cfg, err := w.logConfig(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	return cfg
 }
 
-func recreate(t *testing.T, l Layout, b *commitlog.Broker, p dsv.Partition) {
+func recreate(t *testing.T, b *commitlog.Broker, p dsv.Partition) {
 	t.Helper()
-	if err := b.RecreateTopic(logConfig(t, l), p); err != nil {
+	if err := faults.RecreateTopic(b, "prod", p); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -146,4 +149,37 @@ func topics(t *testing.T, l Layout) map[string]int64 {
 		}
 	}
 	return ends
+}
+
+// TestTrimmedLog: the members have deleted the first records, since the state stands behind them. All
+// is well then.
+func TestTrimmedLog(t *testing.T) {
+	l, b := beginWithBroker(t)
+	do(t, Options{Dir: l.Dir})
+	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	o, err := r.logOptions()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := logWork{LogOptions: o}
+	lg, _, err := w.open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer lg.Close()
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Mark{Mark: &metapb.Mark{After: -1}}})
+	if err == nil {
+		err = appendOne(t.Context(), lg, body, 1)
+	}
+	if err == nil {
+		err = b.Fake().DeleteRecords("prod.log", 1, 1)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	before := topics(t, l)
+	do(t, Options{Dir: l.Dir})
+	if d := cmp.Diff(before, topics(t, l)); d != "" {
+		t.Errorf("init changed the log:\n%s", d)
+	}
 }

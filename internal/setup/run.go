@@ -1,9 +1,8 @@
 package setup
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
@@ -12,12 +11,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"syscall"
+	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -32,6 +32,8 @@ type Options struct {
 	People string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
+	// Restore are backups of nodes: the cluster that they are of is made again, with new keys.
+	Restore []string
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
 	// Timeout bounds the work on the log; default one minute.
@@ -56,33 +58,55 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		o.Timeout = DefaultTimeout
 	}
 	r := &run{Options: o, lay: Layout{o.Dir}, out: out}
+	if len(o.Restore) > 0 {
+		r.Topology.fill()
+		if err := r.copies(); err != nil {
+			return err
+		}
+	}
 	if err := r.begin(); err != nil {
 		return err
 	}
 	defer r.unlock()
+	if len(o.Restore) > 0 {
+		if err := r.newMembers(); err != nil {
+			return err
+		}
+	}
 	if err := r.files(); err != nil {
 		return err
 	}
+	if len(o.Restore) > 0 {
+		return r.tellRestore()
+	}
 	if o.Offline {
-		r.tellMachines()
-		r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
+		if err := r.tell(); err != nil {
+			return err
+		}
+		if _, err := os.Stat(filepath.Join(r.Dir, tokenFile)); err != nil { // else the log was made before
+			r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
+		}
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
+	r.say("log   asking %s, for up to %s", strings.Join(r.t.Log.Brokers, ", "), o.Timeout)
 	if err := r.log(ctx); err != nil {
 		return err
 	}
-	r.tellMachines()
-	return nil
+	return r.tell()
 }
 
 type run struct {
 	Options
-	lay  Layout
-	t    Topology // in force
-	lock *os.File
-	out  io.Writer
+	lay    Layout
+	t      Topology // in force
+	unlock func() error
+	out    io.Writer
+	made   int // files and folders
+
+	backups map[dsv.NodeID]string // files of Options.Restore
+	asOf    time.Time             // what was written later is not in enough of them
 }
 
 func (r *run) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }
@@ -93,11 +117,20 @@ func (r *run) note(path string) {
 		path = rel
 	}
 	r.say("made  %s", path)
+	r.made++
 }
 
-// write makes or replaces a file, and reports it.
+// write makes or replaces a file, and reports it. One that has this text is left as it is. Its
+// folder may be gone: it was carried to its machine.
 func (r *run) write(path string, text []byte, mode fs.FileMode) error {
-	err := identity.WriteWhole(path, text, mode)
+	old, err := os.ReadFile(path)
+	defer clear(old)
+	if err == nil && bytes.Equal(old, text) {
+		return nil
+	}
+	if err = os.MkdirAll(filepath.Dir(path), 0o700); err == nil {
+		err = identity.WriteWhole(path, text, mode)
+	}
 	if err == nil {
 		r.note(path)
 	}
@@ -118,7 +151,7 @@ func (r *run) begin() error {
 	if err := os.MkdirAll(r.Dir, 0o700); err != nil {
 		return local(r.Dir, err)
 	}
-	if r.lock, err = lockDir(r.Dir); err != nil {
+	if err = r.lockDir(); err != nil {
 		return err
 	}
 	if old != nil {
@@ -127,7 +160,7 @@ func (r *run) begin() error {
 		err = r.beginNew()
 	}
 	if err != nil {
-		r.unlock()
+		_ = r.unlock()
 	}
 	return err
 }
@@ -139,8 +172,8 @@ func (r *run) resume(old Topology) error {
 	if len(asked.Nodes) == 0 {
 		return nil
 	}
-	if asked.ID == "" {
-		asked.ID = old.ID
+	if asked.Cluster.ID == "" {
+		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
 	a, err1 := yaml.Marshal(asked)
 	b, err2 := yaml.Marshal(old)
@@ -158,11 +191,10 @@ func (r *run) beginNew() error {
 		return err
 	}
 	r.t = r.Topology
-	if r.t.ID == "" {
-		var id [16]byte
-		_, _ = rand.Read(id[:])
-		r.t.ID = hex.EncodeToString(id[:])
-	}
+	return r.writeTopology()
+}
+
+func (r *run) writeTopology() error {
 	text, err := yaml.Marshal(r.t)
 	if err != nil {
 		return err
@@ -179,9 +211,6 @@ func readStored(l Layout) (*Topology, error) {
 		t, err := LoadTopology(l.Topology())
 		if err != nil {
 			return nil, err
-		}
-		if t.ID == "" {
-			return nil, conflict(l.Topology(), "has no cluster id: it was not written by init")
 		}
 		return &t, nil
 	}
@@ -203,20 +232,17 @@ func readStored(l Layout) (*Topology, error) {
 
 const lockFile = ".lock"
 
-// lockDir locks the directory until the file is closed or the process ends.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, lockFile), os.O_CREATE|os.O_RDWR, 0o600)
+// lockDir locks the directory until r.unlock is called or the process ends.
+func (r *run) lockDir() (err error) {
+	r.unlock, err = disk.Lock(filepath.Join(r.Dir, lockFile))
+	if errors.Is(err, disk.ErrInUse) {
+		return conflict(r.Dir, "is in use by another init")
+	}
 	if err != nil {
-		return nil, local(dir, err)
+		return local(r.Dir, err)
 	}
-	if err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err != nil {
-		_ = f.Close()
-		return nil, conflict(dir, "is in use by another init")
-	}
-	return f, nil
+	return nil
 }
-
-func (r *run) unlock() { _ = r.lock.Close() }
 
 func conflict(path, detail string) error {
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Op: "init", Path: path, Detail: detail}

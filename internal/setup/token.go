@@ -3,69 +3,111 @@ package setup
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"os"
-	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
 )
 
-// author is the author of the records that init writes.
-const author = "dsvctl init"
+// firstTokens are those that a cluster begins with: one signs changes, the other is for every day.
+type firstTokens struct{ admin, everyday auth.Token }
 
-// takeSetting looks for the token that an earlier run made.
-func (s *surveyed) takeSetting(m *metapb.Setting) {
-	if m.GetType() == replica.TokenType && m.GetAuthor() == author && len(m.GetValue()) > 0 {
-		s.initToken = m.GetId()
-	}
+func newTokens() firstTokens { return firstTokens{auth.NewToken(), auth.NewToken()} }
+
+func (f firstTokens) wipe() {
+	f.admin.Secret.Wipe()
+	f.everyday.Secret.Wipe()
 }
 
-// token appends the operator's first token, if there has not been one.
-func (w *logWork) token(ctx context.Context, l *commitlog.Log, found *surveyed) error {
-	t, ok, err := w.first(found.initToken)
+// takeSetting notes a token that was made.
+func (s *surveyed) takeSetting(m *metapb.Setting) {
+	if m.GetType() != auth.TokenType || len(m.GetValue()) == 0 {
+		return
+	}
+	if m.GetAuthor() == m.GetId() && s.founder == "" {
+		s.founder = m.GetId()
+	}
+	s.made[m.GetId()] = true
+}
+
+// tokens appends those of the first tokens that the log has not had. operator signs them where there
+// were others before; nil is the administrator's first token itself.
+func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, operator ed25519.PrivateKey) error {
+	f, ok, err := w.first(found.founder)
 	if err != nil || !ok {
 		return err
 	}
-	defer t.Secret.Wipe()
-	if found.initToken == t.ID {
-		return nil
+	defer f.wipe()
+	for _, t := range []struct {
+		auth.Token
+		name string
+		verb auth.Verb
+	}{{f.admin, "administrator", auth.Admin}, {f.everyday, "everyday", auth.AllVerbs}} {
+		if found.made[t.ID] {
+			continue
+		}
+		s, err := auth.Issue(t.Token, auth.Request{Name: t.name, Prefixes: []string{""}, Verbs: t.verb.Names()})
+		if err != nil {
+			return err
+		}
+		if operator != nil {
+			auth.SignAs(auth.Operator, operator, w.Topology.Cluster.ID, s)
+		} else {
+			f.admin.Sign(w.Topology.Cluster.ID, s)
+		}
+		if err := appendSetting(ctx, l, s); err != nil {
+			return err
+		}
 	}
-	if err := appendToken(ctx, l, t); err != nil {
-		return logError("token", err)
-	}
-	w.say("token %s may do everything; its text is only in %s: keep it safe", t.ID, w.tokenAt)
 	return nil
 }
 
-// firstToken returns the first token and keeps it in a file. The file is written before the
-// record, so if a run stops between the two, the next one appends the same token.
-func (r *run) firstToken(made string) (auth.Token, bool, error) {
-	path := r.lay.OperatorToken()
-	if !exists(path) {
-		if made != "" {
-			r.say("token %s was made earlier and its file is missing: make another with `dsvctl token create`", made)
-			return auth.Token{}, false, nil
-		}
-		if err := writeToken(path); err != nil {
-			return auth.Token{}, false, err
-		}
-		r.note(path)
+func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) error {
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+	if err == nil {
+		err = appendOne(ctx, l, body, commitlog.Control)
 	}
-	t, err := readToken(path)
 	if err != nil {
-		return auth.Token{}, false, err
+		return logError("token", err)
 	}
-	if made != "" && made != t.ID {
-		t.Secret.Wipe()
-		return auth.Token{}, false, conflict(path, "has another token than the one that init made for this log ("+made+")")
+	return nil
+}
+
+// firstTokens returns the first tokens and keeps them in files. These are written before the
+// records, so if a run stops between the two, the next one appends the same tokens.
+func (r *run) firstTokens(founder string) (f firstTokens, ok bool, err error) {
+	defer func() {
+		if err != nil {
+			f.wipe()
+		}
+	}()
+	for _, t := range []struct {
+		path, use string
+		to        *auth.Token
+	}{{r.lay.AdminToken(), "signs new tokens and other changes, and is never sent: keep it in a safe place", &f.admin},
+		{r.lay.Token(), "may do everything with secrets, and look at the cluster: for every day", &f.everyday}} {
+		if !exists(t.path) {
+			if founder != "" {
+				r.say("%s is missing and was made earlier; dsvctl token create makes others", t.path)
+				return f, false, nil
+			}
+			if err := writeToken(t.path); err != nil {
+				return f, false, err
+			}
+			r.say("made  %s, which %s", t.path, t.use)
+		}
+		if *t.to, err = readToken(t.path); err != nil {
+			return f, false, err
+		}
 	}
-	return t, true, nil
+	if founder != "" && founder != f.admin.ID {
+		return f, false, conflict(r.lay.AdminToken(), "has another token than the one that init made for this log ("+founder+")")
+	}
+	return f, true, nil
 }
 
 // writeToken writes a new token to a file.
@@ -94,26 +136,4 @@ func readToken(path string) (auth.Token, error) {
 		return auth.Token{}, conflict(path, "does not hold a token")
 	}
 	return t, nil
-}
-
-func appendToken(ctx context.Context, l *commitlog.Log, t auth.Token) error {
-	every, err := auth.ParsePrefix("")
-	if err != nil {
-		return err
-	}
-	g := auth.Grant{ID: t.ID, Name: "operator", Hash: t.Hash(), Prefixes: []auth.Prefix{every}, Verbs: auth.AllVerbs,
-		CreatedMicros: time.Now().UnixMicro(), CreatedBy: author}
-	if err := g.Validate(); err != nil {
-		return err
-	}
-	value, err := proto.Marshal(g.ToProto())
-	if err != nil {
-		return err
-	}
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: &metapb.Setting{
-		Type: replica.TokenType, Id: t.ID, Value: value, Author: author}}})
-	if err != nil {
-		return err
-	}
-	return appendOne(ctx, l, body, commitlog.Control)
 }

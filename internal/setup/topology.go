@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"os"
@@ -11,38 +12,31 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
 
 // Ports where a topology names none.
 const (
-	DefaultAPIPort    = 8400 // peer and gossip are the next two
-	DefaultKeeperPort = 8410
+	defaultAPIPort    = 8400 // peer and gossip are the next two
+	defaultKeeperPort = 8410 // for ParseKeepers
 )
 
-// Topology describes a cluster. `dsvctl init --file` reads it from YAML.
+// Topology describes a cluster. `dsvctl init --file` reads it from YAML. Its blocks are those of
+// a node's configuration file, but for nodes, from which members follows.
 type Topology struct {
-	// Name of the cluster: 1 to 63 of [a-z0-9-].
-	Cluster string `yaml:"cluster"`
-	// Cluster id. Left out at first: init draws it.
-	ID string `yaml:"id,omitempty"`
-	// Shards per version, threshold and write quorum. By default init takes what suits the number of nodes.
+	// Name of the cluster. Its id is left out at first: init makes it.
+	Cluster node.ClusterConfig `yaml:"cluster"`
+	// The first CONFIG, from which the id follows, signed. Left out at first.
+	Config string `yaml:"config,omitempty"`
+	// By default init takes what suits the number of nodes.
 	Quorum node.QuorumConfig `yaml:"quorum"`
-	// Partitions of the log. Default 12.
-	Partitions int `yaml:"partitions"`
-	// host:port of the Kafka brokers.
-	Brokers []string `yaml:"brokers"`
-	// Speak TLS to the brokers. Default true.
-	BrokerTLS bool `yaml:"broker_tls"`
-	// What a Kafka that others run asks for: log.kafka of the nodes. Its files are here, and
-	// each node gets copies.
-	Kafka node.KafkaConfig `yaml:"kafka,omitempty"`
+	// The files of log.kafka are here, and each node gets copies.
+	Log node.LogConfig `yaml:"log"`
 	// The nodes.
 	Nodes []Node `yaml:"nodes"`
-	// The keepers of the root keys. All nodes use the same ones.
-	Keepers []Keeper `yaml:"keepers"`
-	// Shares that rebuild a root key. Default 2.
-	Threshold int `yaml:"threshold"`
+	// All nodes use the same keepers.
+	Keepers dsv.KeeperSet `yaml:"keepers"`
 }
 
 // Node is one node of a topology.
@@ -66,16 +60,6 @@ type Ports struct {
 	Gossip int `yaml:"gossip"`
 }
 
-// Keeper is one keeper of a topology.
-type Keeper struct {
-	// 1 to 64 of [a-z0-9-].
-	ID dsv.NodeID `yaml:"id"`
-	// Name or address at which the nodes reach it.
-	Host string `yaml:"host"`
-	// Default 8410.
-	Port int `yaml:"port"`
-}
-
 // LoadTopology reads a topology from YAML and checks it. The error lists every fault with
 // its line.
 func LoadTopology(path string) (Topology, error) {
@@ -84,13 +68,13 @@ func LoadTopology(path string) (Topology, error) {
 		return Topology{}, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "topology", Path: path, Detail: "cannot be read", Err: err}
 	}
 	f := &node.Faults{}
-	t := Topology{BrokerTLS: true}
+	t := Topology{Log: node.LogConfig{TLS: true}}
 	f.DecodeYAML(text, &t)
 	if !f.Unread() {
 		t.check(f)
 	}
 	dir, err := filepath.Abs(filepath.Dir(path))
-	for _, p := range t.Kafka.Files() {
+	for _, p := range t.Log.Kafka.Files() {
 		if *p != "" && err == nil && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
@@ -120,11 +104,6 @@ func (t *Topology) check(f *node.Faults) {
 		checkPort(f, at+".ports.peer", n.Ports.Peer)
 		checkPort(f, at+".ports.gossip", n.Ports.Gossip)
 	}
-	for i, k := range t.Keepers {
-		at := fmt.Sprintf("keepers[%d]", i)
-		checkHost(f, at+".host", k.Host)
-		checkPort(f, at+".port", k.Port)
-	}
 	if len(t.Nodes) == 0 {
 		f.Add("nodes", "is missing: list id and host of every node")
 		node.CheckQuorum(f, t.Quorum, 0)
@@ -133,94 +112,46 @@ func (t *Topology) check(f *node.Faults) {
 	t.checkAsConfig(f)
 }
 
-// checkAsConfig checks the node configuration that will be written, and reports its faults
-// under the names of the topology.
+// checkAsConfig checks the node configuration that will be written. What it says of members is
+// about nodes.
 func (t *Topology) checkAsConfig(f *node.Faults) {
-	id := t.ID
-	if id == "" {
-		id = "made-later"
-	}
 	c := node.DefaultConfig()
-	t.configure(&c, id, t.Nodes[0])
-	addRenamed(f, c.Check())
-}
-
-// addRenamed adds the faults of a configuration under the names of the topology.
-func addRenamed(f *node.Faults, err error) {
+	t.configure(&c, t.Nodes[0])
+	c.Cluster.ID = cmp.Or(c.Cluster.ID, "made-later")
+	err := c.Check()
 	if err == nil {
 		return
 	}
 	for _, x := range dsv.AsError(err).Faults {
-		at, ok := inTopology(x.Name)
-		row, _, _ := strings.Cut(at, ".")
-		if ok && !f.Has(row+".host") { // the address is made from it
-			detail, _ := inTopology(x.Detail)
-			f.Add(at, "%s", detail)
+		at := inTopology(x.Name)
+		switch block, _, _ := strings.Cut(at, "."); {
+		case f.Has(block + ".host"), block == "api", block == "peer", block == "gossip": // the fault follows from one that is there
+		default:
+			f.Add(at, "%s", inTopology(x.Detail))
 		}
 	}
 }
 
-// names replaces the keys of a configuration by those of a topology, also inside a
-// sentence.
-var names = []struct {
-	config   *regexp.Regexp
-	topology string
-}{
-	{regexp.MustCompile(`\bmembers\[(\d+)\]\.(api|peer|gossip)\b`), "nodes[$1].ports.$2"},
-	{regexp.MustCompile(`\bmembers\[(\d+)\]`), "nodes[$1]"},
-	{regexp.MustCompile(`\bkeepers\.targets\[(\d+)\]\.address\b`), "keepers[$1].port"},
-	{regexp.MustCompile(`\bkeepers\.targets\b`), "keepers"},
-	{regexp.MustCompile(`\bkeepers\.threshold\b`), "threshold"},
-	{regexp.MustCompile(`^cluster\.name$`), "cluster"},
-	{regexp.MustCompile(`^cluster\.id$`), "id"},
-	{regexp.MustCompile(`^log\.(brokers|partitions)\b`), "$1"},
-	{regexp.MustCompile(`\blog\.kafka\b`), "kafka"},
-	{regexp.MustCompile(`\blog\.tls\b`), "broker_tls"},
-	{regexp.MustCompile(`^quorum\b`), "quorum"},
-	{regexp.MustCompile(`\bnumber of members\b`), "number of nodes"},
-	{regexp.MustCompile(`\bnumber of targets\b`), "number of keepers"},
-}
+var memberAddress = regexp.MustCompile(`\bmembers(\[\d+\])\.(api|peer|gossip)\b`)
 
-// inTopology replaces the keys in s. It returns false if s has no key of a topology.
-func inTopology(s string) (string, bool) {
-	found := false
-	for _, n := range names {
-		found = found || n.config.MatchString(s)
-		s = n.config.ReplaceAllString(s, n.topology)
-	}
-	return s, found
+// inTopology replaces the keys of members in s by those of nodes.
+func inTopology(s string) string {
+	return strings.ReplaceAll(memberAddress.ReplaceAllString(s, "nodes$1.ports.$2"), "members", "nodes")
 }
 
 func (t *Topology) fill() {
 	d := node.DefaultConfig()
-	if t.Partitions == 0 {
-		t.Partitions = d.Log.Partitions
-	}
-	if t.Threshold == 0 {
-		t.Threshold = d.Keepers.Threshold
-	}
+	t.Log.Partitions, t.Log.Keep = cmp.Or(t.Log.Partitions, d.Log.Partitions), cmp.Or(t.Log.Keep, d.Log.Keep)
+	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (node.QuorumConfig{}) {
 		t.Quorum = quorumFor(len(t.Nodes))
 	}
 	for i := range t.Nodes {
 		n := &t.Nodes[i]
-		if n.Ports.API == 0 {
-			n.Ports.API = DefaultAPIPort
-		}
-		if n.Ports.Peer == 0 {
-			n.Ports.Peer = n.Ports.API + 1
-		}
-		if n.Ports.Gossip == 0 {
-			n.Ports.Gossip = n.Ports.API + 2
-		}
-		if n.DataDir == "" {
-			n.DataDir = "data"
-		}
-	}
-	for i := range t.Keepers {
-		if t.Keepers[i].Port == 0 {
-			t.Keepers[i].Port = DefaultKeeperPort
-		}
+		n.Ports.API = cmp.Or(n.Ports.API, defaultAPIPort)
+		n.Ports.Peer = cmp.Or(n.Ports.Peer, n.Ports.API+1)
+		n.Ports.Gossip = cmp.Or(n.Ports.Gossip, n.Ports.API+2)
+		n.DataDir = cmp.Or(n.DataDir, "data")
 	}
 }
 
@@ -251,25 +182,16 @@ func (t *Topology) members() []dsv.NodeID {
 
 // configure sets in c what follows from the topology for one node. Paths are relative to
 // the node's folder.
-func (t *Topology) configure(c *node.Config, clusterID string, n Node) {
-	c.Cluster = node.ClusterConfig{Name: t.Cluster, ID: clusterID}
+func (t *Topology) configure(c *node.Config, n Node) {
+	c.Cluster, c.Quorum, c.Log, c.Keepers = t.Cluster, t.Quorum, t.Log, t.Keepers
+	c.Log.Kafka = kafkaIn("", t.Log.Kafka)
 	c.Node = node.SelfConfig{ID: n.ID, DataDir: n.DataDir}
-	c.Quorum = t.Quorum
-	c.Log = t.log(kafkaIn("", t.Kafka))
-	c.Keepers.Threshold = t.Threshold
-	for _, k := range t.Keepers {
-		c.Keepers.Targets = append(c.Keepers.Targets, node.KeeperTarget{ID: k.ID, Address: address(k.Host, k.Port)})
-	}
 	for _, m := range t.Nodes {
-		c.Members = append(c.Members, node.Member{ID: m.ID, Peer: address(m.Host, m.Ports.Peer),
-			Gossip: address(m.Host, m.Ports.Gossip), API: address(m.Host, m.Ports.API)})
+		c.Members = append(c.Members, node.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer),
+			Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)})
 	}
-	c.Identity = node.Files{CA: caFile, Cert: certFile, Key: keyFile}
-	c.Keys = node.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, People: peopleFile}
-}
-
-func (t *Topology) log(k node.KafkaConfig) node.LogConfig {
-	return node.LogConfig{Brokers: t.Brokers, Partitions: t.Partitions, TLS: t.BrokerTLS, Kafka: k}
+	c.Identity = identity.Files{CA: caFile, Cert: certFile, Key: keyFile}
+	c.Keys = node.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
 }
 
 // NodeConfig returns the configuration of a node with all defaults. Paths are relative to
@@ -278,11 +200,11 @@ func (t *Topology) NodeConfig(id dsv.NodeID) (node.Config, error) {
 	for _, n := range t.Nodes {
 		if n.ID == id {
 			c := node.DefaultConfig()
-			t.configure(&c, t.ID, n)
+			t.configure(&c, n)
 			return c, nil
 		}
 	}
 	return node.Config{}, dsv.Invalid("nodes", "does not list "+string(id))
 }
 
-func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+func join(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }

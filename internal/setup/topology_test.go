@@ -15,8 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/node"
 )
 
-const goodTopology = `cluster: prod
-brokers: ["kafka.example.com:9094"]
+const goodTopology = `cluster: {name: prod}
+log: {brokers: ["kafka.example.com:9094"]}
 nodes:
   - {id: n1, host: vault1.example.com}
   - {id: n2, host: vault2.example.com, ports: {api: 9000}}
@@ -24,9 +24,10 @@ nodes:
   - {id: n4, host: vault4.example.com, ports: {api: 1, peer: 7, gossip: 9}, data_dir: /var/lib/dsv}
   - {id: n5, host: vault5.example.com}
 keepers:
-  - {id: k1, host: keeper1.example.com}
-  - {id: k2, host: keeper2.example.com, port: 9100}
-  - {id: k3, host: keeper3.example.com}
+  targets:
+    - {id: k1, address: "keeper1.example.com:8410"}
+    - {id: k2, address: "keeper2.example.com:9100"}
+    - {id: k3, address: "keeper3.example.com:8410"}
 `
 
 func load(t *testing.T, text string) (Topology, error) {
@@ -43,7 +44,7 @@ func TestTopologyDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if top.Quorum != (node.QuorumConfig{N: 5, K: 3, W: 4}) || top.Partitions != 12 || top.Threshold != 2 || !top.BrokerTLS || top.ID != "" {
+	if top.Quorum != (node.QuorumConfig{N: 5, K: 3, W: 4}) || top.Log.Partitions != 12 || top.Keepers.Threshold != 2 || !top.Log.TLS || top.Cluster.ID != "" {
 		t.Errorf("%+v", top)
 	}
 	want := []Ports{{8400, 8401, 8402}, {9000, 9001, 9002}, {8400, 8401, 8402}, {1, 7, 9}, {8400, 8401, 8402}}
@@ -52,7 +53,7 @@ func TestTopologyDefaults(t *testing.T) {
 			t.Errorf("%s: ports %v, want %v", n.ID, n.Ports, want[i])
 		}
 	}
-	if top.Nodes[0].DataDir != "data" || top.Nodes[3].DataDir != "/var/lib/dsv" || top.Keepers[0].Port != 8410 || top.Keepers[1].Port != 9100 {
+	if top.Nodes[0].DataDir != "data" || top.Nodes[3].DataDir != "/var/lib/dsv" {
 		t.Errorf("%+v", top)
 	}
 }
@@ -61,9 +62,9 @@ func TestTopologyDefaults(t *testing.T) {
 // names of the topology.
 func TestTopologyFaults(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
-		{"no name", "cluster: prod\n", "", "cluster: is missing"},
-		{"a bad name", "prod", "my_cluster", `cluster: "my_cluster" has a character outside [a-z0-9-]`},
-		{"unknown key", "cluster: prod\n", "cluster: prod\nzone: a\n", "zone: is no key here: use cluster, id, quorum, partitions, brokers, broker_tls, kafka, nodes, keepers, threshold"},
+		{"no name", "cluster: {name: prod}\n", "", "cluster.name: is missing"},
+		{"a bad name", "prod", "my_cluster", `cluster.name: "my_cluster" has a character outside [a-z0-9-]`},
+		{"unknown key", "log:", "zone: a\nlog:", "zone: is no key here: use cluster, config, quorum, log, nodes, keepers"},
 		{"unknown key of a node", "{id: n1,", "{id: n1, rack: 1,", "nodes[0].rack: is no key here: use id, host, names, ports, data_dir"},
 		{"no host", ", host: vault1.example.com", "", `nodes[0].host: is missing: use a name or an address`},
 		{"a host with a port", "host: vault1.example.com", "host: \"vault1.example.com:8400\"", `nodes[0].host: "vault1.example.com:8400" must be a name or an address, without a port`},
@@ -73,17 +74,16 @@ func TestTopologyFaults(t *testing.T) {
 			`nodes[4].ports.gossip: "vault1.example.com:8402" is also nodes[0].ports.gossip: addresses must differ|nodes[4].ports.api: "vault1.example.com:8400" is also nodes[0].ports.api: addresses must differ`},
 		{"port too large", "api: 9000", "api: 65535", "nodes[1].ports.peer: 65536 must be 1 to 65535|nodes[1].ports.gossip: 65537 must be 1 to 65535"},
 		{"port of words", "api: 9000", "api: http", "nodes[1].ports.api: must be a whole number"},
-		{"quorum beyond nodes", "brokers:", "quorum: {n: 6, k: 3, w: 4}\nbrokers:", "quorum.n: 6 must be at most the number of nodes (5)"},
-		{"half a quorum", "brokers:", "quorum: {n: 5, k: 3}\nbrokers:", "quorum.w: is missing: there is no default quorum; n: 5, k: 3, w: 4 suits five nodes"},
-		{"no brokers", "brokers: [\"kafka.example.com:9094\"]\n", "", "brokers: is missing: list host:port of one or more brokers"},
-		{"a bad broker", "kafka.example.com:9094", "kafka.example.com", `brokers[0]: "kafka.example.com" must be host:port`},
-		{"partitions", "brokers:", "partitions: 5000\nbrokers:", "partitions: 5000 must be 1 to 1024"},
-		{"a password in the clear", "brokers:", "broker_tls: false\nkafka: {mechanism: PLAIN, user: dsv, password_file: p}\nbrokers:", "broker_tls: must be true: kafka has certificates or a password"},
-		{"a login without password", "brokers:", "kafka: {mechanism: PLAIN, user: dsv}\nbrokers:", "kafka.password_file: is missing: kafka.user needs it"},
-		{"threshold", "brokers:", "threshold: 4\nbrokers:", "threshold: 4 must be at most the number of keepers (3)"},
-		{"a keeper twice", "{id: k2,", "{id: k1,", `keepers[1].id: "k1" is also keepers[0].id: ids must differ`},
-		{"keepers at one address", "host: keeper3", "host: keeper1", `keepers[2].port: "keeper1.example.com:8410" is also keepers[0].port: addresses must differ`},
-		{"a keeper's port", "port: 9100", "port: -1", "keepers[1].port: -1 must be 1 to 65535"},
+		{"quorum beyond nodes", "log:", "quorum: {n: 6, k: 3, w: 4}\nlog:", "quorum.n: 6 must be at most the number of nodes (5)"},
+		{"half a quorum", "log:", "quorum: {n: 5, k: 3}\nlog:", "quorum.w: is missing: there is no default quorum; n: 5, k: 3, w: 4 suits five nodes"},
+		{"no brokers", "log: {brokers: [\"kafka.example.com:9094\"]}\n", "", "log.brokers: is missing: list host:port of one or more brokers"},
+		{"a bad broker", "kafka.example.com:9094", "kafka.example.com", `log.brokers[0]: "kafka.example.com" must be host:port`},
+		{"partitions", "brokers:", "partitions: 5000, brokers:", "log.partitions: 5000 must be 1 to 1024"},
+		{"a password in the clear", "brokers:", "tls: false, kafka: {mechanism: PLAIN, user: dsv, password_file: p}, brokers:", "log.tls: must be true: log.kafka has certificates or a password"},
+		{"a login without password", "brokers:", "kafka: {mechanism: PLAIN, user: dsv}, brokers:", "log.kafka.password_file: is missing: log.kafka.user needs it"},
+		{"threshold", "  targets:", "  threshold: 4\n  targets:", "keepers.threshold: 4 must be at most the number of targets (3)"},
+		{"a keeper twice", "{id: k2,", "{id: k1,", `keepers.targets[1].id: "k1" is also keepers.targets[0].id: ids must differ`},
+		{"keepers at one address", "keeper3.", "keeper1.", `keepers.targets[2].address: "keeper1.example.com:8410" is also keepers.targets[0].address: addresses must differ`},
 		{"not yaml", "nodes:\n", "nodes: {\n", "line 3: did not find expected node content: this is not YAML"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -119,8 +119,8 @@ func TestParseLists(t *testing.T) {
 	if d := cmp.Diff(want, nodes); err != nil || d != "" {
 		t.Errorf("%v\n%s", err, d)
 	}
-	keepers, err := ParseKeepers("k1=10.0.0.1:99")
-	if d := cmp.Diff([]Keeper{{ID: "k1", Host: "10.0.0.1", Port: 99}}, keepers); err != nil || d != "" {
+	keepers, err := ParseKeepers("k1=10.0.0.1:99,k2=k")
+	if d := cmp.Diff([]dsv.KeeperAddress{{Keeper: "k1", Addr: "10.0.0.1:99"}, {Keeper: "k2", Addr: "k:8410"}}, keepers); err != nil || d != "" {
 		t.Errorf("%v\n%s", err, d)
 	}
 	if q, err := ParseQuorum("7, 3,5"); err != nil || q != (node.QuorumConfig{N: 7, K: 3, W: 5}) {
@@ -163,8 +163,8 @@ func TestExamplesInDocs(t *testing.T) {
 	}
 }
 
-// TestKeysInDocs: each key of a topology stands in the example or in the table
-// below it.
+// TestKeysInDocs: each key that only a topology has stands in the example or in the
+// table below it.
 func TestKeysInDocs(t *testing.T) {
 	text, err := os.ReadFile("../../docs/OPERATIONS.md")
 	if err != nil {
@@ -172,7 +172,7 @@ func TestKeysInDocs(t *testing.T) {
 	}
 	_, part, _ := strings.Cut(string(text), "## A cluster by hand")
 	part, _, _ = strings.Cut(part, "`dsvctl init")
-	for prefix, row := range map[string]any{"": Topology{}, "nodes[].": Node{}, "keepers[].": Keeper{}} {
+	for prefix, row := range map[string]any{"": Topology{}, "nodes[].": Node{}} {
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(row)) {
 			key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
 			if !strings.Contains(part, "| `"+prefix+key+"` |") && !regexp.MustCompile(`[ {]`+key+`: `).MatchString(part) && !strings.Contains(part, " "+key+":\n") {

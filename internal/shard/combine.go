@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"maps"
@@ -42,8 +43,57 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 	if len(good) < q.K {
 		return dsv.Secret{}, bad, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
 	}
-	value, err = open(q, b, good[:q.K]) // ascending: data rows come first and need no decoding
-	return value, bad, err
+	good = good[:q.K] // ascending: data rows come first and need no decoding
+	if value, err = open(q, b, good); err != nil {
+		return value, bad, err
+	}
+	if err = agree(q, good, digests); err != nil {
+		value.Wipe()
+		return dsv.Secret{}, bad, err
+	}
+	return value, bad, nil
+}
+
+// agree makes the shards of all other ranks from k, and holds them against their digests. Else
+// whoever wrote the version could have given k others another value.
+func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
+	code, err := codeOf(q)
+	if err != nil {
+		return err
+	}
+	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
+	rows, want := make([][]byte, q.N), make([]bool, q.N)
+	for i, s := range good {
+		xs[i], ys[i], rows[s.Rank] = placeOf(s.Rank), s.KeyShare, s.Fragment
+	}
+	others := make([][]byte, q.N)
+	defer wipeAll(others)
+	for rank := range q.N {
+		if rows[rank] != nil {
+			continue
+		}
+		out := make([]byte, headerSize+len(good[0].Fragment))
+		putHeader(out, good[0].Set, rank, q, good[0].padded)
+		share, err := valueAt(xs, ys, placeOf(rank))
+		if err != nil {
+			return err
+		}
+		copy(out[offKeyShare:], share)
+		clear(share)
+		others[rank], rows[rank], want[rank] = out, out[headerSize:headerSize], true // an empty row with room is decoded into
+	}
+	if err := code.ReconstructSome(rows, want); err != nil {
+		return fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
+	}
+	for rank, out := range others {
+		if out == nil {
+			continue
+		}
+		if sum := Digest(out); !bytes.Equal(sum[:], digests[rank]) {
+			return fmt.Errorf("%w: the shard of rank %d was made of something else", ErrCorrupt, rank)
+		}
+	}
+	return nil
 }
 
 // sift returns the good shards by ascending rank, and what is wrong with the
@@ -58,10 +108,7 @@ func sift(q dsv.Quorum, set dsv.ShareSet, digests [][]byte, shards map[int][]byt
 			bad[rank] = fmt.Errorf("%w: there is no rank %d", ErrForeign, rank)
 			continue
 		}
-		s, err := check(shards[rank], set, rank, digests[rank])
-		if err == nil && (s.k != q.K || s.n != q.N) {
-			err = fmt.Errorf("%w: it is of a split %d of %d", ErrForeign, s.k, s.n)
-		}
+		s, err := check(q, shards[rank], set, rank, digests[rank])
 		if err != nil {
 			bad[rank] = err
 			continue
@@ -77,11 +124,11 @@ func open(q dsv.Quorum, b Binding, good []Shard) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	parts := make([][]byte, len(good))
+	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
 	for i, s := range good {
-		parts[i] = s.KeyShare
+		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
 	}
-	key, err := combine(parts)
+	key, err := valueAt(xs, ys, 0)
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w: key shares: %w", ErrCorrupt, err)
 	}

@@ -1,6 +1,8 @@
 // Package shard makes the n shards of one version of a secret (Seal) and
-// rebuilds the value from any k of them (Combine). It knows bytes, not where
-// they lie. SplitKey and CombineKey do the same for a bare key of 32 bytes.
+// rebuilds the value from any k of them (Combine). A holder that has lost its
+// shard gets the very same bytes again with the help of k others (Helpers), and
+// learns nothing else. The package knows bytes, not where they lie. SplitKey and
+// CombineKey do the same for a bare key of 32 bytes.
 //
 // # What is made
 //
@@ -37,20 +39,19 @@
 //	    30      1  k
 //	    31      1  n
 //	    32      4  padded size, a bucket
-//	    36     33  key share: 32 bytes of y, then its own x (never 0)
-//	    69      f  fragment, f = ceil((padded size + 16) / k)
+//	    36     32  key share, the one at x = rank + 1
+//	    68      f  fragment, f = ceil((padded size + 16) / k)
 //
 // A shard has one encoding: no field is optional, nothing may follow. The x of
-// a key share is drawn at random by the library and has nothing to do with the
-// rank. Fragments of rank 0 to k-1 are the ciphertext itself, cut into k equal
-// pieces with zeros after its end; rank k to n-1 are parity rows of the
+// a key share is neither stored nor sent: who could name one could name 0, where
+// the key lies. Fragments of rank 0 to k-1 are the ciphertext itself, cut into k
+// equal pieces with zeros after its end; rank k to n-1 are parity rows of the
 // systematic Vandermonde matrix over GF(2^8) mod 0x11D.
 //
 // # What is trusted
 //
-// shamir.Combine returns garbage and no error for shares that are too few,
-// damaged or mixed. So nothing is combined before its SHA-256 equals the digest
-// in the metadata, and nothing is returned before the tag of the cipher is
-// right. Data keys, key shares and padded plaintext are overwritten as soon as
+// Key shares that are too few, damaged or mixed give a wrong key and no error.
+// So nothing is combined before its SHA-256 equals the digest in the metadata,
+// and nothing is returned before the tag of the cipher is right. Data keys, key shares and padded plaintext are overwritten as soon as
 // they have served; the expanded key inside crypto/aes cannot be.
 package shard

@@ -20,7 +20,7 @@ const (
 	offN        = offK + 1
 	offPadded   = offN + 1
 	offKeyShare = offPadded + 4
-	headerSize  = offKeyShare + KeyShareSize
+	headerSize  = offKeyShare + keySize
 )
 
 // EncodedSize is the size in bytes of each shard of a value that is padded to
@@ -40,9 +40,13 @@ type Shard struct {
 	Rank     int // of its holder, 0 to n-1
 	k, n     int
 	padded   int
-	KeyShare []byte // 32 bytes of y and their x: secret
+	KeyShare []byte // 32 bytes: secret
 	Fragment []byte // of the ciphertext
 }
+
+// placeOf is the x at which a holder's key share lies. It follows from the rank,
+// so nobody can ask for the one at 0, which is the key.
+func placeOf(rank int) byte { return byte(rank + 1) }
 
 // Format prints everything but the key share and the fragment.
 func (s Shard) Format(w fmt.State, _ rune) {
@@ -81,8 +85,6 @@ func Parse(encoded []byte) (Shard, error) {
 	switch {
 	case s.k < 2 || s.k >= s.n || s.Rank >= s.n:
 		return Shard{}, fmt.Errorf("%w: its k, n or rank is out of range", ErrDamaged)
-	case s.KeyShare[keySize] == 0:
-		return Shard{}, fmt.Errorf("%w: its key share lies at x = 0", ErrDamaged)
 	case padded > uint32(maxPadded) || bucket(int(padded)) != int(padded) || len(s.Fragment) != fragmentSize(int(padded), s.k):
 		return Shard{}, fmt.Errorf("%w: its size is none that Seal makes", ErrDamaged)
 	}
@@ -90,21 +92,24 @@ func Parse(encoded []byte) (Shard, error) {
 	return s, nil
 }
 
-// Check says whether encoded is the shard of that rank of that share set with
-// that digest. ErrForeign is what parses and claims another set or rank,
+// Check says whether encoded is the shard of that rank of that share set, split as q says, with
+// that digest. ErrForeign is what parses and claims another set, rank or split,
 // ErrDamaged what does not parse or has another digest.
-func Check(encoded []byte, set dsv.ShareSet, rank int, digest []byte) error {
-	_, err := check(encoded, set, rank, digest)
+func Check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) error {
+	_, err := check(q, encoded, set, rank, digest)
 	return err
 }
 
-func check(encoded []byte, set dsv.ShareSet, rank int, digest []byte) (Shard, error) {
+func check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []byte) (Shard, error) {
 	s, err := Parse(encoded)
 	if err != nil {
 		return Shard{}, err
 	}
 	if s.Set != set || s.Rank != rank {
 		return Shard{}, fmt.Errorf("%w: it is that of rank %d of %s", ErrForeign, s.Rank, s.Set)
+	}
+	if s.k != q.K || s.n != q.N {
+		return Shard{}, fmt.Errorf("%w: it is of a split %d of %d", ErrForeign, s.k, s.n)
 	}
 	if sum := Digest(encoded); !bytes.Equal(sum[:], digest) {
 		return Shard{}, fmt.Errorf("%w: its digest is not that of the metadata", ErrDamaged)

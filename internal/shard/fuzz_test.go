@@ -12,7 +12,7 @@ import (
 func fuzzSealed(t testing.TB, q dsv.Quorum) (Binding, Sealed) {
 	t.Helper()
 	b, random := testBinding("FUZZ"), stream("fuzz")
-	s, err := sealer{byteReader(random), twinSplit(random)}.seal(q, b, dsv.SecretOf([]byte("value")))
+	s, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(q, b, dsv.SecretOf([]byte("value")))
 	if err != nil {
 		t.Fatal(err)
 	}

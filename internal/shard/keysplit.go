@@ -13,15 +13,35 @@ import (
 const KeyShareSize = keySize + 1
 
 // SplitKey makes n shares of a 32-byte key, any k of which give it back; k-1
-// tell nothing. It draws at random: no two calls make shares that go together.
-// 2 <= k <= n <= 255. The key is only read; the caller wipes the shares.
+// tell nothing. They lie at x = 1 to n. It draws at random: no two calls make
+// shares that go together. 2 <= k <= n <= 255. The key is only read; the caller
+// wipes the shares.
 func SplitKey(key dsv.Secret, k, n int) ([][]byte, error) {
 	if key.Len() != keySize {
 		return nil, fmt.Errorf("shard: a key of %d bytes, not %d", key.Len(), keySize)
 	}
-	shares, err := shamir.Split(key.Reveal(), n, k)
+	return splitKey(shamir.Split, key.Reveal(), k, n)
+}
+
+// splitFunc is shamir.Split, or what tests put in its place.
+type splitFunc func(secret []byte, parts, threshold int) ([][]byte, error)
+
+// splitKey lets the library make k shares, which it puts at places of its own:
+// they determine the polynomials, and so the shares at 1 to n.
+func splitKey(split splitFunc, key []byte, k, n int) ([][]byte, error) {
+	if k > n || n > 255 {
+		return nil, fmt.Errorf("shard: split a key %d of %d", k, n)
+	}
+	drawn, err := split(key, k, k)
 	if err != nil {
 		return nil, fmt.Errorf("shard: split a key: %w", err)
+	}
+	defer wipeAll(drawn)
+	shares := make([][]byte, n)
+	for i := range shares {
+		if shares[i], err = KeyShareAt(drawn, placeOf(i)); err != nil {
+			return nil, err
+		}
 	}
 	return shares, nil
 }
@@ -32,43 +52,32 @@ func SplitKey(key dsv.Secret, k, n int) ([][]byte, error) {
 // the result against a check value. An error means the shares cannot belong
 // together by their form. The shares are only read; the caller wipes the key.
 func CombineKey(shares [][]byte) (dsv.Secret, error) {
-	for _, s := range shares {
-		if len(s) != KeyShareSize || s[keySize] == 0 {
-			return dsv.Secret{}, fmt.Errorf("shard: a key share that is none")
-		}
-	}
-	key, err := combine(shares)
-	if err != nil {
-		return dsv.Secret{}, fmt.Errorf("shard: combine a key: %w", err)
-	}
-	return dsv.SecretOf(key), nil
+	key, err := keyAt(shares, 0)
+	return dsv.SecretOf(key), err
 }
 
 // KeyShareAt gives the share at x of the split that exactly k shares belong
 // to: the very bytes SplitKey made for that x, so that a lost share can be made
 // again. Like CombineKey it proves nothing. x is not 0: that would be the key.
-//
-// The library combines at 0 only. It sees x in differences alone, and adding
-// is XOR in its field: f(z + x) has the same degree, and its value at 0 is
-// f(x).
 func KeyShareAt(shares [][]byte, x byte) ([]byte, error) {
 	if x == 0 {
 		return nil, fmt.Errorf("shard: no share lies at 0")
 	}
-	moved := make([][]byte, len(shares))
-	defer wipeAll(moved)
+	share, err := keyAt(shares, x)
+	if err != nil {
+		return nil, err
+	}
+	return append(share, x), nil
+}
+
+// keyAt gives the 32 bytes at x.
+func keyAt(shares [][]byte, x byte) ([]byte, error) {
+	xs, ys := make([]byte, len(shares)), make([][]byte, len(shares))
 	for i, s := range shares {
 		if len(s) != KeyShareSize || s[keySize] == 0 {
-			return nil, fmt.Errorf("shard: a key share that is none")
+			return nil, errShares
 		}
-		moved[i] = append(make([]byte, 0, KeyShareSize), s...)
-		moved[i][keySize] ^= x
+		xs[i], ys[i] = s[keySize], s[:keySize]
 	}
-	y, err := combine(moved)
-	if err != nil {
-		return nil, fmt.Errorf("shard: combine a key: %w", err)
-	}
-	share := append(make([]byte, 0, KeyShareSize), y...)
-	clear(y)
-	return append(share, x), nil
+	return valueAt(xs, ys, x)
 }

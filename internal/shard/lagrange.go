@@ -2,41 +2,52 @@ package shard
 
 import (
 	"encoding/binary"
-
-	"github.com/hashicorp/vault/shamir"
+	"errors"
 )
 
-// combine gives what shamir.Combine gives of these parts, in a fraction of its
-// time. The value at 0 is the sum over all parts of y times a factor that
-// depends on the x alone (Shamir, "How to share a secret", 1979; the Lagrange
-// basis at 0). The library works the factors out anew for each byte of y; here
-// it does so once: a part whose y is 1 in its own place and 0 elsewhere has the
-// factor as its share of the sum, so combining the unit vectors gives all of
-// them. What is left is multiplying y, which is secret, by factors, which are
-// not, in a time that depends on neither.
-//
-// Every part is its y and then its x.
-func combine(parts [][]byte) ([]byte, error) {
-	k := len(parts)
-	if k == 0 || len(parts[0])-1 <= k {
-		return shamir.Combine(parts)
-	}
-	size := len(parts[0]) - 1
-	units := make([][]byte, k)
-	for i, p := range parts {
-		if len(p) != size+1 {
-			return shamir.Combine(parts) // it says what is wrong
+var errShares = errors.New("shard: key shares that do not belong together")
+
+// factors returns what the value at each of xs counts in the value at another
+// place, of a polynomial that as many values determine (Shamir, "How to share a
+// secret", 1979; the Lagrange basis). Places are no secret, so this need not take
+// the same time for all of them. A place that comes twice is an error.
+func factors(xs []byte, at byte) ([]byte, error) {
+	out := make([]byte, len(xs))
+	for i, x := range xs {
+		above, below := byte(1), byte(1)
+		for j, other := range xs {
+			if i != j {
+				above, below = product(above, at^other), product(below, x^other)
+			}
 		}
-		units[i] = make([]byte, k+1)
-		units[i][i], units[i][k] = 1, p[size]
+		if below == 0 {
+			return nil, errShares
+		}
+		inverse := byte(1) // below to the power of 254 = 2 + 4 + ... + 128
+		for range 7 {
+			below = product(below, below)
+			inverse = product(inverse, below)
+		}
+		out[i] = product(above, inverse)
 	}
-	factors, err := shamir.Combine(units)
+	return out, nil
+}
+
+// valueAt gives the values at one place of the polynomials that have the values
+// ys at the places xs. It is what shamir.Combine gives for the place 0, in a
+// fraction of its time: the library works out the factors anew for each byte.
+// The time it takes does not depend on ys, which are secret.
+func valueAt(xs []byte, ys [][]byte, at byte) ([]byte, error) {
+	if len(xs) < 2 {
+		return nil, errShares
+	}
+	f, err := factors(xs, at)
 	if err != nil {
 		return nil, err
 	}
-	out := make([]byte, size)
-	for i, p := range parts {
-		addTimes(out, p[:size], factors[i])
+	out := make([]byte, len(ys[0]), len(ys[0])+1) // a place may follow
+	for i, y := range ys {
+		addTimes(out, y, f[i])
 	}
 	return out, nil
 }
@@ -50,9 +61,11 @@ func addTimes(dst, y []byte, c byte) {
 		dst, y = dst[8:], y[8:]
 	}
 	for i, b := range y {
-		dst[i] ^= byte(scale(uint64(b), c))
+		dst[i] ^= product(b, c)
 	}
 }
+
+func product(a, b byte) byte { return byte(scale(uint64(a), b)) }
 
 // scale multiplies each of eight bytes by c.
 func scale(w uint64, c byte) (sum uint64) {

@@ -66,7 +66,7 @@ func Seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
 // sealer is where randomness comes from; tests hand in their own.
 type sealer struct {
 	random io.Reader
-	split  func(secret []byte, parts, threshold int) ([][]byte, error)
+	split  splitFunc
 }
 
 func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
@@ -84,9 +84,9 @@ func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) 
 	if _, err := io.ReadFull(s.random, key[:]); err != nil {
 		return Sealed{}, fmt.Errorf("shard: data key: %w", err)
 	}
-	keyShares, err := s.split(key[:], q.N, q.K)
+	keyShares, err := splitKey(s.split, key[:], q.K, q.N)
 	if err != nil {
-		return Sealed{}, fmt.Errorf("shard: split: %w", err)
+		return Sealed{}, err
 	}
 	defer wipeAll(keyShares)
 

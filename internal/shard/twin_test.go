@@ -70,14 +70,14 @@ var (
 	codeField   = newField(0x11D, 2)
 )
 
-// twinSplit is Shamir's scheme with x = 1..n times step and coefficients from
-// a stream, in the library's layout.
-func twinSplit(stream func() byte) func([]byte, int, int) ([][]byte, error) {
+// twinSplit is Shamir's scheme with coefficients from a stream, in the library's
+// layout. place is the x of each share.
+func twinSplit(stream func() byte, place func(int) byte) func([]byte, int, int) ([][]byte, error) {
 	return func(secret []byte, n, k int) ([][]byte, error) {
 		f := shamirField
 		out := make([][]byte, n)
 		for i := range out {
-			out[i] = append(make([]byte, len(secret)), byte(255-7*i))
+			out[i] = append(make([]byte, len(secret)), place(i))
 		}
 		for at, b := range secret {
 			poly := []byte{b}
@@ -94,6 +94,11 @@ func twinSplit(stream func() byte) func([]byte, int, int) ([][]byte, error) {
 		return out, nil
 	}
 }
+
+// anywhere is where the library may put the shares that it draws.
+func anywhere(i int) byte { return byte(255 - 7*i) }
+
+func inOrder(i int) byte { return byte(i + 1) }
 
 func twinInterpolate(shares [][]byte) []byte {
 	f := shamirField
@@ -227,7 +232,7 @@ func twinSeal(k, n int, b Binding, value, key []byte, split func([]byte, int, in
 		s := append([]byte{1}, aad[len(aad)-28:]...)
 		s = append(s, byte(rank), byte(k), byte(n))
 		s = binary.BigEndian.AppendUint32(s, uint32(padded))
-		s = append(s, keyShares[rank]...)
+		s = append(s, keyShares[rank][:32]...)
 		out[rank] = append(s, fragment...)
 	}
 	return out
@@ -244,8 +249,8 @@ func twinCombine(k, n int, b Binding, shards map[int][]byte) ([]byte, error) {
 	for rank := range n {
 		if s := shards[rank]; s != nil {
 			padded = int(binary.BigEndian.Uint32(s[32:36]))
-			keyShares = append(keyShares, s[36:69])
-			fragments = append(fragments, s[69:])
+			keyShares = append(keyShares, append(bytes.Clone(s[36:68]), byte(rank+1)))
+			fragments = append(fragments, s[68:])
 			rows = append(rows, matrix[rank])
 		}
 	}

@@ -93,7 +93,7 @@ func TestVectors(t *testing.T) {
 				return
 			}
 			random := stream(v.Seed)
-			got, err := sealer{byteReader(random), twinSplit(random)}.seal(q, b, dsv.SecretOf(value))
+			got, err := sealer{byteReader(random), twinSplit(random, anywhere)}.seal(q, b, dsv.SecretOf(value))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -137,7 +137,7 @@ func writeVectors(t *testing.T) {
 			key := make([]byte, 32)
 			_, _ = byteReader(random).Read(key)
 			v.DataKey = hex.EncodeToString(key)
-			shards = twinSeal(q.K, q.N, b, value, key, twinSplit(random))
+			shards = twinSeal(q.K, q.N, b, value, key, twinSplit(random, inOrder))
 		}
 		for _, s := range shards {
 			sum := Digest(s)

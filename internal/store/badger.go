@@ -7,11 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // Badger is a Store over Badger, on disk or in memory.
@@ -41,6 +43,7 @@ type Badger struct {
 
 	unlock func() error
 	whole  atomic.Bool
+	home   string
 }
 
 // OpenBadger opens the store in opt.Dir, and makes it if there is none. It reads
@@ -54,7 +57,7 @@ func OpenBadger(opt Options) (*Badger, error) {
 	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
-	unlock, err := lockDir(opt.Dir)
+	unlock, err := disk.Lock(filepath.Join(opt.Dir, lockName)) // Badger's own ends before the clean mark is written
 	if err != nil {
 		return nil, fmt.Errorf("store: lock %s: %w", opt.Dir, err)
 	}
@@ -63,14 +66,13 @@ func OpenBadger(opt Options) (*Badger, error) {
 		return nil, fmt.Errorf("store: open %s: %w", opt.Dir, errors.Join(err, unlock()))
 	}
 	s.unlock = unlock
+	if s.home, err = home(filepath.Join(opt.Dir, lockName)); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
 	return s, nil
 }
 
 func openLocked(opt Options) (s *Badger, err error) {
-	used, err := checkFiles(opt.Dir)
-	if err != nil {
-		return nil, err
-	}
 	full, err := makeRoom(opt)
 	if err != nil {
 		return nil, err
@@ -89,7 +91,8 @@ func openLocked(opt Options) (s *Badger, err error) {
 	if full { // there is no room to merge the newest tables, which would kill the process
 		engine.NumLevelZeroTables, engine.NumLevelZeroTablesStall = 10, 20
 	}
-	if err := verifyFirst(engine); err != nil {
+	used, err := verify(engine)
+	if err != nil {
 		return nil, err
 	}
 	db, err := openEngine(engine)
@@ -142,6 +145,10 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 // last Close was complete. If not, rows may be missing (see the package introduction), and
 // that stays so over any number of starts until Checked is called.
 func (s *Badger) Whole() bool { return s.whole.Load() }
+
+// Home tells where the directory lies: of two copies, or of one volume on two machines, only one has
+// it, as far as the system can tell them apart.
+func (s *Badger) Home() string { return s.home }
 
 // Checked says that the caller has looked for all its rows, and knows which are missing.
 func (s *Badger) Checked() { s.whole.Store(true) }

@@ -79,6 +79,20 @@ func TestTableBegun(t *testing.T) {
 	}
 }
 
+// A process that dies as it makes a log, which each start does, leaves an empty file.
+func TestLogBegun(t *testing.T) {
+	dir := t.TempDir()
+	s := openTest(t, dir, Options{memTable: 1 << 20})
+	put(t, s, "a", "1")
+	must(t, s.Close())
+	for _, name := range []string{"00099.mem", "000099.vlog"} {
+		must(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+		s = openTest(t, dir, Options{memTable: 1 << 20})
+		same(t, "a", get(t, s, "a"), "1")
+		must(t, s.Close())
+	}
+}
+
 // A store without its list of tables or its keys is refused, not begun anew,
 // wherever the file ends.
 func TestMissingFiles(t *testing.T) {

@@ -28,15 +28,6 @@ const startCredit = 4 << 20
 
 const floorEvery = 100 * time.Millisecond
 
-// FreeSpace returns how many bytes an unprivileged process can still write into dir.
-func FreeSpace(dir string) (int64, error) {
-	var st syscall.Statfs_t
-	if err := syscall.Statfs(dir, &st); err != nil {
-		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
-	}
-	return int64(st.Bavail) * int64(st.Bsize), nil
-}
-
 // check returns ErrDiskFull if size more bytes would go below low.
 func (f *floor) check(size, low int64) (err error) {
 	if low == 0 {

@@ -5,17 +5,19 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
+	"unsafe"
 )
 
 // loopDir is where TestPowerCutOfADisk makes its disk, if it is to run: it needs
 // root and loop devices, and 600 MB.
 const loopDir = "STORE_LOOP_DIR"
 
-// The power of a real disk goes: an ext4 on a loop device, whose image is copied
-// while a process writes to it. What the kernel had not written to the device is
-// not in the copy. Each acknowledged commit is, and no part of one.
+// The power of a real disk goes: an ext4 on a loop device is shut down while a process writes
+// to it. What the kernel had not written to the device by then is lost. Each acknowledged
+// commit is still there, and no part of one.
 func TestPowerCutOfADisk(t *testing.T) {
 	base := os.Getenv(loopDir)
 	if base == "" {
@@ -30,8 +32,7 @@ func cutDisk(t *testing.T, base string, after time.Duration) {
 	work, err := os.MkdirTemp(base, "")
 	must(t, err)
 	t.Cleanup(func() { must(t, os.RemoveAll(work)) })
-	disk, cut := filepath.Join(work, "disk"), filepath.Join(work, "cut")
-	at := filepath.Join(work, "mnt")
+	disk, at := filepath.Join(work, "disk"), filepath.Join(work, "mnt")
 	must(t, os.Mkdir(at, 0o700))
 	run(t, "truncate", "-s", "600M", disk)
 	run(t, "mkfs.ext4", "-q", "-F", disk)
@@ -42,16 +43,29 @@ func cutDisk(t *testing.T, base string, after time.Duration) {
 	for end := time.Now().Add(after); time.Now().Before(end) && lines.Scan(); {
 		noteAck(t, lines.Text(), acked)
 	}
-	run(t, "cp", "--sparse=always", disk, cut)
+	shutDown(t, at)
 	must(t, cmd.Process.Kill())
 	_ = cmd.Wait()
 	unmount()
 
-	mount(t, cut, at)
+	mount(t, disk, at)
 	s := openTest(t, filepath.Join(at, "store"), Options{memTable: 1 << 20})
 	t.Cleanup(func() { must(t, s.Close()) }) // before it is unmounted
 	checkAfterKill(t, s, acked)
 	t.Logf("%d commits were acknowledged", len(acked))
+}
+
+// shutDown makes the kernel write nothing more to the disk of a file system: no data, and no
+// end to its journal (EXT4_IOC_SHUTDOWN with EXT4_GOING_FLAGS_NOLOGFLUSH, linux/fs/ext4/ext4.h).
+func shutDown(t *testing.T, at string) {
+	t.Helper()
+	dir, err := os.Open(at)
+	must(t, err)
+	defer dir.Close()
+	noLogFlush := uint32(2)
+	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, dir.Fd(), 0x8004587d, uintptr(unsafe.Pointer(&noLogFlush))); errno != 0 {
+		t.Fatalf("shut down %s: %v", at, errno)
+	}
 }
 
 func run(t *testing.T, name string, args ...string) {

@@ -15,6 +15,7 @@ import (
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 func TestCleanMark(t *testing.T) {
@@ -63,15 +64,17 @@ func TestCopyOfACleanStoreIsInDoubt(t *testing.T) {
 	if born(f) == "" {
 		t.Skip("this file system does not tell when a file was made")
 	}
-	copied := copyDir(t, dir)
+	copied, home := copyDir(t, dir), s.Home()
 	s = openTest(t, copied, Options{})
 	same(t, "a copy: whole", s.Whole(), false)
+	same(t, "a copy: where the other one is", s.Home() == home, false)
 	same(t, "a copy", get(t, s, "k"), "v")
 	must(t, s.Close())
 	moved := filepath.Join(t.TempDir(), "moved")
 	must(t, os.Rename(dir, moved))
 	s = openTest(t, moved, Options{})
 	same(t, "moved: whole", s.Whole(), true)
+	same(t, "moved: where it was", s.Home(), home)
 	must(t, s.Close())
 }
 
@@ -130,7 +133,7 @@ func TestOpenErrors(t *testing.T) {
 		}
 		return err
 	}
-	wantErr(t, open(testKey()), ErrInUse)
+	wantErr(t, open(testKey()), disk.ErrInUse)
 	must(t, s.Close())
 	other := dsv.SecretOf(make([]byte, 32))
 	wantErr(t, open(other), ErrWrongKey)

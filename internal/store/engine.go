@@ -13,8 +13,9 @@ import (
 
 // memTableSize is the size in bytes of Badger's table in memory. It limits a transaction to
 // 15 % of it, 3.6 MiB and 39,000 rows, which is enough for the shards of the largest batch
-// with k = 2. Up to four times as much memory is used: a table also has a mapped write-ahead
-// log, and one can be filled while the one before is written to disk.
+// with k = 2, and for what the largest record changes (TestLargestRecordsFitATransaction). Up to
+// four times as much memory is used: a table also has a mapped write-ahead log, and one can be
+// filled while the one before is written to disk.
 const memTableSize = 24 << 20
 
 // valueThreshold is the size in bytes from which on Badger would put a value into a
@@ -46,36 +47,39 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 // formatVersion grows when rows that older versions wrote cannot be read any more.
 const formatVersion = 2
 
-// openEngine opens Badger and turns its errors into those of this package.
+// openEngine opens Badger.
 func openEngine(opt badger.Options) (db *badger.DB, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("%w: %v", ErrCorrupt, p)
-		}
-	}()
-	db, err = badger.OpenManaged(opt)
-	var machine syscall.Errno
-	switch {
-	case err == nil:
-		return db, nil
-	case errors.Is(err, badger.ErrEncryptionKeyMismatch), strings.Contains(err.Error(), badger.ErrEncryptionKeyMismatch.Error()):
-		return nil, fmt.Errorf("%w (or KEYREGISTRY is damaged)", ErrWrongKey)
-	case errors.As(err, &machine):
-		return nil, err
+	defer recovered(&err)
+	if db, err = badger.OpenManaged(opt); err != nil {
+		return nil, engineError(err)
 	}
-	for _, e := range []error{syscall.ENOSPC, syscall.EACCES, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EROFS} {
-		if strings.Contains(err.Error(), e.Error()) { // Badger flattens its causes
-			return nil, fmt.Errorf("%w: %w", e, err)
-		}
-	}
-	return nil, damaged(err)
+	return db, nil
 }
 
-// damaged tells a damaged store from one of another version. It keeps one line of
-// what Badger says: the rest sends to Badger's manual, which is no help here.
-func damaged(err error) error {
-	text, _, _ := strings.Cut(err.Error(), "\n")
-	if strings.Contains(text, "unsupported version") || strings.Contains(text, "magic number doesn't match") {
+// recovered makes an error of a panic, which is what Badger does on much of the damage it finds.
+func recovered(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%w: %v", ErrCorrupt, p)
+	}
+}
+
+// engineError turns what Badger says of a directory into an error of this package.
+func engineError(err error) error {
+	var machine syscall.Errno
+	if errors.As(err, &machine) {
+		return err
+	}
+	text, _, _ := strings.Cut(err.Error(), "\n") // the rest sends to Badger's manual, which is no help here
+	has := func(part string) bool { return strings.Contains(text, part) }
+	for _, e := range []error{syscall.ENOSPC, syscall.EACCES, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EROFS} {
+		if has(e.Error()) { // Badger flattens its causes
+			return fmt.Errorf("%w: %w", e, err)
+		}
+	}
+	switch {
+	case has(badger.ErrEncryptionKeyMismatch.Error()):
+		return fmt.Errorf("%w (or KEYREGISTRY is damaged)", ErrWrongKey)
+	case has("unsupported version"), has("magic number doesn't match"):
 		return fmt.Errorf("%w: %s", ErrVersion, text)
 	}
 	return fmt.Errorf("%w: %s", ErrCorrupt, text)

@@ -40,7 +40,7 @@ func (m *modelTxn) read(t *testing.T, rnd *rand.Rand) {
 	same(t, fmt.Sprintf("Get(%q)", key), getIn(t, m.tx, key), want)
 
 	prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
-	p := Page{Limit: rnd.IntN(5), KeysOnly: rnd.IntN(2) == 0}
+	p := Page{Limit: rnd.IntN(5)}
 	if rnd.IntN(3) == 0 {
 		p.After = []byte(modelKeys[rnd.IntN(len(modelKeys))])
 	}

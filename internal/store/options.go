@@ -2,12 +2,12 @@ package store
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // Options of OpenBadger.
@@ -30,17 +30,13 @@ type Options struct {
 
 	memTable int64                       // bytes of a table in memory; 0: memTableSize
 	fsync    func(*os.File) error        // nil: fdatasync
-	free     func(string) (int64, error) // free bytes for a directory; nil: FreeSpace
+	free     func(string) (int64, error) // free bytes for a directory; nil: disk.Free
 }
 
-// complete sets the defaults. The error lists every fault.
+// complete sets the defaults.
 func (o Options) complete() (Options, error) {
-	var faults []error
-	if o.Dir == "" {
-		faults = append(faults, errors.New("no directory"))
-	}
-	if o.EncryptionKey.Len() != 32 {
-		faults = append(faults, fmt.Errorf("the encryption key has %d bytes, not 32", o.EncryptionKey.Len()))
+	if n := o.EncryptionKey.Len(); n != 32 {
+		return o, fmt.Errorf("the encryption key has %d bytes, not 32", n)
 	}
 	o.memTable = cmp.Or(o.memTable, memTableSize)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -48,7 +44,7 @@ func (o Options) complete() (Options, error) {
 		o.fsync = fdatasync
 	}
 	if o.free == nil {
-		o.free = FreeSpace
+		o.free = disk.Free
 	}
-	return o, errors.Join(faults...)
+	return o, nil
 }

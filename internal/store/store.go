@@ -20,7 +20,6 @@ var (
 	ErrCorrupt   = errors.New("store: data damaged")
 	ErrVersion   = errors.New("store: written by another version of DSV")
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")
-	ErrInUse     = errors.New("store: directory is in use")
 )
 
 // The longest key and the longest value, in bytes.
@@ -63,8 +62,8 @@ type Txn interface {
 	// Put sets the value of a key. After an error the transaction can go on:
 	// ErrBadKey, ErrTooLarge, ErrTxnTooBig, ErrReadOnly.
 	Put(key, value []byte) error
-	// Delete removes keys and returns how many existed.
-	Delete(keys ...[]byte) (int, error)
+	// Delete removes a key and returns how many existed, 0 or 1.
+	Delete(key []byte) (int, error)
 	// DeletePrefix removes all keys with the prefix and returns how many there were.
 	DeletePrefix(prefix []byte) (int, error)
 	// Count returns how many keys have the prefix.
@@ -92,8 +91,7 @@ type Row struct{ Key, Value []byte }
 
 // Page bounds a Scan.
 type Page struct {
-	After    []byte // the first row comes after this key; nil: no bound
-	From     []byte // the first row has this key or a later one; nil: no bound
-	Limit    int    // the most rows returned; 0: no limit
-	KeysOnly bool   // leaves values nil
+	After []byte // the first row comes after this key; nil: no bound
+	From  []byte // the first row has this key or a later one; nil: no bound
+	Limit int    // the most rows returned; 0: no limit
 }

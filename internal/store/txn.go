@@ -134,59 +134,42 @@ func (t *txn) Put(key, value []byte) error {
 		return err
 	}
 	defer t.leave()
-	key, value = bytes.Clone(key), append([]byte{}, value...)
-	if err := t.badger.Set(key, value); err != nil {
-		return writeError(err)
-	}
-	t.note(key, value)
-	t.puts = true
-	return nil
+	return t.write(bytes.Clone(key), append([]byte{}, value...))
 }
 
-func writeError(err error) error {
+// write sets a key, or deletes it if the value is nil. Badger keeps both slices.
+func (t *txn) write(key, value []byte) (err error) {
+	if value == nil {
+		err = t.badger.Delete(key)
+	} else {
+		err = t.badger.Set(key, value)
+	}
 	if errors.Is(err, badger.ErrTxnTooBig) {
 		return ErrTxnTooBig
 	}
-	return fmt.Errorf("store: %w", err)
+	if err != nil {
+		return fmt.Errorf("store: %w", err)
+	}
+	t.wrote[string(key)] = value
+	t.puts = t.puts || value != nil
+	t.size += int64(len(key) + len(value))
+	return nil
 }
 
-func (t *txn) Delete(keys ...[]byte) (int, error) {
-	for _, key := range keys {
-		if err := checkKey(key); err != nil {
-			return 0, err
-		}
+func (t *txn) Delete(key []byte) (int, error) {
+	if err := checkKey(key); err != nil {
+		return 0, err
 	}
 	if err := t.enter(true); err != nil {
 		return 0, err
 	}
 	defer t.leave()
-	n := 0
-	for _, key := range keys {
-		switch _, err := t.get(key); {
-		case errors.Is(err, ErrNotFound):
-			continue
-		case err != nil:
-			return n, err
-		}
-		if err := t.delete(bytes.Clone(key)); err != nil {
-			return n, err
-		}
-		n++
+	if _, err := t.get(key); errors.Is(err, ErrNotFound) {
+		return 0, nil
+	} else if err != nil {
+		return 0, err
 	}
-	return n, nil
-}
-
-func (t *txn) delete(key []byte) error {
-	if err := t.badger.Delete(key); err != nil {
-		return writeError(err)
-	}
-	t.note(key, nil)
-	return nil
-}
-
-func (t *txn) note(key, value []byte) {
-	t.wrote[string(key)] = value
-	t.size += int64(len(key) + len(value))
+	return 1, t.write(bytes.Clone(key), nil)
 }
 
 func (t *txn) DeletePrefix(prefix []byte) (int, error) {
@@ -194,13 +177,18 @@ func (t *txn) DeletePrefix(prefix []byte) (int, error) {
 		return 0, err
 	}
 	defer t.leave()
-	rows, _, err := t.scan(prefix, Page{KeysOnly: true})
-	for i, row := range rows {
-		if err := t.delete(row.Key); err != nil {
+	var keys [][]byte
+	it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	for it.Seek(prefix); it.Valid(); it.Next() {
+		keys = append(keys, it.Item().KeyCopy(nil))
+	}
+	it.Close()
+	for i, key := range keys {
+		if err := t.write(key, nil); err != nil {
 			return i, err
 		}
 	}
-	return len(rows), err
+	return len(keys), nil
 }
 
 func (t *txn) Count(prefix []byte) (n int, err error) {
@@ -221,10 +209,6 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 		return nil, false, err
 	}
 	defer t.leave()
-	return t.scan(prefix, page)
-}
-
-func (t *txn) scan(prefix []byte, page Page) (rows []Row, more bool, err error) {
 	from := prefix
 	if bytes.Compare(page.From, from) > 0 {
 		from = page.From
@@ -238,13 +222,11 @@ func (t *txn) scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 		if page.Limit > 0 && len(rows) == page.Limit {
 			return rows, true, nil
 		}
-		row := Row{Key: it.Item().KeyCopy(nil)}
-		if !page.KeysOnly {
-			if row.Value, err = it.Item().ValueCopy([]byte{}); err != nil {
-				return nil, false, fmt.Errorf("%w: %w", ErrCorrupt, err)
-			}
+		value, err := it.Item().ValueCopy([]byte{})
+		if err != nil {
+			return nil, false, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		rows = append(rows, row)
+		rows = append(rows, Row{it.Item().KeyCopy(nil), value})
 	}
 	return rows, false, nil
 }

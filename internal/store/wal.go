@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"syscall"
+
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // wal syncs Badger's write-ahead logs (see ownSync). Badger itself would sync two files at
@@ -33,7 +35,8 @@ type wal struct {
 	err  error      // of the first sync that failed: the system tells it once only
 }
 
-// settle syncs all logs. A process that was killed can leave some that are not synced.
+// settle syncs all logs. A process that was killed can leave some that are not synced, and an
+// empty one, if it was about to begin it: Badger would take that for damage.
 func (w *wal) settle() error {
 	for _, pattern := range []string{"*.vlog", "*.mem"} {
 		logs, _ := filepath.Glob(filepath.Join(w.dir, pattern)) // fails for a bad pattern only
@@ -43,7 +46,11 @@ func (w *wal) settle() error {
 				continue // Badger has made a table of it
 			}
 			if err == nil {
-				err = errors.Join(w.fsync(f), f.Close())
+				var st fs.FileInfo
+				if st, err = f.Stat(); err == nil && st.Size() == 0 {
+					err = os.Remove(path)
+				}
+				err = errors.Join(err, w.fsync(f), f.Close())
 			}
 			if err != nil {
 				return err
@@ -84,7 +91,7 @@ func (w *wal) use(path string) error {
 		err = w.file.Close()
 	}
 	w.file, w.next = f, filepath.Join(w.dir, fmt.Sprintf("%05d.mem", logID(path)+1))
-	return errors.Join(err, w.fsync(f), syncDir(w.dir))
+	return errors.Join(err, w.fsync(f), disk.SyncDir(w.dir))
 }
 
 // count adds a commit to what is in the log and in the table that Badger fills beside it. A row

@@ -2,11 +2,13 @@ package txn
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
@@ -19,18 +21,14 @@ type Runner struct {
 	rep   *replica.Replica
 	peers *peer.Peers
 	tasks *replica.Tasks
-	late  chan lateShard
 }
 
 // New returns a runner; the caller closes it.
 func New(rep *replica.Replica, peers *peer.Peers) *Runner {
-	r := &Runner{rep: rep, peers: peers, tasks: replica.NewTasks(), late: make(chan lateShard, 4096)}
-	r.tasks.Go(r.lateLoop)
-	return r
+	return &Runner{rep: rep, peers: peers, tasks: replica.NewTasks()}
 }
 
-// Close returns when all goroutines of the runner have ended. Holders that are late
-// are not offered their shards any more; repair fills those holes.
+// Close returns when all goroutines of the runner have ended.
 func (r *Runner) Close() { r.tasks.Close() }
 
 // errAgain means that the transaction has to be tried again under a new txid.
@@ -49,19 +47,27 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
 				Detail: "this node is more than 10 s behind in reading the log; nothing took effect", RetryAfter: time.Second}
 		}
+		if _, err := r.rep.Barrier(ctx, r.rep.PartitionOf(req.NS)); err != nil { // for the time and the CONFIG that it did not know
+			return res, err
+		}
 	}
 }
 
-// admit refuses a transaction that cannot succeed now: the log does not answer, this node
-// does not follow it, or too few holders can be reached.
-func (r *Runner) admit(p dsv.Partition, holders []dsv.NodeID, need int) error {
+// Admit refuses a transaction that cannot succeed now: the log does not answer, this node
+// does not follow it, or too few holders can be reached. Run does so too.
+func (r *Runner) Admit(req *Request) error {
+	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
+	holders, err := r.rep.Holders(req.NS)
+	if err != nil {
+		return err
+	}
 	if err := r.rep.Usable(p); err != nil {
 		return err
 	}
 	if err := r.rep.Room(); err != nil {
 		return err
 	}
-	if r.rep.Log().Silent(p) {
+	if r.rep.Log().Silent(p) || r.rep.Log().Blocked(p) || r.rep.Ended(p) {
 		return replica.ErrLogSilent
 	}
 	up := 0
@@ -95,28 +101,32 @@ func quorumError(have, need int, silent []string, cause error) error {
 }
 
 func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
-	p := r.rep.PartitionOf(req.NS)
-	holders, err := r.rep.Holders(req.NS)
-	if err != nil {
+	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
-	need := max(req.MinAcks, r.rep.Quorum().W)
-	if err := r.admit(p, holders, need); err != nil {
+	p, epoch := r.rep.PartitionOf(req.NS), r.rep.Epoch(req.NS) // before the holders, which may be newer then
+	holders, err := r.rep.Holders(req.NS)
+	if err != nil {
 		return Result{}, err
 	}
 	if err := r.rep.SyncClock(ctx, p); err != nil {
 		return Result{}, err
 	}
 	a := &attempt{
-		r: r, req: req, need: need, holders: holders,
-		tx:    dsv.NewTxID(p, r.rep.EstimateE(p)),
+		r: r, req: req, need: r.rep.Quorum().W, holders: holders, heirs: r.rep.Heirs(req.NS), preimage: make([]byte, 32),
 		acks:  make(chan ackMsg, len(holders)),
-		acked: make([]dsv.StoreID, len(holders)),
+		log:   make(chan error, 1),
+		acked: make([]*metapb.Ack, len(holders)),
 		state: make([]holderState, len(holders)),
 	}
+	_, _ = rand.Read(a.preimage)
+	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
 	a.users.Add(1)
 	defer a.release()
 	if err := a.seal(); err != nil {
+		return Result{}, err
+	}
+	if err := a.describe(epoch); err != nil {
 		return Result{}, err
 	}
 	return a.run(ctx)
@@ -138,21 +148,14 @@ func (a *attempt) seal() error {
 	return nil
 }
 
-func (a *attempt) prepareRecord() *metapb.Record {
-	q := a.r.rep.Quorum()
+// describe makes PREPARE, which stays the same for all holders and for the log.
+func (a *attempt) describe(epoch uint64) error {
 	p := &metapb.Prepare{
-		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), TtlUs: dsv.DefaultTTLMicros, Namespace: a.req.NS.String(),
-		K: uint32(q.K), N: uint32(q.N), W: uint32(q.W), RequestedAtUs: a.req.RequestedAt.UnixMicro(), Caller: a.req.Caller,
-		RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, PolicyRevision: a.req.Proof.Revision,
-	}
-	for _, h := range a.holders {
-		p.Holders = append(p.Holders, string(h))
+		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
+		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: epoch,
 	}
 	for i, o := range a.req.Ops {
-		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, RepairVersion: o.Version}
-		if !o.From.IsZero() {
-			op.FromShareSet = o.From.Bytes()
-		}
+		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
 		if s := a.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)
 			for j := range s.Digests {
@@ -161,49 +164,33 @@ func (a *attempt) prepareRecord() *metapb.Record {
 		}
 		p.Ops = append(p.Ops, op)
 	}
-	return &metapb.Record{Version: 1, Body: &metapb.Record_Prepare{Prepare: p}}
+	b, err := proto.Marshal(p)
+	if err != nil {
+		return err
+	}
+	a.prepare, err = a.r.rep.ReadPrepare(b)
+	return err
 }
 
 // stageRequest returns the request to one holder.
 func (a *attempt) stageRequest(rank int) replica.StageRequest {
-	q := replica.StageRequest{Tx: a.tx, NS: a.req.NS, Coordinator: a.r.rep.Node(), Incarnation: a.r.rep.Incarnation()}
-	for i, o := range a.req.Ops {
-		op := replica.StageOp{Op: uint16(i), Kind: o.Kind, Key: o.Key}
-		if s := a.sealed[i]; s.Shards != nil {
-			op.Shard = s.Shards[rank]
+	q := replica.StageRequest{Prepare: a.prepare, From: a.r.rep.Node(), Shards: make([][]byte, len(a.sealed))}
+	for i, s := range a.sealed {
+		if s.Shards != nil {
+			q.Shards[i] = s.Shards[rank]
 		}
-		q.Ops = append(q.Ops, op)
 	}
 	return q
 }
 
-// stage sends one holder its part and calls done with the answer. It does not block.
-func (r *Runner) stage(a *attempt, rank int, done func(dsv.StoreID, error)) {
-	to, q := a.holders[rank], a.stageRequest(rank)
+// stage sends one node the part of a rank and calls done with the answer. It does not block.
+func (r *Runner) stage(a *attempt, to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
+	q := a.stageRequest(rank)
 	if to != r.rep.Node() {
 		r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
 		return
 	}
 	if !r.tasks.Go(func() { r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }) {
-		done(dsv.StoreID{}, replica.ErrStopped)
+		done(nil, replica.ErrStopped)
 	}
-}
-
-// record to append. If done is not nil, it is called once the log has answered.
-type record struct {
-	*metapb.Record
-	done func(offset int64, err error)
-}
-
-// append appends all records together, or none of them.
-func (r *Runner) append(p dsv.Partition, records ...record) error {
-	entries := make([]commitlog.Entry, len(records))
-	for i, rec := range records {
-		body, err := meta.Encode(rec.Record)
-		if err != nil {
-			return err
-		}
-		entries[i] = commitlog.Entry{Body: body, Done: rec.done}
-	}
-	return r.rep.Log().AppendAll(p, entries...)
 }

@@ -30,18 +30,25 @@ const once = 16
 // b: a secret is in both. Fields that it does not know are dropped, so that nobody
 // keeps them.
 func Unmarshal(b []byte, m proto.Message, repeated int) error {
-	if repeated > 0 {
-		left := once + repeated
-		for rest := b; len(rest) > 0; left-- {
-			_, _, n := protowire.ConsumeField(rest)
-			if n < 0 || left == 0 {
-				return ErrMalformed
-			}
-			rest = rest[n:]
-		}
+	if repeated > 0 && !Few(b, repeated) {
+		return ErrMalformed
 	}
 	if (proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}).Unmarshal(b, m) != nil {
 		return ErrMalformed
 	}
 	return nil
+}
+
+// Few reports whether the repeated fields of a message have no more elements than that together.
+// Empty ones take some seventy times their bytes in memory.
+func Few(b []byte, repeated int) bool {
+	left := once + repeated
+	for ; len(b) > 0; left-- {
+		_, _, n := protowire.ConsumeField(b)
+		if n < 0 || left == 0 {
+			return false
+		}
+		b = b[n:]
+	}
+	return true
 }

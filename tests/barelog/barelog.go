@@ -1,6 +1,6 @@
 // Package barelog measures what the log alone can do, as the measure for
-// everything that is built on it: the two records of a create, appended one
-// right after the other, until the appender's own reader has seen the second.
+// everything that is built on it: the record of a create, from its append until
+// the appender's own reader has seen it.
 package barelog
 
 import (
@@ -18,11 +18,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 )
 
-// Sizes of the two records of an operation, in bytes, before sealing.
-const (
-	PrepareSize = 600
-	CommitSize  = 120
-)
+// RecordSize is the size of an operation's record, in bytes, before sealing.
+const RecordSize = 600
 
 // Result is one measurement.
 type Result struct {
@@ -126,7 +123,7 @@ func (l *Load) read(ctx context.Context, u *user) {
 
 // seen wakes who waits for a commit of ours.
 func (u *user) seen(body []byte) {
-	if len(body) != CommitSize || binary.BigEndian.Uint64(body) != u.mark {
+	if len(body) != RecordSize || binary.BigEndian.Uint64(body) != u.mark {
 		return
 	}
 	id := binary.BigEndian.Uint64(body[8:])
@@ -148,19 +145,17 @@ func (u *user) operate(ctx context.Context) error {
 	id := u.next
 	u.waits[id] = ch
 	u.mu.Unlock()
-	failed := make(chan error, 2)
+	failed := make(chan error, 1)
 	done := func(_ int64, err error) {
 		if err != nil {
 			failed <- err
 		}
 	}
-	for _, size := range []int{PrepareSize, CommitSize} {
-		body := make([]byte, size)
-		binary.BigEndian.PutUint64(body, u.mark)
-		binary.BigEndian.PutUint64(body[8:], id)
-		if err := u.log.Append(p, body, done); err != nil {
-			return err
-		}
+	body := make([]byte, RecordSize)
+	binary.BigEndian.PutUint64(body, u.mark)
+	binary.BigEndian.PutUint64(body[8:], id)
+	if err := u.log.Append(p, body, done); err != nil {
+		return err
 	}
 	select {
 	case <-ch:

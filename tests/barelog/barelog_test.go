@@ -32,7 +32,7 @@ func configs(t testing.TB) []commitlog.Config {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key)
 	cfg := commitlog.Config{
-		Brokers: addrs, Cluster: "bare-" + dsv.NewStoreID().String(), ClusterID: "bare", Partitions: 12, Key: dsv.SecretOf(key),
+		Brokers: addrs, Cluster: "bare-" + dsv.NewIncarnation().String(), ClusterID: "bare", Partitions: 12, Key: dsv.SecretOf(key),
 	}
 	if err := commitlog.Init(t.Context(), cfg); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r.Ops == 0 || r.P50 <= 0 || r.P99 < r.P50 || int(r.Appends) < 2*r.Ops-2*4 {
+	if r.Ops == 0 || r.P50 <= 0 || r.P99 < r.P50 || int(r.Appends) < r.Ops-4 {
 		t.Errorf("odd result: %+v", r)
 	}
 }

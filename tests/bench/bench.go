@@ -259,8 +259,8 @@ func (b *bench) bareTopics(ctx context.Context) ([]commitlog.Config, error) {
 		if err != nil {
 			return nil, err
 		}
-		b.bare = commitlog.Config{Brokers: b.c.Topology().Brokers, TLS: id.BrokerTLS, Cluster: "bare", ClusterID: "bare",
-			Partitions: b.c.Topology().Partitions, Key: identity.NewKey(), Incarnation: dsv.NewIncarnation()}
+		b.bare = commitlog.Config{Brokers: b.c.Topology().Log.Brokers, TLS: id.BrokerTLS, Cluster: "bare", ClusterID: "bare",
+			Partitions: b.c.Topology().Log.Partitions, Key: identity.NewKey(), Incarnation: dsv.NewIncarnation()}
 		if err := commitlog.Init(ctx, b.bare); err != nil {
 			return nil, err
 		}

@@ -5,7 +5,6 @@
 package cluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -18,13 +17,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
@@ -38,12 +37,14 @@ type Options struct {
 	Bin        string   // folder of dsvnode and dsvctl; "" builds them into Dir/bin
 	Logs       string   // what the processes print goes there; "" is Dir
 	Init       []string // more arguments of dsvctl init
+	Restore    []string // backups that the nodes begin with: then Start does not wait for them
 	Data       string   // node n1 keeps its data in Data/n1/data; "" is its own folder
 	Nodes      int      // 0 is 5
 	Keepers    int      // 0 is 3
 	Quorum     dsv.Quorum
-	Partitions int // 0 is 12
-	Kafka      int // real Kafka brokers; 0 is the embedded broker
+	Partitions int           // 0 is 12
+	KeepLog    time.Duration // log.keep; 0 is its default
+	Kafka      int           // real Kafka brokers; 0 is the embedded broker
 	Heap       string
 	Env        []string      // of the nodes
 	Drain      time.Duration // api.drain of the nodes
@@ -116,7 +117,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return err
 	}
-	if err := c.init(ctx, append([]string{"--file", file, "--offline"}, c.opt.Init...)...); err != nil {
+	args := append([]string{"--file", file, "--offline"}, c.opt.Init...)
+	for _, backup := range c.opt.Restore {
+		args = append(args, "--restore", backup)
+	}
+	if err := c.init(ctx, args...); err != nil {
 		return err
 	}
 	for _, n := range c.topo.Nodes {
@@ -130,6 +135,9 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.startLog(ctx); err != nil {
 		return err
 	}
+	if len(c.opt.Restore) > 0 {
+		return errors.Join(c.carryBackups(), c.startAll())
+	}
 	if err := c.init(ctx); err != nil {
 		return err
 	}
@@ -137,6 +145,22 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	return c.WaitAll(ctx)
+}
+
+// carryBackups puts the backups where the nodes look for them.
+func (c *Cluster) carryBackups() error {
+	for i, n := range c.topo.Nodes {
+		for _, from := range c.opt.Restore {
+			if !strings.HasPrefix(filepath.Base(from), fmt.Sprintf("%s-%s-", c.topo.Cluster.Name, n.ID)) {
+				continue
+			}
+			b, err := os.ReadFile(from)
+			if err := errors.Join(err, os.MkdirAll(c.DataDir(i), 0o700), os.WriteFile(filepath.Join(c.DataDir(i), "restore.dsvbackup"), b, 0o600)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (c *Cluster) startAll() error {
@@ -196,7 +220,7 @@ func (c *Cluster) plan() error {
 		return listens, c.opt.Front(what, loopback(port), listens)
 	}
 	q := c.opt.Quorum
-	c.topo = setup.Topology{Cluster: "test", Quorum: node.QuorumConfig{N: q.N, K: q.K, W: q.W}, Partitions: c.opt.Partitions, BrokerTLS: true, Threshold: 2}
+	c.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "test"}, Quorum: node.QuorumConfig{N: q.N, K: q.K, W: q.W}, Log: node.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))
@@ -212,7 +236,7 @@ func (c *Cluster) plan() error {
 	}
 	for i := range c.opt.Keepers {
 		id, port := dsv.NodeID("k"+strconv.Itoa(i+1)), take()
-		c.topo.Keepers = append(c.topo.Keepers, setup.Keeper{ID: id, Host: "127.0.0.1", Port: port})
+		c.topo.Keepers.Keepers = append(c.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))})
 		listens, err := behind(string(id)+" keeper", port)
 		if err != nil {
 			return err
@@ -226,17 +250,17 @@ func (c *Cluster) plan() error {
 			return err
 		}
 		for i := range brokers {
-			c.topo.Brokers = append(c.topo.Brokers, loopback(base+10*(i+1)+1))
+			c.topo.Log.Brokers = append(c.topo.Log.Brokers, loopback(base+10*(i+1)+1))
 		}
 		return nil
 	}
 	port := take()
-	c.topo.Brokers = []string{loopback(port)}
+	c.topo.Log.Brokers = []string{loopback(port)}
 	if c.brokerAt, err = behind("broker", port); err != nil {
 		return err
 	}
 	f := setup.Identity(c.lay.Broker())
-	c.broker = c.process("broker", nil, "broker", "--listen", c.brokerAt, "--advertise", c.topo.Brokers[0], "--data-dir", filepath.Join(c.opt.Dir, "broker"), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key)
+	c.broker = c.process("broker", nil, "broker", "--listen", c.brokerAt, "--advertise", c.topo.Log.Brokers[0], "--data-dir", filepath.Join(c.opt.Dir, "broker"), "--ca", f.CA, "--cert", f.Cert, "--key", f.Key)
 	return nil
 }
 
@@ -305,39 +329,6 @@ func (c *Cluster) WaitReady(ctx context.Context, i int) error {
 		}
 		return nil
 	})
-}
-
-// Endpoint is the base URL of node i (from 0).
-func (c *Cluster) Endpoint(i int) string { return "https://" + loopback(c.topo.Nodes[i].Ports.API) }
-
-// Endpoints are those of all nodes.
-func (c *Cluster) Endpoints() (out []string) {
-	for i := range c.nodes {
-		out = append(out, c.Endpoint(i))
-	}
-	return out
-}
-
-// Token is the operator's token.
-func (c *Cluster) Token() (dsv.Secret, error) {
-	b, err := os.ReadFile(c.lay.OperatorToken())
-	return dsv.SecretOf(bytes.TrimSpace(b)), err
-}
-
-// Client speaks to some nodes as the operator; none named is all.
-func (c *Cluster) Client(nodes ...int) (*client.Client, error) {
-	token, err := c.Token()
-	if err != nil {
-		return nil, err
-	}
-	cc := client.Config{Token: token, CAFile: c.lay.CACert()}
-	for _, i := range nodes {
-		cc.Endpoints = append(cc.Endpoints, c.Endpoint(i))
-	}
-	if len(nodes) == 0 {
-		cc.Endpoints = c.Endpoints()
-	}
-	return client.New(cc)
 }
 
 // Node and Keeper are processes by number from 0; Broker is nil with Kafka,

@@ -27,7 +27,7 @@ func Build(ctx context.Context, dir string) error {
 // Ctl is a dsvctl of the operator, ready to run.
 func (c *Cluster) Ctl(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, filepath.Join(c.opt.Bin, "dsvctl"), args...)
-	cmd.Env = append(os.Environ(), "DSV_ADDR="+strings.Join(c.Endpoints(), ","), "DSV_CA="+c.lay.CACert(), "DSV_TOKEN_FILE="+c.lay.OperatorToken())
+	cmd.Env = append(os.Environ(), "DSV_ADDR="+strings.Join(c.Endpoints(), ","), "DSV_CA="+c.lay.CACert(), "DSV_TOKEN_FILE="+c.lay.Token(), "DSV_ADMIN_TOKEN_FILE="+c.lay.AdminToken())
 	return cmd
 }
 

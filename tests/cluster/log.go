@@ -1,12 +1,19 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/tests/kafka"
 )
 
@@ -35,6 +42,62 @@ func (c *Cluster) StartLog(ctx context.Context) error {
 		errs = append(errs, c.kafka.Restart(ctx, i))
 	}
 	return errors.Join(errs...)
+}
+
+// LoseLog kills the embedded broker and starts it with an empty disk.
+func (c *Cluster) LoseLog(ctx context.Context) error {
+	return errors.Join(c.broker.Kill(), os.RemoveAll(filepath.Join(c.opt.Dir, "broker")), c.StartLog(ctx))
+}
+
+// DamageLog cuts the file of a partition in half while the embedded broker is off.
+func (c *Cluster) DamageLog(ctx context.Context, p dsv.Partition) error {
+	if err := c.broker.Kill(); err != nil {
+		return err
+	}
+	name := fmt.Sprintf("test.log-%d", p)
+	if p == commitlog.Control {
+		name = "test.control-0"
+	}
+	files, err := filepath.Glob(filepath.Join(c.opt.Dir, "broker", "partitions", name, "*.dat"))
+	if err != nil || len(files) != 1 {
+		return fmt.Errorf("the files of partition %d: %q, %w", p, files, err)
+	}
+	info, err := os.Stat(files[0])
+	if err != nil {
+		return err
+	}
+	return errors.Join(os.Truncate(files[0], info.Size()/2), c.StartLog(ctx))
+}
+
+// MoveLog starts another embedded broker with an empty disk, and writes its address into the operator's
+// file and those of the nodes, as the operator would. It returns the old one, which runs on.
+func (c *Cluster) MoveLog(ctx context.Context) (old *Process, err error) {
+	ports, err := dev.FreePorts(1)
+	if err != nil {
+		return nil, err
+	}
+	from, to := c.topo.Log.Brokers[0], loopback(ports[0])
+	files := []string{c.lay.Topology()}
+	for _, n := range c.topo.Nodes {
+		files = append(files, c.lay.NodeConfig(n.ID))
+	}
+	for _, path := range files {
+		text, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, bytes.ReplaceAll(text, []byte(from), []byte(to)), 0o600)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	old = c.broker
+	var args []string
+	for _, arg := range old.args {
+		args = append(args, strings.ReplaceAll(strings.ReplaceAll(arg, from, to), filepath.Join(c.opt.Dir, "broker"), filepath.Join(c.opt.Dir, "moved")))
+	}
+	c.broker = c.process("moved", nil, args...)
+	c.topo.Log.Brokers[0], c.brokerAt = to, to
+	return old, c.startLog(ctx)
 }
 
 // LogRunning reports whether every broker has a process, also a paused one.
@@ -84,7 +147,7 @@ func (c *Cluster) startLog(ctx context.Context) error {
 		}
 		return c.waitPort(ctx, c.brokerAt, c.broker)
 	}
-	_, port, err := net.SplitHostPort(c.topo.Brokers[0])
+	_, port, err := net.SplitHostPort(c.topo.Log.Brokers[0])
 	if err != nil {
 		return err
 	}

@@ -59,6 +59,12 @@ func (p *Process) Start() error {
 	return nil
 }
 
+// Use has later starts run the dsvnode of another folder.
+func (p *Process) Use(bin string) { p.path = filepath.Join(bin, "dsvnode") }
+
+// With adds arguments for later starts.
+func (p *Process) With(args ...string) { p.args = append(p.args, args...) }
+
 func (p *Process) signal(s syscall.Signal) (<-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

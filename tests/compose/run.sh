@@ -65,8 +65,8 @@ tar -C "$work/out" -c . | docker import "${changes[@]}" - dsv:local
 
 echo "== docker compose up"
 docker compose up -d
-docker compose cp init:/cluster/ca/ca.crt "$work" && docker compose cp init:/cluster/operator.token "$work"
-export DSV_ADDR=https://localhost:8441 DSV_CA=$work/ca.crt DSV_TOKEN_FILE=$work/operator.token DSV_NAMESPACE=team-a/app
+docker compose cp init:/cluster/ca/ca.crt "$work" && docker compose cp init:/cluster/token "$work"
+export DSV_ADDR=https://localhost:8441 DSV_CA=$work/ca.crt DSV_TOKEN_FILE=$work/token DSV_NAMESPACE=team-a/app
 within 120 dsvctl status
 docker compose logs k1 | grep INSECURE
 printf s3cret | dsvctl secret create DB_PASSWORD -

@@ -2,6 +2,8 @@ package core
 
 import (
 	"context"
+	"crypto/ed25519"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -10,19 +12,14 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/tests/faults"
 	"github.com/dsvault/dsv/tests/memnet"
 )
-
-// ClusterID is the id of every cluster here.
-const ClusterID = "cluster-of-tests"
 
 const brokerHost = "10.0.1.1"
 
@@ -30,39 +27,45 @@ const brokerHost = "10.0.1.1"
 // partition, stores in memory.
 type Options struct {
 	Nodes       int
+	Strangers   int // of these nodes the last so many are no members yet, and not started
 	Quorum      dsv.Quorum
 	Partitions  int
-	Disk        bool // Badger in directories of the test
+	Disk        bool // Badger in directories of the test, and the log too: see CutShort
 	StagedBytes int64
+	KeepLog     time.Duration
 	// Stopped leaves the nodes unstarted: a test starts those it wants.
 	Stopped bool
 	// Repair starts the scans of holes; read repair is always there.
 	Repair        bool
 	TriggerBuffer int
 	Timeout       time.Duration // of requests, default 4 s
-	// Verbose logs what the nodes say, for looking into a failure.
-	Verbose bool
+	// Log gets what the nodes say: os.Stderr, for looking into a failure.
+	Log io.Writer
 }
 
 // Cluster is nodes around one log.
 type Cluster struct {
-	T      *testing.T
+	T      testing.TB
 	Net    *memnet.Net // between nodes, and to the broker
 	Broker *commitlog.Broker
 	Asked  atomic.Int64 // requests between nodes
 	Nodes  []*Node
 	Token  dsv.Secret // of a caller who may do everything
+	Admin  auth.Token // signs settings
+	// Operator is the key that has signed CONFIG.
+	Operator ed25519.PrivateKey
 
-	opt Options
-	key dsv.Secret
-	dir string
-	log *slog.Logger
-	raw *commitlog.Log
-	inc dsv.Incarnation // of raw
+	opt  Options
+	conf meta.Config
+	key  dsv.Secret
+	dir  string
+	log  *slog.Logger
+	raw  *commitlog.Log
+	inc  dsv.Incarnation // of raw
 }
 
 // New starts a cluster inside the bubble of t; it ends with the test.
-func New(t *testing.T, opt Options) *Cluster {
+func New(t testing.TB, opt Options) *Cluster {
 	t.Helper()
 	if opt.Nodes == 0 {
 		opt.Nodes = 5
@@ -76,25 +79,24 @@ func New(t *testing.T, opt Options) *Cluster {
 	}
 	c := &Cluster{T: t, Net: memnet.New(), opt: opt,
 		key: dsv.SecretOf(make([]byte, 32)), inc: dsv.NewIncarnation(), log: slog.New(slog.DiscardHandler)}
-	if opt.Verbose {
-		c.log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	if opt.Log != nil {
+		c.log = slog.New(slog.NewTextHandler(opt.Log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	}
 	if opt.Disk {
 		c.dir = t.TempDir()
 	}
-	var err error
-	c.Broker, err = commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, Listen: brokerHost + ":9092", NetListen: c.Net.Listen})
-	c.Must(err)
+	c.startBroker()
 	for i := range opt.Nodes {
 		c.Nodes = append(c.Nodes, &Node{c: c, ID: dsv.NodeID("n" + strconv.Itoa(i+1)), Host: "10.0.0." + strconv.Itoa(i+1)})
 	}
 	t.Cleanup(c.close)
 	c.setUp()
 	if !opt.Stopped {
-		for _, n := range c.Nodes {
+		members := c.Nodes[:opt.Nodes-opt.Strangers]
+		for _, n := range members {
 			n.Start()
 		}
-		for _, n := range c.Nodes {
+		for _, n := range members {
 			n.Ready()
 		}
 	}
@@ -103,22 +105,36 @@ func New(t *testing.T, opt Options) *Cluster {
 
 // setUp makes topics, CONFIG and a token, as `dsvctl init` does.
 func (c *Cluster) setUp() {
-	cfg := c.logConfig("raw", c.inc)
+	public, operator, err := ed25519.GenerateKey(nil)
+	c.Must(err)
+	c.Operator = operator
+	c.conf = meta.Config{Cluster: "test", Members: c.Members()[:c.opt.Nodes-c.opt.Strangers], Operators: [][]byte{public}, Q: c.opt.Quorum, Partitions: c.opt.Partitions}
+	c.conf.MemberKeys = c.memberKeys()[:c.opt.Nodes-c.opt.Strangers]
+	config, err := c.conf.Sign(operator, meta.Config{})
+	c.Must(err)
+	cfg := c.LogConfig("raw", c.inc)
 	c.Must(commitlog.Init(context.Background(), cfg))
-	var err error
 	c.raw, err = commitlog.Open(context.Background(), cfg)
 	c.Must(err)
-	conf := c.Config()
-	for p := range c.opt.Partitions {
-		c.Append(dsv.Partition(p), &metapb.Record{Version: 1, Body: &metapb.Record_Config{Config: conf.Record()}})
+	for _, p := range c.raw.Partitions() {
+		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
 	}
+	c.Admin = auth.NewToken()
+	founder, err := auth.Issue(c.Admin, auth.Request{Name: "administrator", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
+	c.Must(err)
+	c.Append(commitlog.Control, c.Signed(founder))
 	c.Token, _ = c.Grant("everything", auth.AllVerbs, "")
 }
 
-// Config is what the log says.
-func (c *Cluster) Config() meta.Config {
-	return meta.Config{ClusterID: ClusterID, Members: c.Members(), Q: c.opt.Quorum, Partitions: c.opt.Partitions}
+func (c *Cluster) memberKeys() (keys [][]byte) {
+	for _, n := range c.Nodes {
+		keys = append(keys, c.memberKey(n.ID).Public().(ed25519.PublicKey))
+	}
+	return keys
 }
+
+// Config is what the log says.
+func (c *Cluster) Config() meta.Config { return c.conf }
 
 // Members are the ids of all nodes.
 func (c *Cluster) Members() (ids []dsv.NodeID) {
@@ -133,29 +149,32 @@ func (c *Cluster) Members() (ids []dsv.NodeID) {
 func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text dsv.Secret, id string) {
 	c.T.Helper()
 	tok := auth.NewToken()
-	g := auth.Grant{ID: tok.ID, Name: name, Hash: tok.Hash(), Verbs: verbs, CreatedBy: "test"}
-	for _, p := range prefixes {
-		pre, err := auth.ParsePrefix(p)
-		c.Must(err)
-		g.Prefixes = append(g.Prefixes, pre)
-	}
-	value, err := proto.Marshal(g.ToProto())
+	s, err := auth.Issue(tok, auth.Request{Name: name, Prefixes: prefixes, Verbs: verbs.Names()})
 	c.Must(err)
-	c.Append(commitlog.Control, settingRecord(&metapb.Setting{Type: replica.TokenType, Id: tok.ID, Value: value, Author: "test"}))
+	c.Append(commitlog.Control, c.Signed(s))
 	return tok.Text(), tok.ID
 }
 
-func settingRecord(s *metapb.Setting) *metapb.Record {
+// Signed is the record of a setting that the administrator has signed.
+func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
+	c.Admin.Sign(c.conf.ClusterID, s)
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }
 
-// RevokeToken appends the removal of a token.
-func (c *Cluster) RevokeToken(id string) {
-	c.Append(commitlog.Control, settingRecord(&metapb.Setting{Type: replica.TokenType, Id: id, Author: "test"}))
+// Signer speaks for who has a token, as the gateway of that caller does.
+func (c *Cluster) Signer(text dsv.Secret) *auth.Signer {
+	c.T.Helper()
+	tok, err := auth.ParseToken(text.Reveal())
+	c.Must(err)
+	return auth.NewSigner(c.conf.ClusterID, tok)
 }
 
-func (c *Cluster) logConfig(host string, inc dsv.Incarnation) commitlog.Config {
-	return commitlog.Config{Brokers: c.Broker.Addrs(), Dial: c.Net.DialFrom(host), Cluster: "test", ClusterID: ClusterID,
+// RevokeToken appends the removal of a token.
+func (c *Cluster) RevokeToken(id string) { c.Append(commitlog.Control, c.Signed(auth.Revocation(id))) }
+
+// LogConfig is that of a process on a host.
+func (c *Cluster) LogConfig(host string, inc dsv.Incarnation) commitlog.Config {
+	return commitlog.Config{Brokers: c.Broker.Addrs(), Dial: c.Net.DialFrom(host), Cluster: "test", ClusterID: c.conf.ClusterID,
 		Partitions: c.opt.Partitions, Key: c.key, Incarnation: inc, Logger: c.log}
 }
 
@@ -185,7 +204,7 @@ func (c *Cluster) AppendAs(l *commitlog.Log, p dsv.Partition, rec *metapb.Record
 // OpenLog opens one more log under an incarnation, a stranger with the
 // cluster's log key; it ends with the test.
 func (c *Cluster) OpenLog(name string, inc dsv.Incarnation) *commitlog.Log {
-	l, err := commitlog.Open(context.Background(), c.logConfig(name, inc))
+	l, err := commitlog.Open(context.Background(), c.LogConfig(name, inc))
 	c.Must(err)
 	c.T.Cleanup(func() { _ = l.Close() })
 	return l
@@ -193,7 +212,49 @@ func (c *Cluster) OpenLog(name string, inc dsv.Incarnation) *commitlog.Log {
 
 // RecreateTopic deletes the topic of a partition and makes it anew, empty.
 func (c *Cluster) RecreateTopic(p dsv.Partition) {
-	c.Must(c.Broker.RecreateTopic(c.logConfig("raw", c.inc), p))
+	c.Must(faults.RecreateTopic(c.Broker, "test", p))
+}
+
+// LoseRecords has the log lose a record that no node has read.
+func (c *Cluster) LoseRecords(p dsv.Partition) {
+	c.T.Helper()
+	for i := range c.Nodes {
+		c.CutLog(i)
+	}
+	c.Tick(p)
+	topic, part := "test.log", int32(p)
+	if p == commitlog.Control {
+		topic, part = "test.control", 0
+	}
+	c.Must(c.Broker.Fake().DeleteRecords(topic, part, c.Tick(p)))
+	for i := range c.Nodes {
+		c.ResetLog(i) // the answer under way is lost
+		c.HealLog(i)
+	}
+}
+
+func (c *Cluster) startBroker() {
+	cfg := commitlog.BrokerConfig{Memory: !c.opt.Disk, Listen: brokerHost + ":9092", NetListen: c.Net.Listen}
+	if c.opt.Disk {
+		cfg.DataDir = filepath.Join(c.dir, "log")
+	}
+	var err error
+	c.Broker, err = commitlog.StartBroker(cfg)
+	c.Must(err)
+}
+
+// CutShort has the log lose all that f writes to it, as when its disk is put back. The nodes have read it.
+func (c *Cluster) CutShort(f func()) {
+	c.T.Helper()
+	at, old := filepath.Join(c.dir, "log"), filepath.Join(c.dir, "old")
+	c.Must(c.Broker.Close())
+	c.Must(os.CopyFS(old, os.DirFS(at)))
+	c.startBroker()
+	f()
+	c.Must(c.Broker.Close())
+	c.Must(os.RemoveAll(at))
+	c.Must(os.Rename(old, at))
+	c.startBroker()
 }
 
 // Tick moves the clocks of a partition.

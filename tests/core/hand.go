@@ -2,10 +2,14 @@ package core
 
 import (
 	"context"
+	"crypto/rand"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
@@ -19,25 +23,25 @@ type Op struct {
 	IfVersion *uint64
 	All       bool
 	Versions  []uint64
-	Version   uint64 // REPAIR
-	From      dsv.ShareSet
+	Version   uint64        // KEEP
+	Asked     metapb.OpKind // KEEP
 }
 
-// Hand is a transaction whose steps a test does itself, in any order, as a
-// coordinator of the hand's incarnation.
+// Hand is a transaction whose steps a test does itself, in any order.
 type Hand struct {
-	c      *Cluster
-	Tx     dsv.TxID
-	NS     dsv.Namespace
-	Caller string
-	Idem   string
-	TTL    int64
-	ops    []Op
-	sealed []shard.Sealed
-	acks   map[int]dsv.StoreID // by rank
+	c        *Cluster
+	Tx       dsv.TxID
+	Preimage []byte
+	NS       dsv.Namespace
+	Caller   string
+	Idem     string
+	from     dsv.NodeID
+	ops      []Op
+	sealed   []shard.Sealed
+	acks     map[int]*metapb.Ack // by rank
 }
 
-// Coordinator is who a hand's transactions say they are of.
+// Coordinator is who a hand's transactions say they are of, but those of BeginAs.
 const Coordinator = dsv.NodeID("n1")
 
 // Begin draws a transaction at the log clock of the first node that runs and
@@ -63,15 +67,28 @@ func (c *Cluster) running() *Node {
 // BeginAt is Begin with a T0 of one's own.
 func (c *Cluster) BeginAt(ns string, t0 int64, ops ...Op) *Hand {
 	c.T.Helper()
+	return c.begin(Coordinator, ns, t0, ops...)
+}
+
+// BeginAs is Begin of another coordinator.
+func (c *Cluster) BeginAs(from dsv.NodeID, ns string, ops ...Op) *Hand {
+	c.T.Helper()
+	return c.begin(from, ns, c.Begin(ns).Tx.T0, ops...)
+}
+
+func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
+	c.T.Helper()
 	n, err := dsv.ParseNamespace(ns)
 	c.Must(err)
-	h := &Hand{c: c, NS: n, Tx: dsv.NewTxID(meta.PartitionOf(n, c.opt.Partitions), t0), Caller: "hand", TTL: dsv.DefaultTTLMicros,
-		ops: ops, sealed: make([]shard.Sealed, len(ops)), acks: map[int]dsv.StoreID{}}
+	h := &Hand{c: c, from: from, NS: n, Preimage: make([]byte, 32), Caller: "hand",
+		ops: ops, sealed: make([]shard.Sealed, len(ops)), acks: map[int]*metapb.Ack{}}
+	_, _ = rand.Read(h.Preimage)
+	h.Tx = dsv.TxIDOf(meta.PartitionOf(n, c.opt.Partitions), t0, from, h.Preimage)
 	for i, o := range ops {
 		if !meta.HasShards(o.Kind) {
 			continue
 		}
-		b := shard.Binding{ClusterID: ClusterID, Path: Path(ns, o.Key), Set: h.Set(i)}
+		b := shard.Binding{ClusterID: c.conf.ClusterID, Path: Path(ns, o.Key), Set: h.Set(i)}
 		h.sealed[i], err = shard.Seal(c.opt.Quorum, b, dsv.SecretOf([]byte(o.Value)))
 		c.Must(err)
 	}
@@ -84,19 +101,20 @@ func (h *Hand) Set(op int) dsv.ShareSet { return dsv.ShareSet{Tx: h.Tx, Op: uint
 // Shard is what the holder of a rank gets of an operation.
 func (h *Hand) Shard(op, rank int) []byte { return h.sealed[op].Shards[rank] }
 
-// PrepareRecord is the PREPARE as a coordinator would send it.
-func (h *Hand) PrepareRecord() *metapb.Record {
-	q := h.c.opt.Quorum
-	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(Coordinator), TtlUs: h.TTL, Namespace: h.NS.String(),
-		K: uint32(q.K), N: uint32(q.N), W: uint32(q.W), Caller: h.Caller, IdempotencyKey: h.Idem}
-	for _, n := range h.c.Config().Holders(h.NS) {
-		p.Holders = append(p.Holders, string(n))
+// Alter changes the shards of an operation, and their digests with them.
+func (h *Hand) Alter(op int, f func(rank int, shard []byte)) {
+	for rank, b := range h.sealed[op].Shards {
+		f(rank, b)
+		h.sealed[op].Digests[rank] = shard.Digest(b)
 	}
+}
+
+// Prepare is what a coordinator would send.
+func (h *Hand) Prepare() *meta.Prepare {
+	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
 	for i, o := range h.ops {
-		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, RepairVersion: o.Version}
-		if !o.From.IsZero() {
-			op.FromShareSet = o.From.Bytes()
-		}
+		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
+		op.KeptVersion, op.Asked = o.Version, o.Asked
 		if s := h.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)
 			for j := range s.Digests {
@@ -105,34 +123,28 @@ func (h *Hand) PrepareRecord() *metapb.Record {
 		}
 		p.Ops = append(p.Ops, op)
 	}
-	return &metapb.Record{Version: 1, Body: &metapb.Record_Prepare{Prepare: p}}
-}
-
-// Prepare appends PREPARE and returns its offset.
-func (h *Hand) Prepare() int64 {
-	h.c.T.Helper()
-	return h.c.Append(h.Tx.Partition, h.PrepareRecord())
+	b, err := proto.Marshal(p)
+	h.c.Must(err)
+	return meta.ReadPrepare(b)
 }
 
 // StageRequest is what a node would be sent. A node that is no holder gets the
 // first holder's part.
 func (h *Hand) StageRequest(i int) replica.StageRequest {
-	q := replica.StageRequest{Tx: h.Tx, NS: h.NS, Coordinator: Coordinator, Incarnation: h.c.inc}
-	for n, o := range h.ops {
-		op := replica.StageOp{Op: uint16(n), Kind: o.Kind, Key: Path(h.NS.String(), o.Key).Key}
-		if s := h.sealed[n]; s.Shards != nil {
-			op.Shard = s.Shards[max(h.c.Nodes[i].Rank(h.NS), 0)]
+	q := replica.StageRequest{Prepare: h.Prepare(), From: h.from, Shards: make([][]byte, len(h.ops))}
+	for n, s := range h.sealed {
+		if s.Shards != nil {
+			q.Shards[n] = s.Shards[max(h.c.Nodes[i].Rank(h.NS), 0)]
 		}
-		q.Ops = append(q.Ops, op)
 	}
 	return q
 }
 
 // TryStage stores the part of node i there and notes its acknowledgement.
 func (h *Hand) TryStage(i int) error {
-	id, err := h.c.Nodes[i].Rep.Stage(context.Background(), h.StageRequest(i))
+	ack, err := h.c.Nodes[i].Rep.Stage(context.Background(), h.StageRequest(i))
 	if err == nil {
-		h.acks[h.c.Nodes[i].Rank(h.NS)] = id
+		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}
 	return err
 }
@@ -148,15 +160,18 @@ func (h *Hand) Stage(nodes ...int) *Hand {
 	return h
 }
 
-// Ack claims an acknowledgement of node i under a store id.
-func (h *Hand) Ack(i int, id dsv.StoreID) { h.acks[h.c.Nodes[i].Rank(h.NS)] = id }
+// Ack acknowledges for node i, as a store of it that holds nothing.
+func (h *Hand) Ack(i int, s proof.Store) {
+	h.acks[h.c.Nodes[i].Rank(h.NS)] = meta.Acknowledge(h.c.conf.ClusterID, s, h.Prepare().Digest)[0]
+}
 
 // CommitRecord names every acknowledgement so far.
 func (h *Hand) CommitRecord() *metapb.Record {
-	m := &metapb.Commit{Txid: h.Tx.Bytes()}
+	m := &metapb.Commit{Prepare: h.Prepare().Bytes, Preimage: h.Preimage}
 	for rank := range h.c.opt.Quorum.N {
-		if id, ok := h.acks[rank]; ok {
-			m.Acks = append(m.Acks, &metapb.Ack{Holder: uint32(rank), StoreId: id[:]})
+		if ack := h.acks[rank]; ack != nil {
+			ack.Holder = uint32(rank)
+			m.Acks = append(m.Acks, ack)
 		}
 	}
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Commit{Commit: m}}
@@ -168,23 +183,15 @@ func (h *Hand) Commit() int64 {
 	return h.c.Append(h.Tx.Partition, h.CommitRecord())
 }
 
-// Abort appends ABORT and returns its offset.
-func (h *Hand) Abort() int64 {
-	h.c.T.Helper()
-	return h.c.Append(h.Tx.Partition, &metapb.Record{Version: 1, Body: &metapb.Record_Abort{
-		Abort: &metapb.Abort{Txid: h.Tx.Bytes(), Reason: metapb.AbortReason_DEADLINE}}})
-}
-
 // Revoke revokes at node i.
 func (h *Hand) Revoke(i int) error {
-	return h.c.Nodes[i].Rep.Revoke(context.Background(), Coordinator, h.c.inc, h.Tx)
+	return h.c.Nodes[i].Rep.Revoke(context.Background(), h.from, h.Tx)
 }
 
 // All runs the whole transaction at all holders that run and returns the
 // offset of its COMMIT.
 func (h *Hand) All() int64 {
 	h.c.T.Helper()
-	h.Prepare()
 	for i, n := range h.c.Nodes {
 		if n.Rep != nil && n.Rank(h.NS) >= 0 {
 			h.Stage(i)
@@ -205,5 +212,15 @@ func (h *Hand) Status(i int) (s meta.TxStatus) {
 // Answer is what node i would tell a reader of an operation's key, with its
 // shard of that operation.
 func (h *Hand) Answer(i, op int) (replica.Answer, error) {
-	return h.c.Nodes[i].Rep.Fetch(context.Background(), replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)})
+	q := replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)}
+	h.c.Nodes[i].View(func(tx store.Txn) error {
+		versions, err := meta.History(tx, h.Tx.Partition, q.Path)
+		for _, v := range versions {
+			if v.ShareSet == q.Set {
+				q.Version = v.Number
+			}
+		}
+		return err
+	})
+	return h.c.Nodes[i].Rep.Fetch(context.Background(), q)
 }

@@ -44,41 +44,20 @@ func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
 	return out
 }
 
-// Of are the records of one transaction: P, C and A in the order of the log.
-func (c *Cluster) Of(t dsv.TxID) (kinds string) {
-	c.T.Helper()
-	for _, x := range c.ReadLog(t.Partition) {
-		var id []byte
-		kind := ""
-		switch b := x.Record.GetBody().(type) {
-		case *metapb.Record_Prepare:
-			id, kind = b.Prepare.GetTxid(), "P"
-		case *metapb.Record_Commit:
-			id, kind = b.Commit.GetTxid(), "C"
-		case *metapb.Record_Abort:
-			id, kind = b.Abort.GetTxid(), "A"
-		}
-		if string(id) == string(t.Bytes()) {
-			kinds += kind
-		}
-	}
-	return kinds
-}
-
-// Transactions are the txids of all PREPAREs of a node's process.
-func (c *Cluster) Transactions(p dsv.Partition, n *Node) (txs []dsv.TxID) {
+// Commits are the transactions of all COMMITs in a partition, in the order of the log. With
+// nodes, only those of their processes.
+func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 	c.T.Helper()
 	for _, x := range c.ReadLog(p) {
-		if x.Incarnation == n.Rep.Incarnation() && x.Record.GetPrepare() != nil {
-			t, err := dsv.TxIDFromBytes(x.Record.GetPrepare().GetTxid())
-			c.Must(err)
-			txs = append(txs, t)
+		by := func(n *Node) bool { return n.Rep.Incarnation() == x.Incarnation }
+		if m := x.Record.GetCommit(); m != nil && (len(of) == 0 || slices.ContainsFunc(of, by)) {
+			txs = append(txs, meta.ReadPrepare(m.GetPrepare()).Tx)
 		}
 	}
 	return txs
 }
 
-// Settled waits until no running node holds anything staged or pending.
+// Settled waits until no running node holds anything staged.
 func (c *Cluster) Settled(limit time.Duration) {
 	c.T.Helper()
 	c.SettledBut(limit)
@@ -94,11 +73,6 @@ func (c *Cluster) SettledBut(limit time.Duration, but ...int) {
 			}
 			if st := n.Rep.Stats(); st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s: %d staged rows, %d bytes", n.ID, st.Staged, st.StagedBytes)
-			}
-			for p := range c.opt.Partitions {
-				if k, err := n.Rep.Pending(dsv.Partition(p)); err != nil || k != 0 {
-					return fmt.Errorf("%s: %d pending in partition %d, %w", n.ID, k, p, err)
-				}
 			}
 		}
 		return nil

@@ -2,6 +2,9 @@ package core
 
 import (
 	"context"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -34,13 +37,16 @@ type Node struct {
 	Runner *txn.Runner
 	Repair *repair.Repairer
 	Coord  *coordinator.Coordinator
+
+	// Lie changes what the node answers to others, if it is set.
+	Lie func(kind byte, answer []byte) []byte
 }
 
 // Config is the replica's configuration, to be changed before Open.
 func (n *Node) Config() replica.Config {
 	c := n.c
-	return replica.Config{Node: n.ID, ClusterID: ClusterID, Members: c.Members(), Quorum: c.opt.Quorum, Partitions: c.opt.Partitions,
-		RowKey: dsv.SecretOf(rowKey(n.ID)), Clean: !n.unclean, Checked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, Logger: c.log, Room: n.hasRoom}
+	return replica.Config{Node: n.ID, ClusterID: c.conf.ClusterID, Quorum: c.opt.Quorum, Partitions: c.opt.Partitions,
+		RowKey: dsv.SecretOf(rowKey(n.ID)), MemberKey: dsv.SecretOf(c.memberKey(n.ID).Seed()), Clean: !n.unclean, Checked: n.wasChecked, Incarnation: dsv.NewIncarnation(), StagedBytes: c.opt.StagedBytes, KeepLog: c.opt.KeepLog, Logger: c.log, Room: n.hasRoom}
 }
 
 // rowKey is each node's own.
@@ -48,6 +54,11 @@ func rowKey(id dsv.NodeID) []byte {
 	k := make([]byte, 32)
 	copy(k, id)
 	return k
+}
+
+func (c *Cluster) memberKey(id dsv.NodeID) ed25519.PrivateKey {
+	seed := sha256.Sum256(append([]byte(id), byte(c.conf.Generation)))
+	return ed25519.NewKeyFromSeed(seed[:])
 }
 
 // Start runs the node on its store, or on a new one where it has none.
@@ -63,8 +74,13 @@ func (n *Node) Open(rc replica.Config) error {
 	if n.Store == nil {
 		n.openStore()
 	}
-	var err error
-	if n.Log, err = commitlog.Open(context.Background(), c.logConfig(n.Host, rc.Incarnation)); err != nil {
+	lc := c.LogConfig(n.Host, rc.Incarnation)
+	tx, err := n.Store.Begin(context.Background(), store.ReadOnly)
+	c.Must(err)
+	g, err := replica.ReadGeneration(tx)
+	c.Must(errors.Join(err, tx.Abort()))
+	lc.Generation = g.Number
+	if n.Log, err = commitlog.Open(context.Background(), lc); err != nil {
 		return err
 	}
 	rc.Store, rc.Log = n.Store, n.Log
@@ -82,18 +98,19 @@ func (n *Node) Open(rc replica.Config) error {
 	for _, m := range c.Nodes {
 		members[m.ID] = m.Host + ":1"
 	}
-	n.Pool = peer.NewPool(peer.PoolConfig{Self: n.ID, Members: members, Listener: l, Handler: n.serve, Logger: c.log,
+	n.Pool = peer.NewPool(peer.PoolConfig{Self: n.ID, Members: members, Listener: l, Handler: n.serve, Stores: n.Peers.Stores, Logger: c.log,
 		Dial: c.Net.DialFrom(n.Host)})
 	n.Peers.Use(n.Pool)
+	n.Peers.Connect(n.Rep)
 	n.Runner = txn.New(n.Rep, n.Peers)
 	buffer := c.opt.TriggerBuffer
 	if buffer == 0 {
 		buffer = 1
 	}
-	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, TriggerBuffer: buffer, Logger: c.log})
+	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
 	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Timeout: c.opt.Timeout, Logger: c.log})
 	n.Pool.Start(context.Background())
-	if err := n.Rep.Start(); err != nil {
+	if err := n.Rep.Start(n.Peers.Info); err != nil {
 		return err
 	}
 	n.Peers.Open(n.Rep)
@@ -105,7 +122,11 @@ func (n *Node) Open(rc replica.Config) error {
 
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	n.c.Asked.Add(1)
-	return n.Peers.Serve(ctx, from, kind, req)
+	answer, err := n.Peers.Serve(ctx, from, kind, req)
+	if n.Lie != nil && err == nil {
+		answer = n.Lie(kind, answer)
+	}
+	return answer, err
 }
 
 func (n *Node) openStore() {
@@ -209,6 +230,11 @@ func (n *Node) As(token dsv.Secret) *coordinator.Session {
 	s, err := n.Coord.Authenticate(context.Background(), token)
 	n.c.Must(err)
 	return s
+}
+
+// Put stores a secret through the node.
+func (n *Node) Put(path dsv.Path, value string) (dsv.Written, error) {
+	return n.Coord.Write(context.Background(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
 }
 
 // Rank is the node's among the holders of a namespace, -1 if it is none.

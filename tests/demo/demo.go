@@ -108,7 +108,7 @@ func (d *demo) store(ctx context.Context) error {
 		if err := os.WriteFile(d.template(ns), text, 0o600); err != nil {
 			return err
 		}
-		if _, err := d.ctl(ctx, "", "env", "encrypt", "-n", ns, d.template(ns), "--all", "--in-place"); err != nil {
+		if _, err := d.ctl(ctx, "", "env", "encrypt", "-n", ns, d.template(ns), "--all", "--in-place", "--literal"); err != nil {
 			return err
 		}
 		after, err := os.ReadFile(d.template(ns))

@@ -16,14 +16,7 @@ func (d *drill) kafkaAway() {
 	d.Step("a write is refused, with the reason", d.refused(dsv.CodeLogUnavailable))
 	d.Step("every secret is read", d.readAll)
 	d.Step("a program starts with its secrets", d.program())
-	d.Step("n1 and n2 restart without Kafka", func(ctx context.Context) error {
-		for i := range 2 {
-			if err := errors.Join(d.c.Node(i).Stop(), d.c.Node(i).Start(), d.c.WaitReady(ctx, i)); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
+	d.Step("n1 and n2 restart without Kafka", d.restartTwo)
 	d.Step("every secret is read through these two", func(ctx context.Context) error {
 		_, err := d.compare(ctx, d.nodes[:2])
 		return err
@@ -52,6 +45,16 @@ func (d *drill) kafkaAway() {
 		return errors.Join(d.c.StartLog(ctx), d.healthy(ctx))
 	})
 	d.Step("secrets are stored again", d.store(100))
+}
+
+// restartTwo is a step: n1 and n2 restart and are ready, one after the other.
+func (d *drill) restartTwo(ctx context.Context) error {
+	for i := range 2 {
+		if err := errors.Join(d.c.Node(i).Stop(), d.c.Node(i).Start(), d.c.WaitReady(ctx, i)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // program is a step: `dsvctl run` starts a program, which has a secret in its environment.

@@ -44,9 +44,17 @@ var drills = []struct {
 	plan       func(*drill)
 }{
 	{"power", "the power goes everywhere at once, under writes", (*drill).power},
+	{"unmounted", "after a power cut, three disks are mounted too late", (*drill).unmounted},
 	{"certificates", "all certificates have ended, and keepers and nodes restart", (*drill).certificates},
 	{"keepers", "every keeper loses its memory: one after the other, then all at once with the nodes", (*drill).keepers},
 	{"kafka-away", "Kafka is away for a while, and nodes restart meanwhile", (*drill).kafkaAway},
+	{"replace", "three of five machines are replaced, one after the other, under writes", (*drill).replace},
+	{"member", "under writes a node is replaced, two come, two are removed, and one is stolen", (*drill).member},
+	{"topic", "the topics in Kafka are deleted under writes, and made anew", (*drill).topic},
+	{"damage", "one partition of the log is damaged, and all others go on", (*drill).damage},
+	{"settings", "the settings are damaged in the log, which is closed and made anew", (*drill).settings},
+	{"move", "the log moves to another Kafka, under writes and reads", (*drill).move},
+	{"backup", "everything is lost but the backups of three nodes and some keys", (*drill).backup},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
 }
 

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -68,14 +70,74 @@ func (d *drill) sealed(ctx context.Context) error {
 
 // unseal are the steps of two of three people. Each has a key and nothing else.
 func (d *drill) unseal() {
-	for _, name := range []string{"person-1", "person-3"} {
-		d.Step("dsvctl unseal "+name+".key", func(ctx context.Context) error {
-			return cluster.Within(ctx, 30*time.Second, func() error {
-				table, err := d.ctl(ctx, "unseal", d.c.Layout().PersonKey(name))
-				d.Note("\n%s", bytes.TrimSpace(table))
-				return err
-			})
-		})
+	for _, name := range twoPeople {
+		d.Step("dsvctl unseal "+name+".key", func(ctx context.Context) error { return d.person(ctx, name) })
 	}
 	d.Step("all nodes open by themselves, give the keepers their shares, and are healthy", d.healthy)
+}
+
+var twoPeople = []string{"person-1", "person-3"}
+
+// person gives the shares of one person to all nodes.
+func (d *drill) person(ctx context.Context, name string) error {
+	return cluster.Within(ctx, 30*time.Second, func() error {
+		table, err := d.ctl(ctx, "unseal", d.c.Layout().PersonKey(name))
+		d.Note("\n%s", bytes.TrimSpace(table))
+		return err
+	})
+}
+
+// unmounted: three nodes find empty directories, and wait. So nothing is written that the mounted disks would
+// lack.
+func (d *drill) unmounted() {
+	unmounted := func(i int) string { return d.c.DataDir(i) + ".disk" }
+	people := func(ctx context.Context) error {
+		return errors.Join(d.person(ctx, twoPeople[0]), d.person(ctx, twoPeople[1]))
+	}
+	d.Step("nine processes are up", d.start)
+	d.Step("secrets are stored", d.store(enough))
+	d.Step("everything is killed, and starts without the disks of n1, n2 and n3", func(ctx context.Context) error {
+		err := d.c.Off()
+		for i := range 3 {
+			err = errors.Join(err, os.Rename(d.c.DataDir(i), unmounted(i)))
+		}
+		return errors.Join(err, d.c.On(ctx))
+	})
+	d.Step("two people open n4 and n5", people)
+	d.Step("for ten seconds, nothing can be written", func(ctx context.Context) error {
+		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(time.Second) {
+			if err := d.create(ctx, d.clients[0]); err == nil {
+				return errors.New("a secret was stored on empty disks")
+			}
+		}
+		return nil
+	})
+	d.Step("dsvctl status asks whether the disks are mounted", func(ctx context.Context) error {
+		return cluster.Within(ctx, 30*time.Second, func() error {
+			s, err := d.nodes[3].Status(ctx)
+			if err == nil && !strings.Contains(strings.Join(s.Why, "\n"), "empty disk on n1, n2, n3: is it mounted?") {
+				err = fmt.Errorf("it says %q", s.Why)
+			}
+			return err
+		})
+	})
+	d.Step("the three are stopped, their disks are mounted, and two people open them", func(ctx context.Context) error {
+		var err error
+		for i := range 3 {
+			err = errors.Join(err, d.c.Node(i).Stop(), os.RemoveAll(d.c.DataDir(i)), os.Rename(unmounted(i), d.c.DataDir(i)), d.c.Node(i).Start())
+		}
+		return errors.Join(err, people(ctx))
+	})
+	d.Step("all nodes have their shards", func(ctx context.Context) error {
+		return cluster.Within(ctx, time.Minute, func() error {
+			s, err := d.nodes[0].Status(ctx)
+			for _, m := range s.Members {
+				if !m.Whole {
+					err = errors.Join(err, fmt.Errorf("%s has %d holes", m.Node, m.Holes))
+				}
+			}
+			return err
+		})
+	})
+	d.Step("secrets are stored again", d.store(100))
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -41,9 +42,18 @@ func (l *ledger) count() int {
 
 // start makes the cluster and its clients.
 func (d *drill) start(ctx context.Context) (err error) {
-	if d.c, err = cluster.Start(ctx, d.options); err != nil {
+	if d.c, err = cluster.Start(ctx, d.options); err != nil || len(d.options.Restore) > 0 {
 		return err
 	}
+	return d.connect()
+}
+
+// connect makes the clients.
+func (d *drill) connect() error {
+	for _, cl := range slices.Concat(d.clients, d.nodes) {
+		cl.Close()
+	}
+	d.clients, d.nodes = nil, nil
 	n := d.c.Nodes()
 	for i := range n {
 		order := make([]int, n)

@@ -26,10 +26,6 @@ const badKey = "/v1/ns/bad/secrets/KEY"
 
 func long(n int) string { return strings.Repeat("x", n) }
 
-func many(n int, item string) string {
-	return strings.TrimSuffix(strings.Repeat(item+",", n), ",")
-}
-
 func invalid(method, path, body, field string, headers ...string) bad {
 	return bad{method, path, body, headers, 400, dsv.CodeInvalid, field, 0}
 }
@@ -66,8 +62,8 @@ func badFields() (out []bad) {
 	for _, v := range []string{"1", "1:x", "65536:1", "1:-2", ":", "x"} {
 		add(invalid("GET", badKey, "", "DSV-Min-Position", "DSV-Min-Position: "+v))
 	}
-	add(invalid("GET", "/v1/operations/x", "", "operation"), invalid("GET", "/v1/operations/"+dsv.NewTxID(60000, 1).String(), "", "operation"),
-		invalid("DELETE", "/v1/tokens/XYZ", "", "token"), invalid("PUT", badKey+"?upsert=yes", `{"text":"x"}`, "upsert"))
+	add(invalid("GET", "/v1/operations/x", "", "operation"), invalid("GET", "/v1/operations/"+dsv.TxIDOf(60000, 1, "n1", nil).String(), "", "operation"),
+		invalid("PUT", badKey+"?upsert=yes", `{"text":"x"}`, "upsert"))
 	return append(append(out, badBodies()...), badBatches()...)
 }
 
@@ -95,13 +91,11 @@ func badBodies() (out []bad) {
 	for _, body := range []string{`{}`, `{"versions":[]}`, `{"versions":[0]}`, `{"versions":[2,1]}`, `{"versions":["1"]}`, `{"versions":1}`, `{"all":true,"versions":[1]}`} {
 		out = append(out, invalid("POST", badKey+"/destroy", body, "versions"))
 	}
-	const name, ns, verbs = `"name":"n"`, `"prefixes":["a"]`, `"verbs":["read"]`
 	for body, field := range map[string]string{
-		`{` + ns + `,` + verbs + `}`: "name", `{"name":"",` + ns + `,` + verbs + `}`: "name", `{"name":1,` + ns + `,` + verbs + `}`: "name",
-		`{` + name + `,` + verbs + `}`: "prefixes", `{` + name + `,"prefixes":[],` + verbs + `}`: "prefixes", `{` + name + `,"prefixes":["*"],` + verbs + `}`: "prefixes",
-		`{` + name + `,` + ns + `}`: "verbs", `{` + name + `,` + ns + `,"verbs":["write"]}`: "verbs", `{` + name + `,` + ns + `,"verbs":["admin"]}`: "verbs",
-		`{` + name + `,` + ns + `,` + verbs + `,"expires":"soon"}`: "expires", `{` + name + `,` + ns + `,` + verbs + `,"expires":"2020-01-01T00:00:00Z"}`: "expires", `{` + name + `,` + ns + `,` + verbs + `,"ttl":1}`: "ttl"} {
-		out = append(out, invalid("POST", "/v1/tokens", body, field))
+		`{"type":1}`: "type", `{"id":1}`: "id", `{"revision":0}`: "revision", `{"value":"!"}`: "value", `{"author":1}`: "author", `{"signature":"!"}`: "signature", `{"ttl":1}`: "ttl",
+		`{"type":"policy","id":"0123456789abcdef","revision":1,"value":"eA==","author":"0123456789abcdef","signature":""}`: "setting",
+	} {
+		out = append(out, invalid("POST", "/v1/settings", body, field))
 	}
 	other := func(status int, code dsv.Code, field, method, path, body string, headers ...string) {
 		out = append(out, bad{method, path, body, headers, status, code, field, 0})
@@ -117,7 +111,7 @@ func badBodies() (out []bad) {
 	other(405, dsv.CodeMethodNotAllowed, "", "PUT", "/v1/cluster", "")
 	other(404, dsv.CodeNotFound, "", "GET", "/v1/ns/a/b/secrets/KEY", "")
 	other(404, dsv.CodeNotFound, "", "GET", "/v2/ns/bad/secrets/KEY", "")
-	other(404, dsv.CodeNotFound, "", "DELETE", "/v1/tokens/0123456789abcdef", "")
+	other(403, dsv.CodeAdministration, "", "POST", "/v1/settings", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":""}`)
 	return out
 }
 
@@ -144,8 +138,7 @@ func badBatches() (out []bad) {
 	for i := range 257 {
 		fmt.Fprintf(&ops, `{"op":"delete","key":"K%d"},`, i)
 	}
-	out = append(out, bad{"POST", "/v1/ns/bad/batch", `{"operations":[` + strings.TrimSuffix(ops.String(), ",") + `]}`, nil, 413, dsv.CodeTooLarge, "operations", 0},
-		bad{"POST", "/v1/tokens", `{"name":"n","prefixes":[` + many(65, `"a"`) + `],"verbs":["read"]}`, nil, 413, dsv.CodeTooLarge, "prefixes", 0})
+	out = append(out, bad{"POST", "/v1/ns/bad/batch", `{"operations":[` + strings.TrimSuffix(ops.String(), ",") + `]}`, nil, 413, dsv.CodeTooLarge, "operations", 0})
 	return out
 }
 

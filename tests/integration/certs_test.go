@@ -156,7 +156,7 @@ func TestCertificates(t *testing.T) {
 			return err
 		})
 	}
-	ctl(t, 2, "status", "--addr", w.Endpoint(1), "--ca", w.Layout().CACert(), "--token-file", w.Layout().OperatorToken())
+	ctl(t, 2, "status", "--addr", w.Endpoint(1), "--ca", w.Layout().CACert(), "--token-file", w.Layout().Token())
 	collected := w.said(t, "n1", "root key collected", 0)
 	if err := w.Node(0).Kill(); err != nil {
 		t.Fatal(err)

@@ -58,7 +58,7 @@ func testNothingIsOpen(t *testing.T) {
 	for _, token := range []string{"", "x", "dsv.0123456789abcdef." + good[len(good)-43:], good[:len(good)-1] + flip(good[len(good)-1]), " " + good} {
 		for _, r := range [][2]string{{"GET", s + "/KEY"}, {"HEAD", s + "/KEY"}, {"PUT", s + "/KEY"}, {"POST", s + "/NEW"}, {"DELETE", s + "/KEY"}, {"GET", s}, {"GET", s + "/KEY/versions"},
 			{"GET", s + "/KEY/shards"}, {"POST", s + "/KEY/undelete"}, {"POST", s + "/KEY/destroy"}, {"POST", "/v1/ns/original%2F12/batch"}, {"GET", "/v1/cluster"},
-			{"GET", "/v1/tokens"}, {"POST", "/v1/tokens"}, {"DELETE", "/v1/tokens/0123456789abcdef"}, {"GET", "/v1/operations/" + dsv.NewTxID(1, 1).String()}} {
+			{"GET", "/v1/tokens"}, {"GET", "/v1/operations/" + dsv.TxIDOf(1, 1, "n1", nil).String()}} {
 			if got := a.with(token).do(t, 1, r[0], r[1], ""); got.status != 401 {
 				t.Errorf("%s %s with the token %q: %d %s", r[0], r[1], token, got.status, got.body)
 			}
@@ -69,6 +69,12 @@ func testNothingIsOpen(t *testing.T) {
 			t.Errorf("%s: %d", path, got.status)
 		}
 	}
+	for _, path := range []string{"/v1/settings", "/v1/keepers"} { // these need a signature, whoever sends them
+		method := map[bool]string{true: "POST", false: "PUT"}[path == "/v1/settings"]
+		if got := a.do(t, 1, method, path, "{}"); got.status != 400 {
+			t.Errorf("%s %s unsigned: %d %s", method, path, got.status, got.body)
+		}
+	}
 	if got := a.do(t, 2, "GET", s+"/KEY?user=admin", ""); got.status != 400 {
 		t.Errorf("a caller names itself: %d %s", got.status, got.body)
 	}
@@ -76,8 +82,8 @@ func testNothingIsOpen(t *testing.T) {
 	for _, n := range topo.Nodes {
 		w.strangersRefused(t, "the port between nodes of "+string(n.ID), port(n.Ports.Peer), true)
 	}
-	for _, k := range topo.Keepers {
-		w.strangersRefused(t, "keeper "+string(k.ID), port(k.Port), false)
+	for _, k := range topo.Keepers.Keepers {
+		w.strangersRefused(t, "keeper "+string(k.Keeper), k.Addr, false)
 	}
 	w.allAnswer(t, pathOf(t, "original/12", "KEY"), 1, "hidden")
 }
@@ -112,9 +118,9 @@ func (w *world) strangersRefused(t *testing.T, what, addr string, peer bool) {
 		}
 	}
 	refused("somebody without a certificate", &tls.Config{RootCAs: roots.RootCAs})
-	wrong := w.Layout().Keeper(w.Topology().Keepers[0].ID) // a keeper is no node
+	wrong := w.Layout().Keeper(w.Topology().Keepers.Keepers[0].Keeper) // a keeper is no node
 	if !peer {
-		wrong = w.Layout().Keeper(w.Topology().Keepers[1].ID) // nor may it ask another
+		wrong = w.Layout().Keeper(w.Topology().Keepers.Keepers[1].Keeper) // nor may it ask another
 	}
 	f := setup.Identity(wrong)
 	cert, err := tls.LoadX509KeyPair(f.Cert, f.Key)
@@ -128,7 +134,7 @@ func (w *world) strangersRefused(t *testing.T, what, addr string, peer bool) {
 // in it and is not sealed with the cluster's key changes nothing.
 func testLogIsClosed(t *testing.T) {
 	w := shared(t)
-	for _, addr := range w.Topology().Brokers {
+	for _, addr := range w.Topology().Log.Brokers {
 		w.noStranger(t, addr)
 	}
 	p := pathOf(t, "original/13", "KEY")
@@ -155,25 +161,25 @@ func testLogIsClosed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := commitlog.Open(ctx, commitlog.Config{Brokers: topo.Brokers, TLS: id.BrokerTLS, Cluster: topo.Cluster, ClusterID: status.Cluster,
-		Partitions: topo.Partitions, Key: dsv.SecretOf(make([]byte, 32)), Incarnation: dsv.NewIncarnation()})
+	l, err := commitlog.Open(ctx, commitlog.Config{Brokers: topo.Log.Brokers, TLS: id.BrokerTLS, Cluster: topo.Cluster.Name, ClusterID: status.Cluster,
+		Partitions: topo.Log.Partitions, Key: dsv.SecretOf(make([]byte, 32)), Incarnation: dsv.NewIncarnation()})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = l.Close() }()
-	sent := make(chan error, topo.Partitions)
-	for i := range topo.Partitions {
+	sent := make(chan error, topo.Log.Partitions)
+	for i := range topo.Log.Partitions {
 		if err := l.Append(dsv.Partition(i), []byte("believe me"), func(_ int64, err error) { sent <- err }); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for range topo.Partitions {
+	for range topo.Log.Partitions {
 		if err := <-sent; err != nil {
 			t.Fatal(err)
 		}
 	}
 	until(t, "the foreign records are counted as void", func() error {
-		if n := void(); n != before+uint64(topo.Partitions) {
+		if n := void(); n != before+uint64(topo.Log.Partitions) {
 			return fmt.Errorf("%d, before %d", n, before)
 		}
 		return nil

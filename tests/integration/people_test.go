@@ -67,11 +67,6 @@ func TestEverythingOff(t *testing.T) {
 
 	// Another person comes for the first one; the nodes run on.
 	ctl(t, 0, "people", "set", "--dir", w.Layout().Dir, "2/person-2,person-3,dana")
-	for i := range w.Nodes() {
-		if err := w.Node(i).Hangup(); err != nil {
-			t.Fatal(err)
-		}
-	}
 	until(t, "the nodes know the new person", func() error {
 		_, err := w.Ctl(t.Context(), "unseal", w.Layout().PersonKey("dana"), "--check").Output()
 		return err

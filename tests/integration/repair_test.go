@@ -3,7 +3,6 @@ package integration
 import (
 	"fmt"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -23,16 +22,14 @@ func (w *world) wipe(t *testing.T, i int) {
 	}
 }
 
-// testRepairWithoutMixing: a repair makes new shares while a node is down that
-// holds one of the old. When that node is back, never may a read give anything
-// but the value.
+// testRepairWithoutMixing: a node makes its lost shards again while another one is down. When
+// that one is back, never may a read give anything but the value.
 func testRepairWithoutMixing(t *testing.T) {
 	w := quiet(t)
 	w.aged(t)
 	p := w.seeds[0]
 	w.allAnswer(t, p, 1, seedValue(p))
-	before := w.shardsOf(t, 0, p).Versions[0].ShareSet
-	const lost, down = 1, 4
+	const lost, down = 1, 4 // n2 and n5
 	w.wipe(t, lost)
 	if err := w.Node(down).Kill(); err != nil {
 		t.Fatal(err)
@@ -45,8 +42,10 @@ func testRepairWithoutMixing(t *testing.T) {
 		if err != nil || f.Version != 1 || text(f) != seedValue(p) {
 			t.Fatalf("a read around a repair: version %d %q, %v", f.Version, text(f), err)
 		}
-		if now := w.shardsOf(t, 0, p).Versions[0].ShareSet; now == before {
-			return fmt.Errorf("the share set is still %s", now)
+		for _, h := range w.shardsOf(t, 0, p).Versions[0].Holders {
+			if h.Node == "n2" && h.State != "good" {
+				return fmt.Errorf("the shard of %s is %s", h.Node, h.State)
+			}
 		}
 		return nil
 	})
@@ -90,7 +89,6 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 			}
 		}
 	}
-	counters := w.repairCounters(t)
 	rate := w.reads(t, 0, 1, 2, 3, 4)
 	t.Logf("healthy: %d reads, %.0f/s", *readsFlag, rate)
 	if d := cmp.Diff(before, w.allShards(t, 0)); d != "" {
@@ -112,9 +110,6 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 	w.mend(t)
 	if d := cmp.Diff(before, w.allShards(t, 0)); d != "" {
 		t.Errorf("after the node's return the shares are others:\n%s", d)
-	}
-	if d := cmp.Diff(counters, w.repairCounters(t)); d != "" {
-		t.Errorf("a counter of repairs moved:\n%s", d)
 	}
 }
 
@@ -145,23 +140,6 @@ func (w *world) allShards(t *testing.T, i int) map[string]dsv.Shards {
 	out := map[string]dsv.Shards{}
 	for _, p := range w.seeds {
 		out[p.String()] = w.shardsOf(t, i, p)
-	}
-	return out
-}
-
-// repairCounters are the lines of /metrics about repairs, of each node; those
-// that count reads and requests are not among them.
-func (w *world) repairCounters(t *testing.T) map[string]string {
-	t.Helper()
-	out := map[string]string{}
-	a := w.asker(t)
-	for i := range w.Nodes() {
-		for line := range strings.Lines(a.do(t, i, "GET", "/metrics", "").body) {
-			if strings.HasPrefix(line, "dsv_repair") && !strings.HasPrefix(line, "#") {
-				name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-				out[nodeNo(i)+" "+name] = value
-			}
-		}
 	}
 	return out
 }

@@ -53,7 +53,7 @@ func TestReshare(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = k.Wait() })
-	keeper := func(i int) string { return fmt.Sprint("127.0.0.1:", w.Topology().Keepers[i].Port) }
+	keeper := func(i int) string { return w.Topology().Keepers.Keepers[i].Addr }
 	reshare := func(third string) error {
 		list := fmt.Sprintf("k1=%s,k2=%s,k3=%s", keeper(0), keeper(1), third)
 		out, err := w.Ctl(t.Context(), "keepers", "reshare", "--threshold", "2", "--keepers", list).CombinedOutput()
@@ -128,10 +128,9 @@ func TestKeepersThatLeadAstray(t *testing.T) {
 	thief, leave := context.WithCancel(t.Context())
 	defer leave()
 	var astray, home []string
-	for i, k := range w.Topology().Keepers {
-		addr := fmt.Sprint("127.0.0.1:", k.Port)
-		home = append(home, fmt.Sprintf("k%d=%s", i+1, addr))
-		astray = append(astray, fmt.Sprintf("k%d=%s", i+1, relay(thief, t, addr)))
+	for i, k := range w.Topology().Keepers.Keepers {
+		home = append(home, fmt.Sprintf("k%d=%s", i+1, k.Addr))
+		astray = append(astray, fmt.Sprintf("k%d=%s", i+1, relay(thief, t, k.Addr)))
 	}
 	reshare := func(list []string) {
 		out, err := w.Ctl(t.Context(), "keepers", "reshare", "--threshold", "2", "--keepers", strings.Join(list, ",")).CombinedOutput()

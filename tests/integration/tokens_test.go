@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // TestTokens: a token does what it names and nothing else, on every node; it
@@ -20,13 +21,13 @@ func TestTokens(t *testing.T) {
 		}
 	}
 	t.Run("at once after creation", func(t *testing.T) { testFreshTokens(t, w) })
-	tok, err := w.at[1].CreateToken(t.Context(), dsv.TokenRequest{Name: "reader of team-a", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list", "update"}})
+	tok, err := w.Issue(t.Context(), w.at[1], auth.Request{Name: "reader of team-a", Prefixes: []string{"team-a"}, Verbs: []string{"read", "list", "update"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	users := make([]*client.Client, w.Nodes())
 	for i := range users {
-		if users[i], err = w.clientOf(i, tok.Text); err != nil {
+		if users[i], err = w.clientOf(i, tok.Text()); err != nil {
 			t.Fatal(err)
 		}
 		until(t, "the token is known on "+nodeNo(i), func() error {
@@ -43,7 +44,7 @@ func TestTokens(t *testing.T) {
 		}
 	})
 	t.Run("an end everywhere", func(t *testing.T) {
-		if err := w.at[2].RevokeToken(t.Context(), tok.ID); err != nil {
+		if err := w.Administer(t.Context(), w.at[2], auth.Revocation(tok.ID)); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := users[2].Get(t.Context(), pathOf(t, "team-a", "KEY"), nil); kindOf(err) != dsv.KindUnauthenticated {
@@ -82,12 +83,12 @@ func testFreshTokens(t *testing.T, w *world) {
 	for i := range w.Nodes() {
 		wg.Go(func() {
 			for n := range 6 {
-				tok, err := w.at[i].CreateToken(t.Context(), dsv.TokenRequest{Name: fmt.Sprintf("fresh-%d-%d", i, n), Prefixes: []string{"fresh"}, Verbs: []string{"create", "read"}})
+				tok, err := w.Issue(t.Context(), w.at[i], auth.Request{Name: fmt.Sprintf("fresh-%d-%d", i, n), Prefixes: []string{"fresh"}, Verbs: []string{"create", "read"}})
 				if err != nil {
 					t.Errorf("create a token on %s: %v", nodeNo(i), err)
 					return
 				}
-				u, err := w.clientOf(i, tok.Text)
+				u, err := w.clientOf(i, tok.Text())
 				if err != nil {
 					t.Error(err)
 					return
@@ -160,7 +161,6 @@ func (w *world) tokenLimits(t *testing.T, i int, u *client.Client) {
 	denied("a batch with one verb too many", err)
 	_, err = u.ListTokens(ctx)
 	denied("list of tokens", err)
-	_, err = u.CreateToken(ctx, dsv.TokenRequest{Name: "mine", Prefixes: []string{"team-a"}, Verbs: []string{"read"}})
-	denied("making a token", err)
-	denied("ending a token", u.RevokeToken(ctx, "0123456789abcdef"))
+	_, err = u.Status(ctx)
+	denied("the state of the cluster", err)
 }

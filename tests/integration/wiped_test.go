@@ -2,6 +2,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -59,11 +60,11 @@ func TestDirectoryDeleted(t *testing.T) {
 	back := time.Since(began)
 	holes := int64(0)
 	until(t, "reads and writes around the refilling", func() error {
-		err := d.full(t, &holes)
-		if holes > 0 && time.Since(began) > 8*time.Second {
-			return nil
+		err := d.full(t, &holes) // it is ready once it is refilled, so often no hole is seen
+		if err == nil && time.Since(began) < 8*time.Second {
+			err = errors.New("too early")
 		}
-		return fmt.Errorf("%d holes, %v", holes, err)
+		return err
 	})
 	cancel()
 	wg.Wait()

@@ -88,7 +88,7 @@ func onKafka() int {
 }
 
 // start starts a cluster of some nodes; whoever asks closes it.
-func start(dir string, nodes int) (*world, error) {
+func start(dir string, nodes int, change ...func(*cluster.Options)) (*world, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	bin := filepath.Join(house.dir, "bin")
@@ -96,7 +96,11 @@ func start(dir string, nodes int) (*world, error) {
 	if house.err != nil {
 		return nil, house.err
 	}
-	c, err := cluster.Start(ctx, cluster.Options{Dir: filepath.Join(house.dir, dir), Bin: bin, Nodes: nodes, Kafka: onKafka(), Drain: time.Second})
+	o := cluster.Options{Dir: filepath.Join(house.dir, dir), Bin: bin, Nodes: nodes, Kafka: onKafka(), Drain: time.Second}
+	for _, f := range change {
+		f(&o)
+	}
+	c, err := cluster.Start(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -286,10 +290,10 @@ func (w *world) seed(t *testing.T) {
 }
 
 // aged waits until the seeds are older than the time in which a shard may be
-// late (10 s of the log's time).
+// late (2 s).
 func (w *world) aged(t *testing.T) {
 	t.Helper()
-	timer := time.NewTimer(time.Until(w.since.Add(11 * time.Second)))
+	timer := time.NewTimer(time.Until(w.since.Add(3 * time.Second)))
 	defer timer.Stop()
 	select {
 	case <-timer.C:

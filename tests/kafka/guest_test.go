@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -59,7 +60,7 @@ func TestGuest(t *testing.T) {
 	others.scram("dsv", password)
 
 	o := setup.Options{Dir: filepath.Join(dir, "cluster"), Timeout: time.Minute, Topology: topology(t, k.SASLBrokers())}
-	o.Topology.Kafka = node.KafkaConfig{TopicPrefix: prefix, CA: filepath.Join(dir, "ca.crt"), Mechanism: "SCRAM-SHA-512", User: "dsv", PasswordFile: file(t, dir, "wrong", "guess\n")}
+	o.Topology.Log.Kafka = node.KafkaConfig{TopicPrefix: prefix, CA: filepath.Join(dir, "ca.crt"), Mechanism: "SCRAM-SHA-512", User: "dsv", PasswordFile: file(t, dir, "wrong", "guess\n")}
 	lay := setup.Layout{Dir: o.Dir}
 	// says runs init until its error has these words, or until it succeeds where none are given:
 	// Kafka takes its time to apply what it has acknowledged.
@@ -75,7 +76,7 @@ func TestGuest(t *testing.T) {
 			}
 		}
 	}
-	says("refuses the login of user dsv with SCRAM-SHA-512")
+	says("refuses the login of user dsv with SCRAM-SHA-512 and the password in " + filepath.Join(lay.Operator(), "kafka.password"))
 	for _, dir := range []string{lay.Operator(), lay.Node("n1"), lay.Node("n2")} {
 		file(t, dir, "kafka.password", password+"\n")
 	}
@@ -90,15 +91,16 @@ func TestGuest(t *testing.T) {
 	says("no ACL allows AlterConfigs on topic "+prefix+"prod.log", "message.timestamp.type is CreateTime, must be LogAppendTime", "retention.ms is 604800000, must be -1")
 	others.set("log", "message.timestamp.type", "LogAppendTime")
 	others.set("log", "retention.ms", "-1")
+	others.set("log", "compression.type", "uncompressed")
 	others.set("log", "flush.messages", "1")
 	says()
 
 	// Each node comes to Kafka in another way.
 	others.deny(kadm.OpWrite)
 	says("no ACL allows Write on topic " + prefix + "prod.log")
-	for _, keeper := range o.Topology.Keepers {
+	for _, keeper := range o.Topology.Keepers.Keepers {
 		c := node.DefaultKeeperConfig()
-		c.Listen, c.Identity = fmt.Sprintf("%s:%d", keeper.Host, keeper.Port), setup.Identity(lay.Keeper(keeper.ID))
+		c.Listen, c.Identity = keeper.Addr, setup.Identity(lay.Keeper(keeper.Keeper))
 		s, err := node.NewKeeper(c, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
@@ -142,7 +144,7 @@ func TestGuest(t *testing.T) {
 			t.Fatalf("node %d does not open", i+1)
 		}
 	}
-	token, err := os.ReadFile(lay.OperatorToken())
+	token, err := os.ReadFile(lay.Token())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,8 +176,8 @@ func TestGuest(t *testing.T) {
 	put := func(works bool) {
 		t.Helper()
 		for _, c := range clients {
-			for {
-				if _, err := c.Put(ctx, other, dsv.SecretOf([]byte("x")), nil); (err == nil) == works {
+			for n := 0; ; n++ { // another value each time: the one that is there needs no record
+				if _, err := c.Put(ctx, other, dsv.SecretOf(fmt.Appendf(nil, "%t %d", works, n)), nil); (err == nil) == works {
 					break
 				}
 				if ctx.Err() != nil {
@@ -199,7 +201,7 @@ func TestGuest(t *testing.T) {
 }
 
 func topology(t *testing.T, brokers []string) setup.Topology {
-	top := setup.Topology{Cluster: "prod", BrokerTLS: true, Brokers: brokers, Partitions: 2, Threshold: 2}
+	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: brokers, Partitions: 2, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	var held []net.Listener // until all ports are known, so that no two are equal
 	port := func() int {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -213,7 +215,7 @@ func topology(t *testing.T, brokers []string) setup.Topology {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: port(), Peer: port(), Gossip: port()}})
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2"} {
-		top.Keepers = append(top.Keepers, setup.Keeper{ID: id, Host: "127.0.0.1", Port: port()})
+		top.Keepers.Keepers = append(top.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port()))})
 	}
 	for _, l := range held {
 		_ = l.Close()

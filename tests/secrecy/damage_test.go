@@ -331,7 +331,9 @@ func (b *book) readAlong(t *testing.T) (stop func()) {
 			}
 			p := b.paths[n%len(b.paths)]
 			least := b.newest(p)
-			f, err := b.clients[n%len(b.clients)].Get(ctx, p, nil)
+			short, end := context.WithTimeout(ctx, time.Second) // a node that is down must not keep the others from being read
+			f, err := b.clients[n%len(b.clients)].Get(short, p, nil)
+			end()
 			if err != nil {
 				failed.Add(1)
 				continue

@@ -6,21 +6,15 @@ import (
 	"errors"
 	"fmt"
 	mrand "math/rand/v2"
-	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
 )
-
-func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 // stored is one version whose value the test knows.
 type stored struct {
@@ -138,22 +132,21 @@ func (h *house) fieldsOfLog(t *testing.T, f fields, log []logRecord, set dsv.Sha
 	t.Helper()
 	tx := set.Tx.Bytes()
 	for _, r := range log {
-		switch {
-		case bytes.Equal(r.GetPrepare().GetTxid(), tx):
-			f.add("log PREPARE", r.body)
-			for _, op := range r.GetPrepare().GetOps() {
-				if op.GetKey() == s.path.Key.String() {
-					f.message("log op", op)
-				}
-			}
-			rest := proto.Clone(r.GetPrepare()).(*metapb.Prepare)
-			rest.Ops = nil
-			f.message("log PREPARE", rest)
-		case bytes.Equal(r.GetCommit().GetTxid(), tx):
-			f.add("log COMMIT", r.body)
+		p := meta.ReadPrepare(r.GetCommit().GetPrepare()).Msg
+		if !bytes.Equal(p.GetTxid(), tx) {
+			continue
 		}
+		f.add("log COMMIT", r.body)
+		for _, op := range p.GetOps() {
+			if op.GetKey() == s.path.Key.String() {
+				f.message("log op", op)
+			}
+		}
+		p.Ops = nil
+		f.message("log PREPARE", p)
+		f.message("log COMMIT", r.GetCommit())
 	}
-	if f["log PREPARE"] == nil || f["log COMMIT"] == nil {
+	if f["log COMMIT"] == nil {
 		t.Fatalf("the log has no transaction of %s version %d", s.path, s.version)
 	}
 }

@@ -3,13 +3,8 @@ package secrecy
 import (
 	"bytes"
 	"context"
-	"crypto/aes"
-	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"crypto/tls"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -25,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/disk"
 )
 
 // loot is what a thief has who took one node's disk and got its root key out of
@@ -48,8 +44,7 @@ func (h *house) rob(t *testing.T, i int) *loot {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	copyStore(t, filepath.Join(h.DataDir(i), "store"), dir)
-	if err := errors.Join(h.Node(i).Start(), h.WaitReady(t.Context(), i)); err != nil {
+	if err := errors.Join(disk.Copy(filepath.Join(h.DataDir(i), "store"), dir), h.Node(i).Start(), h.WaitReady(t.Context(), i)); err != nil {
 		t.Fatal(err)
 	}
 	s := must[*store.Badger](t)(store.OpenBadger(store.Options{Dir: dir, EncryptionKey: l.storeKey}))
@@ -69,30 +64,14 @@ func (h *house) rob(t *testing.T, i int) *loot {
 	}
 }
 
-func copyStore(t *testing.T, from, to string) {
-	t.Helper()
-	for _, e := range must[[]os.DirEntry](t)(os.ReadDir(from)) {
-		if e.Name() == "BALLAST" || e.Name() == "STORE.LOCK" {
-			continue
-		}
-		b := must[[]byte](t)(os.ReadFile(filepath.Join(from, e.Name())))
-		if err := os.WriteFile(filepath.Join(to, e.Name()), b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // rootKey collects a node's root key from the keepers, as the node does.
 func (h *house) rootKey(t *testing.T, i int) *keeper.Root {
 	t.Helper()
-	own := must[*identity.Identity](t)(identity.Load(identity.Files(setup.Identity(h.Layout().Node(h.NodeID(i))))))
+	own := must[*identity.Identity](t)(identity.Load(setup.Identity(h.Layout().Node(h.NodeID(i)))))
 	check := must[keeper.Check](t)(keeper.ReadCheck(filepath.Join(h.DataDir(i), "root.check")))
-	cfg := keeper.ClientConfig{Cluster: h.clusterID(t), Node: h.NodeID(i), Threshold: 2, TLS: func(k dsv.NodeID) *tls.Config {
+	cfg := keeper.ClientConfig{Keepers: h.Topology().Keepers.Keepers, Cluster: h.clusterID(t), Node: h.NodeID(i), Threshold: 2, TLS: func(k dsv.NodeID) *tls.Config {
 		return own.ClientTLS(own.ID().Peer(identity.RoleKeeper, k))
 	}}
-	for _, k := range h.Topology().Keepers {
-		cfg.Keepers = append(cfg.Keepers, dsv.KeeperAddress{Keeper: k.ID, Addr: address(k.Host, k.Port)})
-	}
 	c := must[*keeper.Client](t)(keeper.NewClient(cfg))
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
@@ -106,7 +85,7 @@ func (h *house) rootKey(t *testing.T, i int) *keeper.Root {
 
 func (h *house) clusterID(t *testing.T) string {
 	t.Helper()
-	return must[setup.Topology](t)(setup.LoadTopology(h.Layout().Topology())).ID
+	return must[setup.Topology](t)(setup.LoadTopology(h.Layout().Topology())).Cluster.ID
 }
 
 // value of a row, nil where there is none.
@@ -118,28 +97,9 @@ func (l *loot) value(key []byte) []byte {
 	return l.rows[i].Value
 }
 
-// shard opens the shard that the node holds of a share set, as
-// internal/replica seals it.
+// shard opens the shard that the node holds of a share set.
 func (l *loot) shard(set dsv.ShareSet, n int) (shard.Shard, []byte, error) {
-	row := l.value(set.AppendBinary([]byte("rs")))
-	const salt = 16
-	if len(row) < 1+salt {
-		return shard.Shard{}, nil, errors.New("no row")
-	}
-	path := l.pathOf(set)
-	for rank := range n {
-		info := append(set.AppendBinary(slices.Clone(row[1:1+salt])), byte(rank))
-		key, err := hkdf.Expand(sha256.New, l.rowKey.Reveal(), string(info), 32)
-		if err != nil {
-			return shard.Shard{}, nil, err
-		}
-		b, err := newGCM(key).Open(nil, make([]byte, 12), row[1+salt:], append(append(info[salt:], path...), l.node...))
-		if err == nil {
-			s, err := shard.Parse(b)
-			return s, b, err
-		}
-	}
-	return shard.Shard{}, nil, errors.New("the row does not open")
+	return disk.OpenShard(l.rowKey, l.node, l.pathOf(set), set, n, l.value(set.AppendBinary([]byte("rs"))))
 }
 
 // pathOf is the path of a share set as the metadata have it, each name before a
@@ -151,18 +111,6 @@ func (l *loot) pathOf(set dsv.ShareSet) []byte {
 		}
 	}
 	return nil
-}
-
-func newGCM(key []byte) cipher.AEAD {
-	b, err := aes.NewCipher(key)
-	if err != nil {
-		panic(err)
-	}
-	g, err := cipher.NewGCM(b)
-	if err != nil {
-		panic(err)
-	}
-	return g
 }
 
 // versionRow is what the node's metadata say of a version.
@@ -192,31 +140,17 @@ type logRecord struct {
 func (h *house) readLog(t *testing.T) []logRecord {
 	t.Helper()
 	top := must[setup.Topology](t)(setup.LoadTopology(h.Layout().Topology()))
-	op := must[*identity.Identity](t)(identity.Load(identity.Files(setup.Identity(h.Layout().Operator()))))
-	l := must[*commitlog.Log](t)(commitlog.Open(t.Context(), commitlog.Config{Brokers: top.Brokers, TLS: op.BrokerTLS, Cluster: top.Cluster,
-		ClusterID: top.ID, Partitions: top.Partitions, Key: must[dsv.Secret](t)(identity.ReadKeyFile(h.Layout().LogKey())), Incarnation: dsv.NewIncarnation()}))
+	op := must[*identity.Identity](t)(identity.Load(setup.Identity(h.Layout().Operator())))
+	l := must[*commitlog.Log](t)(commitlog.Open(t.Context(), commitlog.Config{Brokers: top.Log.Brokers, TLS: op.BrokerTLS, Cluster: top.Cluster.Name,
+		ClusterID: top.Cluster.ID, Partitions: top.Log.Partitions, Key: must[dsv.Secret](t)(identity.ReadKeyFile(h.Layout().LogKey())), Incarnation: dsv.NewIncarnation()}))
 	defer func() { _ = l.Close() }()
-	left := map[dsv.Partition]int64{}
-	for _, p := range l.Partitions() {
-		if end := must[int64](t)(l.EndOffset(t.Context(), p)); end > 0 {
-			left[p] = end
-		}
-	}
-	if err := l.Start(nil); err != nil {
-		t.Fatal(err)
-	}
 	var all []logRecord
-	for len(left) > 0 {
-		for _, r := range must[commitlog.Batch](t)(l.Poll(t.Context())).Records {
-			if r.Offset+1 >= left[r.Partition] {
-				delete(left, r.Partition)
-			}
-			if r.Body == nil {
-				t.Errorf("record %d of partition %d does not open", r.Offset, r.Partition)
-				continue
-			}
-			all = append(all, logRecord{r.Body, must[*metapb.Record](t)(meta.Decode(r.Body))})
+	for _, r := range must[[]commitlog.Record](t)(disk.ReadLog(t.Context(), l)) {
+		if r.Body == nil {
+			t.Errorf("record %d of partition %d does not open", r.Offset, r.Partition)
+			continue
 		}
+		all = append(all, logRecord{r.Body, must[*metapb.Record](t)(meta.Decode(r.Body))})
 	}
 	return all
 }

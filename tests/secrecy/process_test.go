@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -54,12 +55,12 @@ func TestNotDumpable(t *testing.T) {
 	}
 	h := theHouse(t)
 	dir, cred := lowly(t)
-	top := setup.Topology{Cluster: "lowly", Brokers: []string{"127.0.0.1:1"}, BrokerTLS: true, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}
+	top := setup.Topology{Cluster: node.ClusterConfig{Name: "lowly"}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}, Log: node.LogConfig{Brokers: []string{"127.0.0.1:1"}, TLS: true}}
 	for i, id := range []dsv.NodeID{"n1", "n2", "n3"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: 2 + 3*i}})
 	}
 	for i, id := range []dsv.NodeID{"k1", "k2", "k3"} {
-		top.Keepers = append(top.Keepers, setup.Keeper{ID: id, Host: "127.0.0.1", Port: 20 + i})
+		top.Keepers.Keepers = append(top.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(20+i))})
 	}
 	if err := setup.Run(t.Context(), setup.Options{Dir: filepath.Join(dir, "c"), Topology: top, Offline: true}, new(bytes.Buffer)); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // TestNoMarkAnywhere stores values in every way there is, lets as many writes
@@ -62,13 +63,13 @@ func (h *house) tokens(t *testing.T) made {
 		return text
 	}
 	op := must[dsv.Secret](t)(h.Token())
-	note("operator's token", string(op.Reveal()))
+	note("everyday token", string(op.Reveal()))
 	for _, x := range []struct {
 		verb string
 		text *string
 	}{{"read", &out.reader}, {"create", &out.writer}} {
-		tok := must[dsv.Token](t)(h.cl.CreateToken(t.Context(), dsv.TokenRequest{Name: x.verb, Prefixes: []string{""}, Verbs: []string{x.verb}}))
-		*x.text = note("token to "+x.verb, string(tok.Text.Reveal()))
+		tok := must[auth.Token](t)(h.Issue(t.Context(), h.cl, auth.Request{Name: x.verb, Prefixes: []string{""}, Verbs: []string{x.verb}}))
+		*x.text = note("token to "+x.verb, string(tok.Text().Reveal()))
 	}
 	told, err := h.ctl(t, h.dir, "", "token", "create", "--name", "by-command", "--verb", "read", "--prefix", "team-a")
 	text := regexp.MustCompile(`dsv\.[0-9a-f]+\.[\w-]{43}`).FindString(told)
@@ -362,7 +363,7 @@ func (h *house) try(i int, path string) (int, error) {
 // scanFiles looks for all marks in all that the cluster has on disk.
 func (h *house) scanFiles(t *testing.T, tokens []mark) {
 	t.Helper()
-	token := h.Layout().OperatorToken()
+	token := h.Layout().Token()
 	found, files, err := scanTree(h.dir, append([]mark{h.value, h.name}, tokens...), func(p string) bool { return p == token })
 	if err != nil {
 		t.Fatal(err)

@@ -14,6 +14,8 @@ import (
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/dsvault/dsv/tests/disk"
 )
 
 // fields is all that a thief has of one version, by name.
@@ -139,12 +141,12 @@ func guess(w windows, salts map[string][]byte) map[string]string {
 				_, _ = mac.Write(text)
 				try("HMAC under "+name, mac.Sum(nil))
 				if len(salt) == 32 {
-					try("AES-GCM under "+name, newGCM(salt).Seal(nil, make([]byte, 12), text, nil)[:len(text)])
+					try("AES-GCM under "+name, disk.GCM(salt).Seal(nil, make([]byte, 12), text, nil)[:len(text)])
 				}
 			}
 		}
 		own := sum(pin)
-		if w.has(newGCM(own).Seal(nil, make([]byte, 12), padded, nil)) {
+		if w.has(disk.GCM(own).Seal(nil, make([]byte, 12), padded, nil)) {
 			hits[string(pin)] = "AES-GCM under its own hash"
 		}
 	}
@@ -192,8 +194,8 @@ func TestTellingCanFail(t *testing.T) {
 		"":                            random(64),
 		"SHA-256 of plain":            sum([]byte("4711")),
 		"SHA-256 behind set of plain": sum(set, []byte("4711")),
-		"AES-GCM under key of padded": newGCM(key).Seal(nil, make([]byte, 12), append([]byte{0, 0, 0, 4, '4', '7', '1', '1'}, make([]byte, 56)...), nil),
-		"AES-GCM under its own hash":  newGCM(sum([]byte("4711"))).Seal(nil, make([]byte, 12), append([]byte{0, 0, 0, 4, '4', '7', '1', '1'}, make([]byte, 56)...), nil),
+		"AES-GCM under key of padded": disk.GCM(key).Seal(nil, make([]byte, 12), append([]byte{0, 0, 0, 4, '4', '7', '1', '1'}, make([]byte, 56)...), nil),
+		"AES-GCM under its own hash":  disk.GCM(sum([]byte("4711"))).Seal(nil, make([]byte, 12), append([]byte{0, 0, 0, 4, '4', '7', '1', '1'}, make([]byte, 56)...), nil),
 	} {
 		w := windows{}
 		w.add(bytes.Join([][]byte{random(100), plant, random(100)}, nil))

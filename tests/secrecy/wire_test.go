@@ -28,8 +28,8 @@ func TestNothingOnTheWires(t *testing.T) {
 	for i := range h.Nodes() {
 		want[string(h.NodeID(i))+" peer"], want[string(h.NodeID(i))+" gossip UDP"] = 10_000, 1_000
 	}
-	for _, k := range h.Topology().Keepers {
-		want[string(k.ID)+" keeper"] = 5_000
+	for _, k := range h.Topology().Keepers.Keepers {
+		want[string(k.Keeper)+" keeper"] = 5_000
 	}
 	if h.Broker() != nil {
 		want["broker"] = 100_000

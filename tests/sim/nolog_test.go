@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
@@ -67,6 +68,32 @@ func TestStartWithoutTheLog(t *testing.T) {
 	}
 }
 
+// The same while the log answers and takes no records: the disks of the brokers are full, or too
+// few of them are in sync. The node needs a record of its own after a crash.
+func TestStartWhileTheLogTakesNothing(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
+		defer w.close()
+		p := simPath("K1")
+		w.put(0, p, "one")
+		time.Sleep(time.Second)
+		w.crash(4, false)
+		w.full.Store(true)
+		w.start(4)
+		w.ready(4)
+		c, s, _ := w.session(4)
+		f, err := c.Get(context.Background(), s, p, dsv.ReadOptions{})
+		if string(f.Value.Reveal()) != "one" {
+			t.Errorf("a strict read: %v", err)
+		}
+		w.full.Store(false)
+		w.eventually(time.Minute, w.nodes[4].get().Replica().Ready)
+		w.put(4, p, "two")
+	})
+}
+
 // What was changed among the tokens while a node was off may be a revocation: without the
 // log it does not learn it, and stays sealed.
 func TestStartWithoutTheLogAndTheNewestTokens(t *testing.T) {
@@ -76,9 +103,9 @@ func TestStartWithoutTheLogAndTheNewestTokens(t *testing.T) {
 		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
 		defer w.close()
 		w.stopNode(4)
-		c, s, _ := w.session(0)
-		_, err := c.CreateToken(context.Background(), s, dsv.TokenRequest{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
 		w.must(err)
+		w.administer(s)
 		w.cutLog()
 		w.start(4)
 		time.Sleep(time.Minute)
@@ -98,12 +125,13 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 		var out bytes.Buffer
 		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
 		defer w.close()
-		c, s, _ := w.session(0)
-		thief, err := c.CreateToken(context.Background(), s, dsv.TokenRequest{Name: "x", Prefixes: []string{""}, Verbs: []string{"admin"}})
+		thief := auth.NewToken()
+		s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
 		w.must(err)
+		w.administer(s)
 		time.Sleep(time.Second)
 		w.stopNode(4)
-		w.must(c.RevokeToken(context.Background(), s, thief.ID))
+		w.administer(auth.Revocation(thief.ID))
 		time.Sleep(time.Second)
 		for i := range 4 {
 			w.stopNode(i)
@@ -123,17 +151,51 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 			if _, _, serves := w.session(4); !serves {
 				return true
 			}
-			_, err := o.Authenticate(context.Background(), thief.Text)
+			_, err := o.Authenticate(context.Background(), thief.Text())
 			return err != nil
 		}
 		if !refused() {
-			t.Error("a revoked administrator is let in")
+			t.Error("a revoked token is let in")
 		}
 		w.healLog()
 		w.ready(4)
 		w.eventually(time.Minute, w.nodes[4].get().Replica().Ready)
 		if _, _, ok := w.session(4); !ok || !refused() {
 			t.Errorf("with the log: serves %v, refuses the revoked one %v", ok, refused())
+		}
+	})
+}
+
+// A token is revoked while one node alone cannot read the log. That node hears of it from the
+// others, and so lets in nobody until it knows better.
+func TestRevokedWhileOneNodeHasNoLog(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		var out bytes.Buffer
+		w := newWorld(t, dir, lockedWriter{new(sync.Mutex), &out})
+		defer w.close()
+		thief := auth.NewToken()
+		s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+		w.must(err)
+		w.administer(s)
+		time.Sleep(time.Second)
+		enter := func() error {
+			_, err := w.nodes[4].get().Coordinator().Authenticate(context.Background(), thief.Text())
+			return err
+		}
+		w.must(enter())
+		w.net.CutBoth(host(4), brokerHost)
+		time.Sleep(time.Minute)
+		w.must(enter()) // nothing has changed
+		w.administer(auth.Revocation(thief.ID))
+		time.Sleep(10 * time.Second)
+		if err := enter(); dsv.KindOf(err) != dsv.KindUnavailable {
+			t.Errorf("10 s later the revoked token gets %v", err)
+		}
+		w.healLog()
+		time.Sleep(10 * time.Second)
+		if _, _, ok := w.session(4); !ok || dsv.KindOf(enter()) != dsv.KindUnauthenticated {
+			t.Errorf("with the log: serves %v, the revoked token gets %v", ok, enter())
 		}
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -16,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
 )
 
@@ -26,7 +28,7 @@ var (
 
 const clients = 6
 
-// TestSimulation runs 1,000 operations against five nodes while messages are
+// TestSimulation runs 1,000 operations against five nodes with a trimmed log while messages are
 // delayed, one node is cut off for a while, one crashes, and one loses its
 // whole directory. Nothing acknowledged may be lost, every answer must fit one
 // order, all nodes must end with the same state and every hole refilled.
@@ -44,6 +46,7 @@ func TestSimulation(t *testing.T) {
 				mu.Unlock()
 			}
 		}()
+		w.trimLog()
 		began := time.Now()
 		h := history.New()
 		acked := &ackedVersions{m: map[string]map[uint64]string{}}
@@ -102,6 +105,29 @@ func (a *ackedVersions) add(key string, version uint64, value string) error {
 	return nil
 }
 
+// list checks that a list of names is not older than what was acknowledged before it began.
+func (w *world) list(i int, key string, acked *ackedVersions) {
+	c, s, ok := w.session(i)
+	if !ok {
+		return
+	}
+	acked.mu.Lock()
+	newest := uint64(0)
+	for v := range acked.m[key] {
+		newest = max(newest, v)
+	}
+	acked.mu.Unlock()
+	path := simPath(key)
+	names, err := c.List(context.Background(), s, path.NS, dsv.ListOptions{Deleted: true, Limit: 100})
+	if err != nil {
+		return
+	}
+	at := slices.IndexFunc(names.Names, func(n dsv.Name) bool { return n.Key == path.Key.String() })
+	if newest > 0 && (at < 0 || names.Names[at].Version < newest) {
+		w.t.Errorf("%s lists %+v; version %d of %s was acknowledged before", w.nodes[i].id, names.Names, newest, key)
+	}
+}
+
 func simPath(key string) dsv.Path {
 	p, err := dsv.ParsePath("sim/"+key[:2], key)
 	if err != nil {
@@ -131,6 +157,9 @@ func (w *world) client(id, n int, h *history.Recorder, acked *ackedVersions) {
 			in.Kind = history.Delete
 		}
 		at := r.IntN(len(w.nodes))
+		if r.IntN(5) == 0 {
+			w.list(at, in.Key, acked)
+		}
 		out := h.Do(id, in, func() history.Output { return w.ask(at, in) })
 		if out.Outcome == history.OK && (in.Kind == history.Create || in.Kind == history.Update || in.Kind == history.Put) {
 			if err := acked.add(in.Key, out.Version, in.Value); err != nil {
@@ -159,7 +188,16 @@ func (w *world) ask(i int, in history.Input) history.Output {
 	case history.Delete:
 		op.Kind, op.Value = dsv.OpDelete, dsv.Secret{}
 	case history.Get, history.GetVersion:
-		f, err := c.Get(ctx, s, path, dsv.ReadOptions{Version: in.Version})
+		var f dsv.Found
+		var err error
+		if len(in.Value)%2 == 0 {
+			f, err = c.Get(ctx, s, path, dsv.ReadOptions{Version: in.Version})
+		} else {
+			var b dsv.BatchResult
+			if b, err = c.Batch(ctx, s, path.NS, []dsv.Op{{Kind: dsv.OpGet, Key: path.Key, Version: in.Version}}, coordinator.Meta{}); err == nil {
+				f = b.Found[0]
+			}
+		}
 		if err != nil {
 			return history.Output{Outcome: outcomeOf(err)}
 		}
@@ -258,7 +296,7 @@ func (w *world) checkQuiet() {
 		}
 		return nil
 	})
-	for p := range w.topo.Partitions {
+	for p := range w.topo.Log.Partitions {
 		w.eventually(time.Minute, func() error { return w.samePartition(dsv.Partition(p)) })
 	}
 }
@@ -272,7 +310,7 @@ func (w *world) samePartition(p dsv.Partition) error {
 			if h, err = meta.ReadHead(tx, p); err != nil {
 				return err
 			}
-			return meta.AssertInvariants(tx, p)
+			return core.CheckHistories(tx, p)
 		})
 		switch {
 		case err != nil:

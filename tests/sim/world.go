@@ -4,6 +4,7 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -13,13 +14,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/memnet"
@@ -32,6 +36,7 @@ type world struct {
 	topo    setup.Topology
 	net     *memnet.Net
 	broker  *commitlog.Broker
+	full    atomic.Bool // the broker answers and takes no records
 	log     *slog.Logger
 	token   dsv.Secret
 	nodes   []*slot
@@ -55,19 +60,20 @@ func newWorld(t *testing.T, dir string, out io.Writer) *world {
 	w := &world{t: t, lay: setup.Layout{Dir: filepath.Join(dir, "cluster")}, net: memnet.New(),
 		log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))}
 	var err error
-	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(dir, "broker"), Listen: brokerHost + ":9092", NetListen: w.net.Listen, Logger: w.log})
+	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(dir, "broker"), Listen: brokerHost + ":9092", NetListen: w.net.Listen, Logger: w.log,
+		Room: func() bool { return !w.full.Load() }})
 	w.must(err)
-	w.topo = setup.Topology{Cluster: "sim", Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}, Partitions: 3, Brokers: w.broker.Addrs(), Threshold: 2}
+	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}, Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: 3, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	for i := range 5 {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))
 		w.topo.Nodes = append(w.topo.Nodes, setup.Node{ID: id, Host: host(i), Ports: setup.Ports{API: 8400, Peer: 8401, Gossip: 8402}})
 		w.nodes = append(w.nodes, &slot{id: id, host: host(i)})
 	}
 	for i := range 3 {
-		w.topo.Keepers = append(w.topo.Keepers, setup.Keeper{ID: dsv.NodeID("k" + strconv.Itoa(i+1)), Host: "10.0.1." + strconv.Itoa(i+1), Port: 8410})
+		w.topo.Keepers.Keepers = append(w.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: dsv.NodeID("k" + strconv.Itoa(i+1)), Addr: net.JoinHostPort("10.0.1."+strconv.Itoa(i+1), strconv.Itoa(8410))})
 	}
 	w.must(setup.Run(t.Context(), setup.Options{Dir: w.lay.Dir, Topology: w.topo, Dial: w.net.DialFrom("init"), Logger: w.log}, io.Discard))
-	text, err := os.ReadFile(w.lay.OperatorToken())
+	text, err := os.ReadFile(w.lay.Token())
 	w.must(err)
 	for len(text) > 0 && text[len(text)-1] == '\n' {
 		text = text[:len(text)-1]
@@ -93,13 +99,32 @@ func (w *world) must(err error) {
 func (w *world) startKeepers() {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop = cancel
-	for _, k := range w.topo.Keepers {
-		l, err := w.net.Listen("tcp", net.JoinHostPort(k.Host, strconv.Itoa(k.Port)))
+	for _, k := range w.topo.Keepers.Keepers {
+		l, err := w.net.Listen("tcp", k.Addr)
 		w.must(err)
 		s, err := keeper.NewServer(keeper.ServerConfig{Listener: l, Insecure: true, Logger: w.log})
 		w.must(err)
 		w.keepers.Go(func() { _ = s.Run(ctx) })
 	}
+}
+
+// trimLog has the nodes delete the first records of every partition.
+func (w *world) trimLog() {
+	rep := w.nodes[0].get().Replica()
+	for p := range dsv.Partition(rep.Partitions()) {
+		for range 100 { // fewer are worth no checkpoint
+			_, err := rep.Barrier(context.Background(), p)
+			w.must(err)
+		}
+	}
+	w.eventually(2*time.Minute, func() error {
+		for _, p := range rep.Stats().Partitions {
+			if p.Begin == 0 {
+				return fmt.Errorf("partition %d has all its records", p.Partition)
+			}
+		}
+		return nil
+	})
 }
 
 // start builds the node of a slot from its configuration file and starts it.
@@ -152,6 +177,21 @@ func (w *world) session(i int) (*coordinator.Coordinator, *coordinator.Session, 
 	c := n.Coordinator()
 	s, err := c.Authenticate(context.Background(), w.token)
 	return c, s, err == nil
+}
+
+// administer signs a setting as the administrator and sends it through the first node.
+func (w *world) administer(s *metapb.Setting) {
+	w.t.Helper()
+	text, err := os.ReadFile(w.lay.AdminToken())
+	w.must(err)
+	admin, err := auth.ParseToken(bytes.TrimSpace(text))
+	w.must(err)
+	t, err := setup.LoadTopology(w.lay.Topology())
+	w.must(err)
+	admin.Sign(t.Cluster.ID, s)
+	c, _, _ := w.session(0)
+	_, err = c.PutSetting(context.Background(), auth.ToSend(s))
+	w.must(err)
 }
 
 // crash ends a node as a power cut would: what its store had synced is what

@@ -17,7 +17,7 @@ for platform in $platforms; do
 	name=dsv_${version}_${os}_$arch
 	mkdir "$work/$name"
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=true -ldflags '-s -w' -o "$work/$name/" ./cmd/...
-	cp LICENSE README.md "$work/$name/"
+	cp -r LICENSE README.md docs "$work/$name/"
 	tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "dist/$name.tar.gz" "$name"
 	[ "$os" = linux ] || continue
 
@@ -25,6 +25,7 @@ for platform in $platforms; do
 	install -d "$root/DEBIAN" "$root/usr/bin" "$root/usr/share/doc/dsv" "$root/lib/systemd/system" "$root/usr/lib/sysusers.d"
 	install -m 0755 "$work/$name/dsvnode" "$work/$name/dsvctl" "$root/usr/bin/"
 	install -m 0644 LICENSE "$root/usr/share/doc/dsv/copyright"
+	install -D -m 0644 -t "$root/usr/share/doc/dsv/docs" docs/*.md
 	install -m 0644 tools/dist/*.service "$root/lib/systemd/system/"
 	install -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
 	install -m 0755 tools/dist/postinst "$root/DEBIAN/"

@@ -34,7 +34,7 @@ const (
 	OpKind_DELETE              OpKind = 4
 	OpKind_UNDELETE            OpKind = 5
 	OpKind_DESTROY             OpKind = 6
-	OpKind_REPAIR              OpKind = 7
+	OpKind_KEEP                OpKind = 7 // an UPDATE or PUT of the value that the secret has: only the answer is kept
 )
 
 // Enum value maps for OpKind.
@@ -47,7 +47,7 @@ var (
 		4: "DELETE",
 		5: "UNDELETE",
 		6: "DESTROY",
-		7: "REPAIR",
+		7: "KEEP",
 	}
 	OpKind_value = map[string]int32{
 		"OP_KIND_UNSPECIFIED": 0,
@@ -57,7 +57,7 @@ var (
 		"DELETE":              4,
 		"UNDELETE":            5,
 		"DESTROY":             6,
-		"REPAIR":              7,
+		"KEEP":                7,
 	}
 )
 
@@ -88,89 +88,25 @@ func (OpKind) EnumDescriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{0}
 }
 
-type AbortReason int32
-
-const (
-	AbortReason_ABORT_REASON_UNSPECIFIED AbortReason = 0
-	AbortReason_DEADLINE                 AbortReason = 1 // fewer than w acknowledgements in time
-	AbortReason_REFUSED                  AbortReason = 2 // a precondition or a holder refused before COMMIT
-	AbortReason_UNCHANGED                AbortReason = 3 // an update with the current value
-	AbortReason_CANCELLED                AbortReason = 4
-)
-
-// Enum value maps for AbortReason.
-var (
-	AbortReason_name = map[int32]string{
-		0: "ABORT_REASON_UNSPECIFIED",
-		1: "DEADLINE",
-		2: "REFUSED",
-		3: "UNCHANGED",
-		4: "CANCELLED",
-	}
-	AbortReason_value = map[string]int32{
-		"ABORT_REASON_UNSPECIFIED": 0,
-		"DEADLINE":                 1,
-		"REFUSED":                  2,
-		"UNCHANGED":                3,
-		"CANCELLED":                4,
-	}
-)
-
-func (x AbortReason) Enum() *AbortReason {
-	p := new(AbortReason)
-	*p = x
-	return p
-}
-
-func (x AbortReason) String() string {
-	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
-}
-
-func (AbortReason) Descriptor() protoreflect.EnumDescriptor {
-	return file_meta_proto_enumTypes[1].Descriptor()
-}
-
-func (AbortReason) Type() protoreflect.EnumType {
-	return &file_meta_proto_enumTypes[1]
-}
-
-func (x AbortReason) Number() protoreflect.EnumNumber {
-	return protoreflect.EnumNumber(x)
-}
-
-// Deprecated: Use AbortReason.Descriptor instead.
-func (AbortReason) EnumDescriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{1}
-}
-
 type TxState int32
 
 const (
 	TxState_TX_STATE_UNSPECIFIED TxState = 0
-	TxState_PENDING              TxState = 1
-	TxState_COMMITTED            TxState = 2
-	TxState_REJECTED             TxState = 3
-	TxState_ABORTED              TxState = 4
-	TxState_EXPIRED              TxState = 5
+	TxState_COMMITTED            TxState = 1
+	TxState_REJECTED             TxState = 2
 )
 
 // Enum value maps for TxState.
 var (
 	TxState_name = map[int32]string{
 		0: "TX_STATE_UNSPECIFIED",
-		1: "PENDING",
-		2: "COMMITTED",
-		3: "REJECTED",
-		4: "ABORTED",
-		5: "EXPIRED",
+		1: "COMMITTED",
+		2: "REJECTED",
 	}
 	TxState_value = map[string]int32{
 		"TX_STATE_UNSPECIFIED": 0,
-		"PENDING":              1,
-		"COMMITTED":            2,
-		"REJECTED":             3,
-		"ABORTED":              4,
-		"EXPIRED":              5,
+		"COMMITTED":            1,
+		"REJECTED":             2,
 	}
 )
 
@@ -185,11 +121,11 @@ func (x TxState) String() string {
 }
 
 func (TxState) Descriptor() protoreflect.EnumDescriptor {
-	return file_meta_proto_enumTypes[2].Descriptor()
+	return file_meta_proto_enumTypes[1].Descriptor()
 }
 
 func (TxState) Type() protoreflect.EnumType {
-	return &file_meta_proto_enumTypes[2]
+	return &file_meta_proto_enumTypes[1]
 }
 
 func (x TxState) Number() protoreflect.EnumNumber {
@@ -198,24 +134,24 @@ func (x TxState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxState.Descriptor instead.
 func (TxState) EnumDescriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{2}
+	return file_meta_proto_rawDescGZIP(), []int{1}
 }
 
 // A record of <cluster>.log, or (Setting only) of <cluster>.control. The
 // coordinator's incarnation rides in the sealed envelope, not here.
 type Record struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
-	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // 1; any other is void
+	Version uint32                 `protobuf:"varint,1,opt,name=version,proto3" json:"version,omitempty"` // the level from which on it counts, see package meta
 	// Types that are valid to be assigned to Body:
 	//
-	//	*Record_Prepare
 	//	*Record_Commit
-	//	*Record_Abort
 	//	*Record_Join
 	//	*Record_Tick
 	//	*Record_Config
-	//	*Record_Checkpoint
 	//	*Record_Setting
+	//	*Record_State
+	//	*Record_Mark
+	//	*Record_Confirm
 	Body          isRecord_Body `protobuf_oneof:"body"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -265,28 +201,10 @@ func (x *Record) GetBody() isRecord_Body {
 	return nil
 }
 
-func (x *Record) GetPrepare() *Prepare {
-	if x != nil {
-		if x, ok := x.Body.(*Record_Prepare); ok {
-			return x.Prepare
-		}
-	}
-	return nil
-}
-
 func (x *Record) GetCommit() *Commit {
 	if x != nil {
 		if x, ok := x.Body.(*Record_Commit); ok {
 			return x.Commit
-		}
-	}
-	return nil
-}
-
-func (x *Record) GetAbort() *Abort {
-	if x != nil {
-		if x, ok := x.Body.(*Record_Abort); ok {
-			return x.Abort
 		}
 	}
 	return nil
@@ -319,15 +237,6 @@ func (x *Record) GetConfig() *Config {
 	return nil
 }
 
-func (x *Record) GetCheckpoint() *Checkpoint {
-	if x != nil {
-		if x, ok := x.Body.(*Record_Checkpoint); ok {
-			return x.Checkpoint
-		}
-	}
-	return nil
-}
-
 func (x *Record) GetSetting() *Setting {
 	if x != nil {
 		if x, ok := x.Body.(*Record_Setting); ok {
@@ -337,20 +246,39 @@ func (x *Record) GetSetting() *Setting {
 	return nil
 }
 
+func (x *Record) GetState() *State {
+	if x != nil {
+		if x, ok := x.Body.(*Record_State); ok {
+			return x.State
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMark() *Mark {
+	if x != nil {
+		if x, ok := x.Body.(*Record_Mark); ok {
+			return x.Mark
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetConfirm() *Confirm {
+	if x != nil {
+		if x, ok := x.Body.(*Record_Confirm); ok {
+			return x.Confirm
+		}
+	}
+	return nil
+}
+
 type isRecord_Body interface {
 	isRecord_Body()
 }
 
-type Record_Prepare struct {
-	Prepare *Prepare `protobuf:"bytes,2,opt,name=prepare,proto3,oneof"`
-}
-
 type Record_Commit struct {
 	Commit *Commit `protobuf:"bytes,3,opt,name=commit,proto3,oneof"`
-}
-
-type Record_Abort struct {
-	Abort *Abort `protobuf:"bytes,4,opt,name=abort,proto3,oneof"`
 }
 
 type Record_Join struct {
@@ -365,19 +293,23 @@ type Record_Config struct {
 	Config *Config `protobuf:"bytes,7,opt,name=config,proto3,oneof"`
 }
 
-type Record_Checkpoint struct {
-	Checkpoint *Checkpoint `protobuf:"bytes,8,opt,name=checkpoint,proto3,oneof"`
-}
-
 type Record_Setting struct {
 	Setting *Setting `protobuf:"bytes,9,opt,name=setting,proto3,oneof"`
 }
 
-func (*Record_Prepare) isRecord_Body() {}
+type Record_State struct {
+	State *State `protobuf:"bytes,10,opt,name=state,proto3,oneof"`
+}
+
+type Record_Mark struct {
+	Mark *Mark `protobuf:"bytes,11,opt,name=mark,proto3,oneof"`
+}
+
+type Record_Confirm struct {
+	Confirm *Confirm `protobuf:"bytes,12,opt,name=confirm,proto3,oneof"`
+}
 
 func (*Record_Commit) isRecord_Body() {}
-
-func (*Record_Abort) isRecord_Body() {}
 
 func (*Record_Join) isRecord_Body() {}
 
@@ -385,33 +317,263 @@ func (*Record_Tick) isRecord_Body() {}
 
 func (*Record_Config) isRecord_Body() {}
 
-func (*Record_Checkpoint) isRecord_Body() {}
-
 func (*Record_Setting) isRecord_Body() {}
 
+func (*Record_State) isRecord_Body() {}
+
+func (*Record_Mark) isRecord_Body() {}
+
+func (*Record_Confirm) isRecord_Body() {}
+
+// One piece of the state of a partition, or of a backup. A log that was made anew begins with a
+// state, and one that is trimmed has one behind each MARK. Nodes that lack what is not in the log
+// any more read it before they follow the log.
+type State struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Last          bool                   `protobuf:"varint,2,opt,name=last,proto3" json:"last,omitempty"` // of a backup
+	Rows          []*Row                 `protobuf:"bytes,3,rep,name=rows,proto3" json:"rows,omitempty"`  // in the order of their keys
+	Rest          []byte                 `protobuf:"bytes,4,opt,name=rest,proto3" json:"rest,omitempty"`  // of the state of a partition: sum of the piece behind this one, none in the last
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *State) Reset() {
+	*x = State{}
+	mi := &file_meta_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *State) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*State) ProtoMessage() {}
+
+func (x *State) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use State.ProtoReflect.Descriptor instead.
+func (*State) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *State) GetLast() bool {
+	if x != nil {
+		return x.Last
+	}
+	return false
+}
+
+func (x *State) GetRows() []*Row {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *State) GetRest() []byte {
+	if x != nil {
+		return x.Rest
+	}
+	return nil
+}
+
+// Asks the members to keep the state as of this record.
+type Mark struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	After         int64                  `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"` // place of the MARK before it, -1 for the first
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Mark) Reset() {
+	*x = Mark{}
+	mi := &file_meta_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mark) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mark) ProtoMessage() {}
+
+func (x *Mark) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mark.ProtoReflect.Descriptor instead.
+func (*Mark) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Mark) GetAfter() int64 {
+	if x != nil {
+		return x.After
+	}
+	return 0
+}
+
+// A member has the state as of a MARK on its disk.
+type Confirm struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Place         int64                  `protobuf:"varint,2,opt,name=place,proto3" json:"place,omitempty"`        // of the MARK
+	Sum           []byte                 `protobuf:"bytes,3,opt,name=sum,proto3" json:"sum,omitempty"`             // of the first piece of that state
+	Signature     []byte                 `protobuf:"bytes,4,opt,name=signature,proto3" json:"signature,omitempty"` // by the member's key; see package proof
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Confirm) Reset() {
+	*x = Confirm{}
+	mi := &file_meta_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Confirm) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Confirm) ProtoMessage() {}
+
+func (x *Confirm) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Confirm.ProtoReflect.Descriptor instead.
+func (*Confirm) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *Confirm) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Confirm) GetPlace() int64 {
+	if x != nil {
+		return x.Place
+	}
+	return 0
+}
+
+func (x *Confirm) GetSum() []byte {
+	if x != nil {
+		return x.Sum
+	}
+	return nil
+}
+
+func (x *Confirm) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+type Row struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Value         []byte                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Row) Reset() {
+	*x = Row{}
+	mi := &file_meta_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Row) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Row) ProtoMessage() {}
+
+func (x *Row) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Row.ProtoReflect.Descriptor instead.
+func (*Row) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *Row) GetKey() []byte {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *Row) GetValue() []byte {
+	if x != nil {
+		return x.Value
+	}
+	return nil
+}
+
+// What a coordinator asks of the holders, and what COMMIT then decides. Its bytes
+// are made once: holders store their SHA-256 with the shards.
 type Prepare struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Txid           []byte                 `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
 	Coordinator    string                 `protobuf:"bytes,2,opt,name=coordinator,proto3" json:"coordinator,omitempty"`
-	TtlUs          int64                  `protobuf:"varint,3,opt,name=ttl_us,json=ttlUs,proto3" json:"ttl_us,omitempty"`
-	Namespace      string                 `protobuf:"bytes,4,opt,name=namespace,proto3" json:"namespace,omitempty"` // one namespace per transaction
-	Ops            []*Op                  `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`             // 1 to 256, no two on one key
-	Holders        []string               `protobuf:"bytes,6,rep,name=holders,proto3" json:"holders,omitempty"`     // rank order; must be CONFIG's for the namespace
-	K              uint32                 `protobuf:"varint,7,opt,name=k,proto3" json:"k,omitempty"`
-	N              uint32                 `protobuf:"varint,8,opt,name=n,proto3" json:"n,omitempty"`
-	W              uint32                 `protobuf:"varint,9,opt,name=w,proto3" json:"w,omitempty"`
-	RequestedAtUs  int64                  `protobuf:"varint,10,opt,name=requested_at_us,json=requestedAtUs,proto3" json:"requested_at_us,omitempty"`
-	Caller         string                 `protobuf:"bytes,11,opt,name=caller,proto3" json:"caller,omitempty"`
-	RequestId      string                 `protobuf:"bytes,12,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	IdempotencyKey string                 `protobuf:"bytes,13,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	PolicyRevision uint64                 `protobuf:"varint,14,opt,name=policy_revision,json=policyRevision,proto3" json:"policy_revision,omitempty"`
+	Namespace      string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"` // one namespace per transaction
+	Ops            []*Op                  `protobuf:"bytes,4,rep,name=ops,proto3" json:"ops,omitempty"`             // 1 to 256, no two on one key
+	RequestedAtUs  int64                  `protobuf:"varint,5,opt,name=requested_at_us,json=requestedAtUs,proto3" json:"requested_at_us,omitempty"`
+	Caller         string                 `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
+	RequestId      string                 `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	IdempotencyKey string                 `protobuf:"bytes,8,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	Epoch          uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the CONFIG that the coordinator goes by
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Prepare) Reset() {
 	*x = Prepare{}
-	mi := &file_meta_proto_msgTypes[1]
+	mi := &file_meta_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -423,7 +585,7 @@ func (x *Prepare) String() string {
 func (*Prepare) ProtoMessage() {}
 
 func (x *Prepare) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[1]
+	mi := &file_meta_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -436,7 +598,7 @@ func (x *Prepare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Prepare.ProtoReflect.Descriptor instead.
 func (*Prepare) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{1}
+	return file_meta_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Prepare) GetTxid() []byte {
@@ -453,13 +615,6 @@ func (x *Prepare) GetCoordinator() string {
 	return ""
 }
 
-func (x *Prepare) GetTtlUs() int64 {
-	if x != nil {
-		return x.TtlUs
-	}
-	return 0
-}
-
 func (x *Prepare) GetNamespace() string {
 	if x != nil {
 		return x.Namespace
@@ -472,34 +627,6 @@ func (x *Prepare) GetOps() []*Op {
 		return x.Ops
 	}
 	return nil
-}
-
-func (x *Prepare) GetHolders() []string {
-	if x != nil {
-		return x.Holders
-	}
-	return nil
-}
-
-func (x *Prepare) GetK() uint32 {
-	if x != nil {
-		return x.K
-	}
-	return 0
-}
-
-func (x *Prepare) GetN() uint32 {
-	if x != nil {
-		return x.N
-	}
-	return 0
-}
-
-func (x *Prepare) GetW() uint32 {
-	if x != nil {
-		return x.W
-	}
-	return 0
 }
 
 func (x *Prepare) GetRequestedAtUs() int64 {
@@ -530,9 +657,9 @@ func (x *Prepare) GetIdempotencyKey() string {
 	return ""
 }
 
-func (x *Prepare) GetPolicyRevision() uint64 {
+func (x *Prepare) GetEpoch() uint64 {
 	if x != nil {
-		return x.PolicyRevision
+		return x.Epoch
 	}
 	return 0
 }
@@ -546,15 +673,15 @@ type Op struct {
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY: these, ascending
 	Digests       [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`                             // SHA-256 of each shard, rank order; n of them, or none for a marker
 	PaddedSize    uint32                 `protobuf:"varint,7,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
-	RepairVersion uint64                 `protobuf:"varint,8,opt,name=repair_version,json=repairVersion,proto3" json:"repair_version,omitempty"`
-	FromShareSet  []byte                 `protobuf:"bytes,9,opt,name=from_share_set,json=fromShareSet,proto3" json:"from_share_set,omitempty"`
+	Asked         OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`        // KEEP: what the caller asked for, UPDATE or PUT
+	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"` // KEEP: the version that has the value
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_meta_proto_msgTypes[2]
+	mi := &file_meta_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -566,7 +693,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[2]
+	mi := &file_meta_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -579,7 +706,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{2}
+	return file_meta_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Op) GetKey() string {
@@ -631,31 +758,37 @@ func (x *Op) GetPaddedSize() uint32 {
 	return 0
 }
 
-func (x *Op) GetRepairVersion() uint64 {
+func (x *Op) GetAsked() OpKind {
 	if x != nil {
-		return x.RepairVersion
+		return x.Asked
+	}
+	return OpKind_OP_KIND_UNSPECIFIED
+}
+
+func (x *Op) GetKeptVersion() uint64 {
+	if x != nil {
+		return x.KeptVersion
 	}
 	return 0
 }
 
-func (x *Op) GetFromShareSet() []byte {
-	if x != nil {
-		return x.FromShareSet
-	}
-	return nil
-}
-
+// Ack is a holder's acknowledgement: its store has signed the root of a tree (see package proof)
+// that has the SHA-256 of the PREPARE as a leaf.
 type Ack struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Holder        uint32                 `protobuf:"varint,1,opt,name=holder,proto3" json:"holder,omitempty"`                 // rank
-	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // 16 bytes
+	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // 32 bytes
+	Index         uint32                 `protobuf:"varint,3,opt,name=index,proto3" json:"index,omitempty"`                   // of the leaf
+	Size          uint32                 `protobuf:"varint,4,opt,name=size,proto3" json:"size,omitempty"`                     // leaves of the tree
+	Path          []byte                 `protobuf:"bytes,5,opt,name=path,proto3" json:"path,omitempty"`                      // of the leaf
+	Signature     []byte                 `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[3]
+	mi := &file_meta_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -667,7 +800,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[3]
+	mi := &file_meta_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -680,7 +813,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{3}
+	return file_meta_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -697,19 +830,48 @@ func (x *Ack) GetStoreId() []byte {
 	return nil
 }
 
+func (x *Ack) GetIndex() uint32 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *Ack) GetSize() uint32 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *Ack) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *Ack) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
 // Every holder stores all operations of a transaction in one go, so one list
 // of acknowledgements stands for each operation.
 type Commit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Txid          []byte                 `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
-	Acks          []*Ack                 `protobuf:"bytes,2,rep,name=acks,proto3" json:"acks,omitempty"`
+	Prepare       []byte                 `protobuf:"bytes,1,opt,name=prepare,proto3" json:"prepare,omitempty"`   // a Prepare, as the holders got it
+	Preimage      []byte                 `protobuf:"bytes,2,opt,name=preimage,proto3" json:"preimage,omitempty"` // 32 bytes; the txid ends with the beginning of their SHA-256
+	Acks          []*Ack                 `protobuf:"bytes,3,rep,name=acks,proto3" json:"acks,omitempty"`         // by rank, one of a rank
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[4]
+	mi := &file_meta_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -721,7 +883,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[4]
+	mi := &file_meta_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -734,12 +896,19 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{4}
+	return file_meta_proto_rawDescGZIP(), []int{8}
 }
 
-func (x *Commit) GetTxid() []byte {
+func (x *Commit) GetPrepare() []byte {
 	if x != nil {
-		return x.Txid
+		return x.Prepare
+	}
+	return nil
+}
+
+func (x *Commit) GetPreimage() []byte {
+	if x != nil {
+		return x.Preimage
 	}
 	return nil
 }
@@ -751,78 +920,22 @@ func (x *Commit) GetAcks() []*Ack {
 	return nil
 }
 
-type Abort struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Txid             []byte                 `protobuf:"bytes,1,opt,name=txid,proto3" json:"txid,omitempty"`
-	Reason           AbortReason            `protobuf:"varint,2,opt,name=reason,proto3,enum=dsv.meta.v1.AbortReason" json:"reason,omitempty"`
-	UnchangedVersion uint64                 `protobuf:"varint,3,opt,name=unchanged_version,json=unchangedVersion,proto3" json:"unchanged_version,omitempty"` // with UNCHANGED
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
-}
-
-func (x *Abort) Reset() {
-	*x = Abort{}
-	mi := &file_meta_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Abort) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Abort) ProtoMessage() {}
-
-func (x *Abort) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Abort.ProtoReflect.Descriptor instead.
-func (*Abort) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *Abort) GetTxid() []byte {
-	if x != nil {
-		return x.Txid
-	}
-	return nil
-}
-
-func (x *Abort) GetReason() AbortReason {
-	if x != nil {
-		return x.Reason
-	}
-	return AbortReason_ABORT_REASON_UNSPECIFIED
-}
-
-func (x *Abort) GetUnchangedVersion() uint64 {
-	if x != nil {
-		return x.UnchangedVersion
-	}
-	return 0
-}
-
 type Join struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	Replaces      []byte                 `protobuf:"bytes,3,opt,name=replaces,proto3" json:"replaces,omitempty"` // empty: the node's first
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Node            string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Number          uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`                                         // one above that of the node's last store, which it replaces
+	StoreId         []byte                 `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`                         // 32 bytes: public Ed25519 key
+	MaskKey         []byte                 `protobuf:"bytes,4,opt,name=mask_key,json=maskKey,proto3" json:"mask_key,omitempty"`                         // 32 bytes: public X25519 key
+	Signature       []byte                 `protobuf:"bytes,5,opt,name=signature,proto3" json:"signature,omitempty"`                                    // by the store's key; see package proof
+	MemberSignature []byte                 `protobuf:"bytes,6,opt,name=member_signature,json=memberSignature,proto3" json:"member_signature,omitempty"` // of the same, by the member's key in CONFIG
+	FormerSignature []byte                 `protobuf:"bytes,7,opt,name=former_signature,json=formerSignature,proto3" json:"former_signature,omitempty"` // of the same, by the store before, if this one goes on in its directory
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +947,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +960,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{6}
+	return file_meta_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Join) GetNode() string {
@@ -857,6 +970,13 @@ func (x *Join) GetNode() string {
 	return ""
 }
 
+func (x *Join) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 func (x *Join) GetStoreId() []byte {
 	if x != nil {
 		return x.StoreId
@@ -864,9 +984,30 @@ func (x *Join) GetStoreId() []byte {
 	return nil
 }
 
-func (x *Join) GetReplaces() []byte {
+func (x *Join) GetMaskKey() []byte {
 	if x != nil {
-		return x.Replaces
+		return x.MaskKey
+	}
+	return nil
+}
+
+func (x *Join) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+func (x *Join) GetMemberSignature() []byte {
+	if x != nil {
+		return x.MemberSignature
+	}
+	return nil
+}
+
+func (x *Join) GetFormerSignature() []byte {
+	if x != nil {
+		return x.FormerSignature
 	}
 	return nil
 }
@@ -879,7 +1020,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -891,7 +1032,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -904,24 +1045,21 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{7}
+	return file_meta_proto_rawDescGZIP(), []int{10}
 }
 
+// It never gets other fields: every version reads it, to find out whether it is too old.
 type Config struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"` // sorted, distinct
-	N             uint32                 `protobuf:"varint,3,opt,name=n,proto3" json:"n,omitempty"`
-	K             uint32                 `protobuf:"varint,4,opt,name=k,proto3" json:"k,omitempty"`
-	W             uint32                 `protobuf:"varint,5,opt,name=w,proto3" json:"w,omitempty"`
-	Partitions    uint32                 `protobuf:"varint,6,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Document      []byte                 `protobuf:"bytes,1,opt,name=document,proto3" json:"document,omitempty"`   // a ConfigDocument; these bytes are signed and hashed
+	Signature     []byte                 `protobuf:"bytes,2,opt,name=signature,proto3" json:"signature,omitempty"` // by an operator of the CONFIG before; see package proof
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -933,7 +1071,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -946,74 +1084,63 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{8}
+	return file_meta_proto_rawDescGZIP(), []int{11}
 }
 
-func (x *Config) GetClusterId() string {
+func (x *Config) GetDocument() []byte {
 	if x != nil {
-		return x.ClusterId
-	}
-	return ""
-}
-
-func (x *Config) GetMembers() []string {
-	if x != nil {
-		return x.Members
+		return x.Document
 	}
 	return nil
 }
 
-func (x *Config) GetN() uint32 {
+func (x *Config) GetSignature() []byte {
 	if x != nil {
-		return x.N
+		return x.Signature
 	}
-	return 0
+	return nil
 }
 
-func (x *Config) GetK() uint32 {
-	if x != nil {
-		return x.K
-	}
-	return 0
-}
-
-func (x *Config) GetW() uint32 {
-	if x != nil {
-		return x.W
-	}
-	return 0
-}
-
-func (x *Config) GetPartitions() uint32 {
-	if x != nil {
-		return x.Partitions
-	}
-	return 0
-}
-
-type Checkpoint struct {
+type ConfigDocument struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Offset        int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,2,opt,name=digest,proto3" json:"digest,omitempty"`
+	Cluster       string                 `protobuf:"bytes,1,opt,name=cluster,proto3" json:"cluster,omitempty"`                         // its name
+	Epoch         uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`                            // 1 for the first, then one more each time
+	Members       []string               `protobuf:"bytes,3,rep,name=members,proto3" json:"members,omitempty"`                         // sorted, distinct
+	MemberKeys    [][]byte               `protobuf:"bytes,4,rep,name=member_keys,json=memberKeys,proto3" json:"member_keys,omitempty"` // public Ed25519 key of each member
+	Operators     [][]byte               `protobuf:"bytes,5,rep,name=operators,proto3" json:"operators,omitempty"`                     // public Ed25519 keys
+	N             uint32                 `protobuf:"varint,6,opt,name=n,proto3" json:"n,omitempty"`
+	K             uint32                 `protobuf:"varint,7,opt,name=k,proto3" json:"k,omitempty"`
+	W             uint32                 `protobuf:"varint,8,opt,name=w,proto3" json:"w,omitempty"`
+	Partitions    uint32                 `protobuf:"varint,9,opt,name=partitions,proto3" json:"partitions,omitempty"`
+	Generation    uint32                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"` // of the log: 0 is the first
+	Places        []*Place               `protobuf:"bytes,11,rep,name=places,proto3" json:"places,omitempty"`          // where it begins, per partition and behind them the control topic; none in the first
+	Closed        bool                   `protobuf:"varint,12,opt,name=closed,proto3" json:"closed,omitempty"`         // the log ends here: what stands behind this record says nothing
+	Owners        [][]byte               `protobuf:"bytes,13,rep,name=owners,proto3" json:"owners,omitempty"`          // per partition: who holds its shards, by rank; a byte for each, its place in members
+	Next          [][]byte               `protobuf:"bytes,14,rep,name=next,proto3" json:"next,omitempty"`              // the same once everybody has the shards that he is to take over; none if nobody is
+	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`        // who was a member; sorted, distinct
+	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`    // of members that came later, sorted
+	Stolen        []string               `protobuf:"bytes,17,rep,name=stolen,proto3" json:"stolen,omitempty"`          // those of removed whose machine was stolen; sorted, distinct
+	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`           // of records that may stand behind it; who does not understand these stops in front of it
+	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`      // the version of DSV that raised the level, for people
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Checkpoint) Reset() {
-	*x = Checkpoint{}
-	mi := &file_meta_proto_msgTypes[9]
+func (x *ConfigDocument) Reset() {
+	*x = ConfigDocument{}
+	mi := &file_meta_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Checkpoint) String() string {
+func (x *ConfigDocument) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Checkpoint) ProtoMessage() {}
+func (*ConfigDocument) ProtoMessage() {}
 
-func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[9]
+func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1024,21 +1151,262 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
-func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{9}
+// Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
+func (*ConfigDocument) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{12}
 }
 
-func (x *Checkpoint) GetOffset() int64 {
+func (x *ConfigDocument) GetCluster() string {
 	if x != nil {
-		return x.Offset
+		return x.Cluster
+	}
+	return ""
+}
+
+func (x *ConfigDocument) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
 	}
 	return 0
 }
 
-func (x *Checkpoint) GetDigest() []byte {
+func (x *ConfigDocument) GetMembers() []string {
 	if x != nil {
-		return x.Digest
+		return x.Members
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetMemberKeys() [][]byte {
+	if x != nil {
+		return x.MemberKeys
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetOperators() [][]byte {
+	if x != nil {
+		return x.Operators
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetN() uint32 {
+	if x != nil {
+		return x.N
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetK() uint32 {
+	if x != nil {
+		return x.K
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetW() uint32 {
+	if x != nil {
+		return x.W
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetPartitions() uint32 {
+	if x != nil {
+		return x.Partitions
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetGeneration() uint32 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetPlaces() []*Place {
+	if x != nil {
+		return x.Places
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetClosed() bool {
+	if x != nil {
+		return x.Closed
+	}
+	return false
+}
+
+func (x *ConfigDocument) GetOwners() [][]byte {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetNext() [][]byte {
+	if x != nil {
+		return x.Next
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetRemoved() []string {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetAddresses() []*Address {
+	if x != nil {
+		return x.Addresses
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetStolen() []string {
+	if x != nil {
+		return x.Stolen
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetLevel() uint32 {
+	if x != nil {
+		return x.Level
+	}
+	return 0
+}
+
+func (x *ConfigDocument) GetSoftware() string {
+	if x != nil {
+		return x.Software
+	}
+	return ""
+}
+
+// Where a member is reached, as host:port.
+type Address struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Member        string                 `protobuf:"bytes,1,opt,name=member,proto3" json:"member,omitempty"`
+	Peer          string                 `protobuf:"bytes,2,opt,name=peer,proto3" json:"peer,omitempty"`
+	Gossip        string                 `protobuf:"bytes,3,opt,name=gossip,proto3" json:"gossip,omitempty"`
+	Api           string                 `protobuf:"bytes,4,opt,name=api,proto3" json:"api,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Address) Reset() {
+	*x = Address{}
+	mi := &file_meta_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Address) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Address) ProtoMessage() {}
+
+func (x *Address) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Address.ProtoReflect.Descriptor instead.
+func (*Address) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *Address) GetMember() string {
+	if x != nil {
+		return x.Member
+	}
+	return ""
+}
+
+func (x *Address) GetPeer() string {
+	if x != nil {
+		return x.Peer
+	}
+	return ""
+}
+
+func (x *Address) GetGossip() string {
+	if x != nil {
+		return x.Gossip
+	}
+	return ""
+}
+
+func (x *Address) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
+// The state of a partition at which a log made anew goes on.
+type Place struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Next          int64                  `protobuf:"varint,1,opt,name=next,proto3" json:"next,omitempty"` // the place of the log's first record
+	Sum           []byte                 `protobuf:"bytes,2,opt,name=sum,proto3" json:"sum,omitempty"`    // SHA-256 of the state before it
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Place) Reset() {
+	*x = Place{}
+	mi := &file_meta_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Place) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Place) ProtoMessage() {}
+
+func (x *Place) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Place.ProtoReflect.Descriptor instead.
+func (*Place) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *Place) GetNext() int64 {
+	if x != nil {
+		return x.Next
+	}
+	return 0
+}
+
+func (x *Place) GetSum() []byte {
+	if x != nil {
+		return x.Sum
 	}
 	return nil
 }
@@ -1050,14 +1418,16 @@ type Setting struct {
 	Type          string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Value         []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	Author        string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
+	Author        string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`       // the id of an administrator's token
+	Revision      uint64                 `protobuf:"varint,5,opt,name=revision,proto3" json:"revision,omitempty"`  // one above the item's last, so 1 makes it
+	Signature     []byte                 `protobuf:"bytes,6,opt,name=signature,proto3" json:"signature,omitempty"` // the author's, see package proof
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1069,7 +1439,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1082,7 +1452,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{10}
+	return file_meta_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Setting) GetType() string {
@@ -1113,24 +1483,39 @@ func (x *Setting) GetAuthor() string {
 	return ""
 }
 
-// A token setting (type "token"). Only the hash of its 32 random bytes.
+func (x *Setting) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Setting) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
+}
+
+// A token setting (type "token").
 type Token struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"` // SHA-256 of the secret half
+	Key           []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"` // Ed25519, public; the private half follows from the token's text
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Prefixes      []string               `protobuf:"bytes,4,rep,name=prefixes,proto3" json:"prefixes,omitempty"` // namespace prefixes, whole segments; "" = all
 	Verbs         []string               `protobuf:"bytes,5,rep,name=verbs,proto3" json:"verbs,omitempty"`
-	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0 = never
+	ExpiresUs     int64                  `protobuf:"varint,6,opt,name=expires_us,json=expiresUs,proto3" json:"expires_us,omitempty"` // 0 = never. The machine sets this and the next two
 	CreatedUs     int64                  `protobuf:"varint,7,opt,name=created_us,json=createdUs,proto3" json:"created_us,omitempty"`
 	CreatedBy     string                 `protobuf:"bytes,8,opt,name=created_by,json=createdBy,proto3" json:"created_by,omitempty"`
+	LifeUs        int64                  `protobuf:"varint,9,opt,name=life_us,json=lifeUs,proto3" json:"life_us,omitempty"` // from the append time on; 0 = for ever
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1142,7 +1527,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1155,7 +1540,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{11}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Token) GetId() string {
@@ -1165,9 +1550,9 @@ func (x *Token) GetId() string {
 	return ""
 }
 
-func (x *Token) GetHash() []byte {
+func (x *Token) GetKey() []byte {
 	if x != nil {
-		return x.Hash
+		return x.Key
 	}
 	return nil
 }
@@ -1214,25 +1599,32 @@ func (x *Token) GetCreatedBy() string {
 	return ""
 }
 
+func (x *Token) GetLifeUs() int64 {
+	if x != nil {
+		return x.LifeUs
+	}
+	return 0
+}
+
 type HeadRow struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	Offset         int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`      // of the newest applied record
-	TUs            int64                  `protobuf:"varint,2,opt,name=t_us,json=tUs,proto3" json:"t_us,omitempty"` // T
-	EUs            int64                  `protobuf:"varint,3,opt,name=e_us,json=eUs,proto3" json:"e_us,omitempty"` // E
-	LastAppendUs   int64                  `protobuf:"varint,4,opt,name=last_append_us,json=lastAppendUs,proto3" json:"last_append_us,omitempty"`
-	Applied        uint64                 `protobuf:"varint,5,opt,name=applied,proto3" json:"applied,omitempty"`                                       // records applied
-	Void           uint64                 `protobuf:"varint,6,opt,name=void,proto3" json:"void,omitempty"`                                             // of them void
-	Digest         []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`                                          // 32 bytes: set digest of all other machine rows of the partition
-	Configured     bool                   `protobuf:"varint,8,opt,name=configured,proto3" json:"configured,omitempty"`                                 // CONFIG has been applied
-	NextDeadlineUs int64                  `protobuf:"varint,9,opt,name=next_deadline_us,json=nextDeadlineUs,proto3" json:"next_deadline_us,omitempty"` // no pending txid expires at an E up to this; 0 = none is pending
-	ClearedUs      int64                  `protobuf:"varint,10,opt,name=cleared_us,json=clearedUs,proto3" json:"cleared_us,omitempty"`                 // no transaction with a T0 below this has a row, now or later
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Offset        int64                  `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`      // of the newest applied record
+	TUs           int64                  `protobuf:"varint,2,opt,name=t_us,json=tUs,proto3" json:"t_us,omitempty"` // T
+	EUs           int64                  `protobuf:"varint,3,opt,name=e_us,json=eUs,proto3" json:"e_us,omitempty"` // E
+	LastAppendUs  int64                  `protobuf:"varint,4,opt,name=last_append_us,json=lastAppendUs,proto3" json:"last_append_us,omitempty"`
+	Applied       uint64                 `protobuf:"varint,5,opt,name=applied,proto3" json:"applied,omitempty"`                                // records applied
+	Void          uint64                 `protobuf:"varint,6,opt,name=void,proto3" json:"void,omitempty"`                                      // of them void
+	Digest        []byte                 `protobuf:"bytes,7,opt,name=digest,proto3" json:"digest,omitempty"`                                   // 32 bytes: set digest of all other machine rows of the partition
+	Configured    bool                   `protobuf:"varint,8,opt,name=configured,proto3" json:"configured,omitempty"`                          // CONFIG has been applied
+	ClearedUs     int64                  `protobuf:"varint,9,opt,name=cleared_us,json=clearedUs,proto3" json:"cleared_us,omitempty"`           // no transaction with a T0 below this has a row, now or later
+	OwnersOffset  int64                  `protobuf:"varint,10,opt,name=owners_offset,json=ownersOffset,proto3" json:"owners_offset,omitempty"` // of the newest change of owners, 0 before one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1244,7 +1636,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1257,7 +1649,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{12}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -1316,13 +1708,6 @@ func (x *HeadRow) GetConfigured() bool {
 	return false
 }
 
-func (x *HeadRow) GetNextDeadlineUs() int64 {
-	if x != nil {
-		return x.NextDeadlineUs
-	}
-	return 0
-}
-
 func (x *HeadRow) GetClearedUs() int64 {
 	if x != nil {
 		return x.ClearedUs
@@ -1330,7 +1715,75 @@ func (x *HeadRow) GetClearedUs() int64 {
 	return 0
 }
 
-// The store ids in force, ordered by node.
+func (x *HeadRow) GetOwnersOffset() int64 {
+	if x != nil {
+		return x.OwnersOffset
+	}
+	return 0
+}
+
+// The CONFIG in force.
+type ConfigRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ClusterId     string                 `protobuf:"bytes,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"` // SHA-256 of the first document, in hex
+	Document      []byte                 `protobuf:"bytes,2,opt,name=document,proto3" json:"document,omitempty"`
+	Stolen        []int64                `protobuf:"varint,3,rep,packed,name=stolen,proto3" json:"stolen,omitempty"` // by rank: thieves have its shards of all versions from before this place; none before a theft
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConfigRow) Reset() {
+	*x = ConfigRow{}
+	mi := &file_meta_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConfigRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConfigRow) ProtoMessage() {}
+
+func (x *ConfigRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
+func (*ConfigRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *ConfigRow) GetClusterId() string {
+	if x != nil {
+		return x.ClusterId
+	}
+	return ""
+}
+
+func (x *ConfigRow) GetDocument() []byte {
+	if x != nil {
+		return x.Document
+	}
+	return nil
+}
+
+func (x *ConfigRow) GetStolen() []int64 {
+	if x != nil {
+		return x.Stolen
+	}
+	return nil
+}
+
+// The stores in force, ordered by node.
 type StoresRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Stores        []*StoreEntry          `protobuf:"bytes,1,rep,name=stores,proto3" json:"stores,omitempty"`
@@ -1340,7 +1793,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1352,7 +1805,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1365,7 +1818,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{13}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -1378,14 +1831,17 @@ func (x *StoresRow) GetStores() []*StoreEntry {
 type StoreEntry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	StoreId       []byte                 `protobuf:"bytes,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // 16 bytes
+	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	StoreId       []byte                 `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // empty if the node was removed
+	MaskKey       []byte                 `protobuf:"bytes,4,opt,name=mask_key,json=maskKey,proto3" json:"mask_key,omitempty"`
+	Since         int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"` // place of the JOIN that brought its directory into force, 0 for the member's first; or of the CONFIG that removed it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1397,7 +1853,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1410,7 +1866,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -1420,6 +1876,13 @@ func (x *StoreEntry) GetNode() string {
 	return ""
 }
 
+func (x *StoreEntry) GetNumber() uint64 {
+	if x != nil {
+		return x.Number
+	}
+	return 0
+}
+
 func (x *StoreEntry) GetStoreId() []byte {
 	if x != nil {
 		return x.StoreId
@@ -1427,31 +1890,201 @@ func (x *StoreEntry) GetStoreId() []byte {
 	return nil
 }
 
+func (x *StoreEntry) GetMaskKey() []byte {
+	if x != nil {
+		return x.MaskKey
+	}
+	return nil
+}
+
+func (x *StoreEntry) GetSince() int64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+// The checkpoints of the partition. There is no row before the first MARK.
+type CheckpointRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mark          int64                  `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`                         // place of the newest MARK
+	MarkUs        int64                  `protobuf:"varint,2,opt,name=mark_us,json=markUs,proto3" json:"mark_us,omitempty"`       // its append time
+	MovedUs       int64                  `protobuf:"varint,3,opt,name=moved_us,json=movedUs,proto3" json:"moved_us,omitempty"`    // append time of the last record that brought its state further
+	Confirmed     []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
+	Want          []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
+	Whole         int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
+	WholeUs       int64                  `protobuf:"varint,7,opt,name=whole_us,json=wholeUs,proto3" json:"whole_us,omitempty"`    // append time of that MARK
+	WholeEnd      int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state
+	Due           bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CheckpointRow) Reset() {
+	*x = CheckpointRow{}
+	mi := &file_meta_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CheckpointRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CheckpointRow) ProtoMessage() {}
+
+func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
+func (*CheckpointRow) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *CheckpointRow) GetMark() int64 {
+	if x != nil {
+		return x.Mark
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetMarkUs() int64 {
+	if x != nil {
+		return x.MarkUs
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetMovedUs() int64 {
+	if x != nil {
+		return x.MovedUs
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetConfirmed() []*Confirmation {
+	if x != nil {
+		return x.Confirmed
+	}
+	return nil
+}
+
+func (x *CheckpointRow) GetWant() []byte {
+	if x != nil {
+		return x.Want
+	}
+	return nil
+}
+
+func (x *CheckpointRow) GetWhole() int64 {
+	if x != nil {
+		return x.Whole
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetWholeUs() int64 {
+	if x != nil {
+		return x.WholeUs
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetWholeEnd() int64 {
+	if x != nil {
+		return x.WholeEnd
+	}
+	return 0
+}
+
+func (x *CheckpointRow) GetDue() bool {
+	if x != nil {
+		return x.Due
+	}
+	return false
+}
+
+type Confirmation struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Sum           []byte                 `protobuf:"bytes,2,opt,name=sum,proto3" json:"sum,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Confirmation) Reset() {
+	*x = Confirmation{}
+	mi := &file_meta_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Confirmation) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Confirmation) ProtoMessage() {}
+
+func (x *Confirmation) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
+func (*Confirmation) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Confirmation) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Confirmation) GetSum() []byte {
+	if x != nil {
+		return x.Sum
+	}
+	return nil
+}
+
+// The outcome of a transaction.
 type TxRow struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	State          TxState                `protobuf:"varint,1,opt,name=state,proto3,enum=dsv.meta.v1.TxState" json:"state,omitempty"`
-	Prepare        *Prepare               `protobuf:"bytes,2,opt,name=prepare,proto3" json:"prepare,omitempty"` // kept while pending; afterwards only what an answer needs is kept below
-	Incarnation    []byte                 `protobuf:"bytes,3,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	PreparedEUs    int64                  `protobuf:"varint,4,opt,name=prepared_e_us,json=preparedEUs,proto3" json:"prepared_e_us,omitempty"`
-	PreparedOffset int64                  `protobuf:"varint,5,opt,name=prepared_offset,json=preparedOffset,proto3" json:"prepared_offset,omitempty"`
-	DecidedOffset  int64                  `protobuf:"varint,6,opt,name=decided_offset,json=decidedOffset,proto3" json:"decided_offset,omitempty"`
-	DecidedEUs     int64                  `protobuf:"varint,7,opt,name=decided_e_us,json=decidedEUs,proto3" json:"decided_e_us,omitempty"`
-	Code           string                 `protobuf:"bytes,8,opt,name=code,proto3" json:"code,omitempty"`                                   // REJECTED: dsv.Code
-	FailedOp       uint32                 `protobuf:"varint,9,opt,name=failed_op,json=failedOp,proto3" json:"failed_op,omitempty"`          // REJECTED: 1-based
-	DuplicateOf    []byte                 `protobuf:"bytes,10,opt,name=duplicate_of,json=duplicateOf,proto3" json:"duplicate_of,omitempty"` // REJECTED as duplicate: that txid
-	Results        []*OpResult            `protobuf:"bytes,11,rep,name=results,proto3" json:"results,omitempty"`                            // COMMITTED, or ABORTED as unchanged
-	AbortReason    AbortReason            `protobuf:"varint,12,opt,name=abort_reason,json=abortReason,proto3,enum=dsv.meta.v1.AbortReason" json:"abort_reason,omitempty"`
-	Namespace      string                 `protobuf:"bytes,13,opt,name=namespace,proto3" json:"namespace,omitempty"`
-	Caller         string                 `protobuf:"bytes,14,opt,name=caller,proto3" json:"caller,omitempty"`
-	IdempotencyKey string                 `protobuf:"bytes,15,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	Shapes         []*OpShape             `protobuf:"bytes,16,rep,name=shapes,proto3" json:"shapes,omitempty"` // with an idempotency key: the request's shape
+	DecidedOffset  int64                  `protobuf:"varint,2,opt,name=decided_offset,json=decidedOffset,proto3" json:"decided_offset,omitempty"`
+	Code           string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`                                  // REJECTED: dsv.Code
+	FailedOp       uint32                 `protobuf:"varint,4,opt,name=failed_op,json=failedOp,proto3" json:"failed_op,omitempty"`         // REJECTED: 1-based
+	DuplicateOf    []byte                 `protobuf:"bytes,5,opt,name=duplicate_of,json=duplicateOf,proto3" json:"duplicate_of,omitempty"` // REJECTED as duplicate: that txid
+	Results        []*OpResult            `protobuf:"bytes,6,rep,name=results,proto3" json:"results,omitempty"`                            // COMMITTED
+	Namespace      string                 `protobuf:"bytes,7,opt,name=namespace,proto3" json:"namespace,omitempty"`
+	Caller         string                 `protobuf:"bytes,8,opt,name=caller,proto3" json:"caller,omitempty"`
+	IdempotencyKey string                 `protobuf:"bytes,9,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	Shapes         []*OpShape             `protobuf:"bytes,10,rep,name=shapes,proto3" json:"shapes,omitempty"` // with an idempotency key: the request's shape
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1463,7 +2096,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1476,7 +2109,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -1486,44 +2119,9 @@ func (x *TxRow) GetState() TxState {
 	return TxState_TX_STATE_UNSPECIFIED
 }
 
-func (x *TxRow) GetPrepare() *Prepare {
-	if x != nil {
-		return x.Prepare
-	}
-	return nil
-}
-
-func (x *TxRow) GetIncarnation() []byte {
-	if x != nil {
-		return x.Incarnation
-	}
-	return nil
-}
-
-func (x *TxRow) GetPreparedEUs() int64 {
-	if x != nil {
-		return x.PreparedEUs
-	}
-	return 0
-}
-
-func (x *TxRow) GetPreparedOffset() int64 {
-	if x != nil {
-		return x.PreparedOffset
-	}
-	return 0
-}
-
 func (x *TxRow) GetDecidedOffset() int64 {
 	if x != nil {
 		return x.DecidedOffset
-	}
-	return 0
-}
-
-func (x *TxRow) GetDecidedEUs() int64 {
-	if x != nil {
-		return x.DecidedEUs
 	}
 	return 0
 }
@@ -1554,13 +2152,6 @@ func (x *TxRow) GetResults() []*OpResult {
 		return x.Results
 	}
 	return nil
-}
-
-func (x *TxRow) GetAbortReason() AbortReason {
-	if x != nil {
-		return x.AbortReason
-	}
-	return AbortReason_ABORT_REASON_UNSPECIFIED
 }
 
 func (x *TxRow) GetNamespace() string {
@@ -1604,7 +2195,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +2207,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +2220,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OpShape) GetKey() string {
@@ -1681,7 +2272,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1693,7 +2284,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1706,7 +2297,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OpResult) GetKey() string {
@@ -1761,7 +2352,7 @@ type Interval struct {
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1773,7 +2364,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1786,7 +2377,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -1808,14 +2399,15 @@ type SecretRow struct {
 	LastVersion   uint64                 `protobuf:"varint,1,opt,name=last_version,json=lastVersion,proto3" json:"last_version,omitempty"`
 	Live          bool                   `protobuf:"varint,2,opt,name=live,proto3" json:"live,omitempty"`
 	BoundaryUs    int64                  `protobuf:"varint,3,opt,name=boundary_us,json=boundaryUs,proto3" json:"boundary_us,omitempty"`          // the latest valid_from or valid_to
-	ChangedOffset int64                  `protobuf:"varint,4,opt,name=changed_offset,json=changedOffset,proto3" json:"changed_offset,omitempty"` // newest decided change of the key (also delete, repair's switch)
+	ChangedOffset int64                  `protobuf:"varint,4,opt,name=changed_offset,json=changedOffset,proto3" json:"changed_offset,omitempty"` // newest decided change of the key (also delete)
+	DestroyedTo   uint64                 `protobuf:"varint,5,opt,name=destroyed_to,json=destroyedTo,proto3" json:"destroyed_to,omitempty"`       // versions up to this one are destroyed, whatever their rows say
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1827,7 +2419,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1840,7 +2432,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -1871,6 +2463,13 @@ func (x *SecretRow) GetChangedOffset() int64 {
 	return 0
 }
 
+func (x *SecretRow) GetDestroyedTo() uint64 {
+	if x != nil {
+		return x.DestroyedTo
+	}
+	return 0
+}
+
 type VersionRow struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	ShareSet        []byte                 `protobuf:"bytes,1,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"`
@@ -1879,10 +2478,10 @@ type VersionRow struct {
 	Author          string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
 	PaddedSize      uint32                 `protobuf:"varint,5,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
 	Digests         [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`
-	Destroyed       bool                   `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"`
+	Destroyed       bool                   `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // by name
 	CommittedOffset int64                  `protobuf:"varint,8,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
 	ShareSetEUs     int64                  `protobuf:"varint,9,opt,name=share_set_e_us,json=shareSetEUs,proto3" json:"share_set_e_us,omitempty"`      // E at the COMMIT of the current share set
-	Acks            []*Ack                 `protobuf:"bytes,10,rep,name=acks,proto3" json:"acks,omitempty"`                                           // that COMMIT's, under ids current then
+	Holders         []uint32               `protobuf:"varint,10,rep,packed,name=holders,proto3" json:"holders,omitempty"`                             // ranks that had acknowledged at that COMMIT
 	CommittedAtUs   int64                  `protobuf:"varint,11,opt,name=committed_at_us,json=committedAtUs,proto3" json:"committed_at_us,omitempty"` // T at the version's own COMMIT
 	Earlier         uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                                    // intervals before the newest, each in a row of its own
 	unknownFields   protoimpl.UnknownFields
@@ -1891,7 +2490,7 @@ type VersionRow struct {
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1903,7 +2502,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1916,7 +2515,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -1982,9 +2581,9 @@ func (x *VersionRow) GetShareSetEUs() int64 {
 	return 0
 }
 
-func (x *VersionRow) GetAcks() []*Ack {
+func (x *VersionRow) GetHolders() []uint32 {
 	if x != nil {
-		return x.Acks
+		return x.Holders
 	}
 	return nil
 }
@@ -2008,37 +2607,44 @@ var File_meta_proto protoreflect.FileDescriptor
 const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"meta.proto\x12\vdsv.meta.v1\"\xa5\x03\n" +
+	"meta.proto\x12\vdsv.meta.v1\"\x93\x03\n" +
 	"\x06Record\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\rR\aversion\x120\n" +
-	"\aprepare\x18\x02 \x01(\v2\x14.dsv.meta.v1.PrepareH\x00R\aprepare\x12-\n" +
-	"\x06commit\x18\x03 \x01(\v2\x13.dsv.meta.v1.CommitH\x00R\x06commit\x12*\n" +
-	"\x05abort\x18\x04 \x01(\v2\x12.dsv.meta.v1.AbortH\x00R\x05abort\x12'\n" +
+	"\aversion\x18\x01 \x01(\rR\aversion\x12-\n" +
+	"\x06commit\x18\x03 \x01(\v2\x13.dsv.meta.v1.CommitH\x00R\x06commit\x12'\n" +
 	"\x04join\x18\x05 \x01(\v2\x11.dsv.meta.v1.JoinH\x00R\x04join\x12'\n" +
 	"\x04tick\x18\x06 \x01(\v2\x11.dsv.meta.v1.TickH\x00R\x04tick\x12-\n" +
-	"\x06config\x18\a \x01(\v2\x13.dsv.meta.v1.ConfigH\x00R\x06config\x129\n" +
-	"\n" +
-	"checkpoint\x18\b \x01(\v2\x17.dsv.meta.v1.CheckpointH\x00R\n" +
-	"checkpoint\x120\n" +
-	"\asetting\x18\t \x01(\v2\x14.dsv.meta.v1.SettingH\x00R\asettingB\x06\n" +
-	"\x04body\"\x8c\x03\n" +
+	"\x06config\x18\a \x01(\v2\x13.dsv.meta.v1.ConfigH\x00R\x06config\x120\n" +
+	"\asetting\x18\t \x01(\v2\x14.dsv.meta.v1.SettingH\x00R\asetting\x12*\n" +
+	"\x05state\x18\n" +
+	" \x01(\v2\x12.dsv.meta.v1.StateH\x00R\x05state\x12'\n" +
+	"\x04mark\x18\v \x01(\v2\x11.dsv.meta.v1.MarkH\x00R\x04mark\x120\n" +
+	"\aconfirm\x18\f \x01(\v2\x14.dsv.meta.v1.ConfirmH\x00R\aconfirmB\x06\n" +
+	"\x04body\"[\n" +
+	"\x05State\x12\x12\n" +
+	"\x04last\x18\x02 \x01(\bR\x04last\x12$\n" +
+	"\x04rows\x18\x03 \x03(\v2\x10.dsv.meta.v1.RowR\x04rows\x12\x12\n" +
+	"\x04rest\x18\x04 \x01(\fR\x04restJ\x04\b\x01\x10\x02\"\x1c\n" +
+	"\x04Mark\x12\x14\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\"c\n" +
+	"\aConfirm\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05place\x18\x02 \x01(\x03R\x05place\x12\x10\n" +
+	"\x03sum\x18\x03 \x01(\fR\x03sum\x12\x1c\n" +
+	"\tsignature\x18\x04 \x01(\fR\tsignature\"-\n" +
+	"\x03Row\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\x9e\x02\n" +
 	"\aPrepare\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\fR\x04txid\x12 \n" +
-	"\vcoordinator\x18\x02 \x01(\tR\vcoordinator\x12\x15\n" +
-	"\x06ttl_us\x18\x03 \x01(\x03R\x05ttlUs\x12\x1c\n" +
-	"\tnamespace\x18\x04 \x01(\tR\tnamespace\x12!\n" +
-	"\x03ops\x18\x05 \x03(\v2\x0f.dsv.meta.v1.OpR\x03ops\x12\x18\n" +
-	"\aholders\x18\x06 \x03(\tR\aholders\x12\f\n" +
-	"\x01k\x18\a \x01(\rR\x01k\x12\f\n" +
-	"\x01n\x18\b \x01(\rR\x01n\x12\f\n" +
-	"\x01w\x18\t \x01(\rR\x01w\x12&\n" +
-	"\x0frequested_at_us\x18\n" +
-	" \x01(\x03R\rrequestedAtUs\x12\x16\n" +
-	"\x06caller\x18\v \x01(\tR\x06caller\x12\x1d\n" +
+	"\vcoordinator\x18\x02 \x01(\tR\vcoordinator\x12\x1c\n" +
+	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12!\n" +
+	"\x03ops\x18\x04 \x03(\v2\x0f.dsv.meta.v1.OpR\x03ops\x12&\n" +
+	"\x0frequested_at_us\x18\x05 \x01(\x03R\rrequestedAtUs\x12\x16\n" +
+	"\x06caller\x18\x06 \x01(\tR\x06caller\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\f \x01(\tR\trequestId\x12'\n" +
-	"\x0fidempotency_key\x18\r \x01(\tR\x0eidempotencyKey\x12'\n" +
-	"\x0fpolicy_revision\x18\x0e \x01(\x04R\x0epolicyRevision\"\xa8\x02\n" +
+	"request_id\x18\a \x01(\tR\trequestId\x12'\n" +
+	"\x0fidempotency_key\x18\b \x01(\tR\x0eidempotencyKey\x12\x14\n" +
+	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\xa9\x02\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -2048,47 +2654,77 @@ const file_meta_proto_rawDesc = "" +
 	"\bversions\x18\x05 \x03(\x04R\bversions\x12\x18\n" +
 	"\adigests\x18\x06 \x03(\fR\adigests\x12\x1f\n" +
 	"\vpadded_size\x18\a \x01(\rR\n" +
-	"paddedSize\x12%\n" +
-	"\x0erepair_version\x18\b \x01(\x04R\rrepairVersion\x12$\n" +
-	"\x0efrom_share_set\x18\t \x01(\fR\ffromShareSetB\r\n" +
-	"\v_if_version\"8\n" +
+	"paddedSize\x12)\n" +
+	"\x05asked\x18\b \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x05asked\x12!\n" +
+	"\fkept_version\x18\t \x01(\x04R\vkeptVersionB\r\n" +
+	"\v_if_version\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\fR\astoreId\"B\n" +
-	"\x06Commit\x12\x12\n" +
-	"\x04txid\x18\x01 \x01(\fR\x04txid\x12$\n" +
-	"\x04acks\x18\x02 \x03(\v2\x10.dsv.meta.v1.AckR\x04acks\"z\n" +
-	"\x05Abort\x12\x12\n" +
-	"\x04txid\x18\x01 \x01(\fR\x04txid\x120\n" +
-	"\x06reason\x18\x02 \x01(\x0e2\x18.dsv.meta.v1.AbortReasonR\x06reason\x12+\n" +
-	"\x11unchanged_version\x18\x03 \x01(\x04R\x10unchangedVersion\"Q\n" +
+	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +
+	"\x05index\x18\x03 \x01(\rR\x05index\x12\x12\n" +
+	"\x04size\x18\x04 \x01(\rR\x04size\x12\x12\n" +
+	"\x04path\x18\x05 \x01(\fR\x04path\x12\x1c\n" +
+	"\tsignature\x18\x06 \x01(\fR\tsignature\"d\n" +
+	"\x06Commit\x12\x18\n" +
+	"\aprepare\x18\x01 \x01(\fR\aprepare\x12\x1a\n" +
+	"\bpreimage\x18\x02 \x01(\fR\bpreimage\x12$\n" +
+	"\x04acks\x18\x03 \x03(\v2\x10.dsv.meta.v1.AckR\x04acks\"\xdc\x01\n" +
 	"\x04Join\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x1a\n" +
-	"\breplaces\x18\x03 \x01(\fR\breplaces\"\x06\n" +
-	"\x04Tick\"\x8b\x01\n" +
-	"\x06Config\x12\x1d\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
+	"\bstore_id\x18\x03 \x01(\fR\astoreId\x12\x19\n" +
+	"\bmask_key\x18\x04 \x01(\fR\amaskKey\x12\x1c\n" +
+	"\tsignature\x18\x05 \x01(\fR\tsignature\x12)\n" +
+	"\x10member_signature\x18\x06 \x01(\fR\x0fmemberSignature\x12)\n" +
+	"\x10former_signature\x18\a \x01(\fR\x0fformerSignature\"\x06\n" +
+	"\x04Tick\"B\n" +
+	"\x06Config\x12\x1a\n" +
+	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x8b\x04\n" +
+	"\x0eConfigDocument\x12\x18\n" +
+	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
+	"\amembers\x18\x03 \x03(\tR\amembers\x12\x1f\n" +
+	"\vmember_keys\x18\x04 \x03(\fR\n" +
+	"memberKeys\x12\x1c\n" +
+	"\toperators\x18\x05 \x03(\fR\toperators\x12\f\n" +
+	"\x01n\x18\x06 \x01(\rR\x01n\x12\f\n" +
+	"\x01k\x18\a \x01(\rR\x01k\x12\f\n" +
+	"\x01w\x18\b \x01(\rR\x01w\x12\x1e\n" +
 	"\n" +
-	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x18\n" +
-	"\amembers\x18\x02 \x03(\tR\amembers\x12\f\n" +
-	"\x01n\x18\x03 \x01(\rR\x01n\x12\f\n" +
-	"\x01k\x18\x04 \x01(\rR\x01k\x12\f\n" +
-	"\x01w\x18\x05 \x01(\rR\x01w\x12\x1e\n" +
+	"partitions\x18\t \x01(\rR\n" +
+	"partitions\x12\x1e\n" +
 	"\n" +
-	"partitions\x18\x06 \x01(\rR\n" +
-	"partitions\"<\n" +
-	"\n" +
-	"Checkpoint\x12\x16\n" +
-	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x16\n" +
-	"\x06digest\x18\x02 \x01(\fR\x06digest\"[\n" +
+	"generation\x18\n" +
+	" \x01(\rR\n" +
+	"generation\x12*\n" +
+	"\x06places\x18\v \x03(\v2\x12.dsv.meta.v1.PlaceR\x06places\x12\x16\n" +
+	"\x06closed\x18\f \x01(\bR\x06closed\x12\x16\n" +
+	"\x06owners\x18\r \x03(\fR\x06owners\x12\x12\n" +
+	"\x04next\x18\x0e \x03(\fR\x04next\x12\x18\n" +
+	"\aremoved\x18\x0f \x03(\tR\aremoved\x122\n" +
+	"\taddresses\x18\x10 \x03(\v2\x14.dsv.meta.v1.AddressR\taddresses\x12\x16\n" +
+	"\x06stolen\x18\x11 \x03(\tR\x06stolen\x12\x14\n" +
+	"\x05level\x18\x14 \x01(\rR\x05level\x12\x1a\n" +
+	"\bsoftware\x18\x15 \x01(\tR\bsoftware\"_\n" +
+	"\aAddress\x12\x16\n" +
+	"\x06member\x18\x01 \x01(\tR\x06member\x12\x12\n" +
+	"\x04peer\x18\x02 \x01(\tR\x04peer\x12\x16\n" +
+	"\x06gossip\x18\x03 \x01(\tR\x06gossip\x12\x10\n" +
+	"\x03api\x18\x04 \x01(\tR\x03api\"-\n" +
+	"\x05Place\x12\x12\n" +
+	"\x04next\x18\x01 \x01(\x03R\x04next\x12\x10\n" +
+	"\x03sum\x18\x02 \x01(\fR\x03sum\"\x95\x01\n" +
 	"\aSetting\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x16\n" +
-	"\x06author\x18\x04 \x01(\tR\x06author\"\xce\x01\n" +
+	"\x06author\x18\x04 \x01(\tR\x06author\x12\x1a\n" +
+	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x1c\n" +
+	"\tsignature\x18\x06 \x01(\fR\tsignature\"\xe5\x01\n" +
 	"\x05Token\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
-	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\fR\x03key\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x1a\n" +
 	"\bprefixes\x18\x04 \x03(\tR\bprefixes\x12\x14\n" +
 	"\x05verbs\x18\x05 \x03(\tR\x05verbs\x12\x1d\n" +
@@ -2097,7 +2733,8 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"created_us\x18\a \x01(\x03R\tcreatedUs\x12\x1d\n" +
 	"\n" +
-	"created_by\x18\b \x01(\tR\tcreatedBy\"\x9c\x02\n" +
+	"created_by\x18\b \x01(\tR\tcreatedBy\x12\x17\n" +
+	"\alife_us\x18\t \x01(\x03R\x06lifeUs\"\x97\x02\n" +
 	"\aHeadRow\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x03R\x06offset\x12\x11\n" +
 	"\x04t_us\x18\x02 \x01(\x03R\x03tUs\x12\x11\n" +
@@ -2108,36 +2745,50 @@ const file_meta_proto_rawDesc = "" +
 	"\x06digest\x18\a \x01(\fR\x06digest\x12\x1e\n" +
 	"\n" +
 	"configured\x18\b \x01(\bR\n" +
-	"configured\x12(\n" +
-	"\x10next_deadline_us\x18\t \x01(\x03R\x0enextDeadlineUs\x12\x1d\n" +
+	"configured\x12\x1d\n" +
 	"\n" +
-	"cleared_us\x18\n" +
-	" \x01(\x03R\tclearedUs\"<\n" +
+	"cleared_us\x18\t \x01(\x03R\tclearedUs\x12#\n" +
+	"\rowners_offset\x18\n" +
+	" \x01(\x03R\fownersOffset\"^\n" +
+	"\tConfigRow\x12\x1d\n" +
+	"\n" +
+	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12\x1a\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x16\n" +
+	"\x06stolen\x18\x03 \x03(\x03R\x06stolen\"<\n" +
 	"\tStoresRow\x12/\n" +
-	"\x06stores\x18\x01 \x03(\v2\x17.dsv.meta.v1.StoreEntryR\x06stores\";\n" +
+	"\x06stores\x18\x01 \x03(\v2\x17.dsv.meta.v1.StoreEntryR\x06stores\"\x84\x01\n" +
 	"\n" +
 	"StoreEntry\x12\x12\n" +
-	"\x04node\x18\x01 \x01(\tR\x04node\x12\x19\n" +
-	"\bstore_id\x18\x02 \x01(\fR\astoreId\"\xea\x04\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
+	"\bstore_id\x18\x03 \x01(\fR\astoreId\x12\x19\n" +
+	"\bmask_key\x18\x04 \x01(\fR\amaskKey\x12\x14\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\"\x84\x02\n" +
+	"\rCheckpointRow\x12\x12\n" +
+	"\x04mark\x18\x01 \x01(\x03R\x04mark\x12\x17\n" +
+	"\amark_us\x18\x02 \x01(\x03R\x06markUs\x12\x19\n" +
+	"\bmoved_us\x18\x03 \x01(\x03R\amovedUs\x127\n" +
+	"\tconfirmed\x18\x04 \x03(\v2\x19.dsv.meta.v1.ConfirmationR\tconfirmed\x12\x12\n" +
+	"\x04want\x18\x05 \x01(\fR\x04want\x12\x14\n" +
+	"\x05whole\x18\x06 \x01(\x03R\x05whole\x12\x19\n" +
+	"\bwhole_us\x18\a \x01(\x03R\awholeUs\x12\x1b\n" +
+	"\twhole_end\x18\b \x01(\x03R\bwholeEnd\x12\x10\n" +
+	"\x03due\x18\t \x01(\bR\x03due\"4\n" +
+	"\fConfirmation\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x10\n" +
+	"\x03sum\x18\x02 \x01(\fR\x03sum\"\xec\x02\n" +
 	"\x05TxRow\x12*\n" +
-	"\x05state\x18\x01 \x01(\x0e2\x14.dsv.meta.v1.TxStateR\x05state\x12.\n" +
-	"\aprepare\x18\x02 \x01(\v2\x14.dsv.meta.v1.PrepareR\aprepare\x12 \n" +
-	"\vincarnation\x18\x03 \x01(\fR\vincarnation\x12\"\n" +
-	"\rprepared_e_us\x18\x04 \x01(\x03R\vpreparedEUs\x12'\n" +
-	"\x0fprepared_offset\x18\x05 \x01(\x03R\x0epreparedOffset\x12%\n" +
-	"\x0edecided_offset\x18\x06 \x01(\x03R\rdecidedOffset\x12 \n" +
-	"\fdecided_e_us\x18\a \x01(\x03R\n" +
-	"decidedEUs\x12\x12\n" +
-	"\x04code\x18\b \x01(\tR\x04code\x12\x1b\n" +
-	"\tfailed_op\x18\t \x01(\rR\bfailedOp\x12!\n" +
-	"\fduplicate_of\x18\n" +
-	" \x01(\fR\vduplicateOf\x12/\n" +
-	"\aresults\x18\v \x03(\v2\x15.dsv.meta.v1.OpResultR\aresults\x12;\n" +
-	"\fabort_reason\x18\f \x01(\x0e2\x18.dsv.meta.v1.AbortReasonR\vabortReason\x12\x1c\n" +
-	"\tnamespace\x18\r \x01(\tR\tnamespace\x12\x16\n" +
-	"\x06caller\x18\x0e \x01(\tR\x06caller\x12'\n" +
-	"\x0fidempotency_key\x18\x0f \x01(\tR\x0eidempotencyKey\x12,\n" +
-	"\x06shapes\x18\x10 \x03(\v2\x14.dsv.meta.v1.OpShapeR\x06shapes\"\xa5\x01\n" +
+	"\x05state\x18\x01 \x01(\x0e2\x14.dsv.meta.v1.TxStateR\x05state\x12%\n" +
+	"\x0edecided_offset\x18\x02 \x01(\x03R\rdecidedOffset\x12\x12\n" +
+	"\x04code\x18\x03 \x01(\tR\x04code\x12\x1b\n" +
+	"\tfailed_op\x18\x04 \x01(\rR\bfailedOp\x12!\n" +
+	"\fduplicate_of\x18\x05 \x01(\fR\vduplicateOf\x12/\n" +
+	"\aresults\x18\x06 \x03(\v2\x15.dsv.meta.v1.OpResultR\aresults\x12\x1c\n" +
+	"\tnamespace\x18\a \x01(\tR\tnamespace\x12\x16\n" +
+	"\x06caller\x18\b \x01(\tR\x06caller\x12'\n" +
+	"\x0fidempotency_key\x18\t \x01(\tR\x0eidempotencyKey\x12,\n" +
+	"\x06shapes\x18\n" +
+	" \x03(\v2\x14.dsv.meta.v1.OpShapeR\x06shapes\"\xa5\x01\n" +
 	"\aOpShape\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -2155,13 +2806,14 @@ const file_meta_proto_rawDesc = "" +
 	"\tunchanged\x18\x06 \x01(\bR\tunchanged\"8\n" +
 	"\bInterval\x12\x17\n" +
 	"\afrom_us\x18\x01 \x01(\x03R\x06fromUs\x12\x13\n" +
-	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\"\x8a\x01\n" +
+	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\"\xad\x01\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
 	"\vboundary_us\x18\x03 \x01(\x03R\n" +
 	"boundaryUs\x12%\n" +
-	"\x0echanged_offset\x18\x04 \x01(\x03R\rchangedOffset\"\xad\x03\n" +
+	"\x0echanged_offset\x18\x04 \x01(\x03R\rchangedOffset\x12!\n" +
+	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xa1\x03\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -2173,11 +2825,11 @@ const file_meta_proto_rawDesc = "" +
 	"\adigests\x18\x06 \x03(\fR\adigests\x12\x1c\n" +
 	"\tdestroyed\x18\a \x01(\bR\tdestroyed\x12)\n" +
 	"\x10committed_offset\x18\b \x01(\x03R\x0fcommittedOffset\x12#\n" +
-	"\x0eshare_set_e_us\x18\t \x01(\x03R\vshareSetEUs\x12$\n" +
-	"\x04acks\x18\n" +
-	" \x03(\v2\x10.dsv.meta.v1.AckR\x04acks\x12&\n" +
+	"\x0eshare_set_e_us\x18\t \x01(\x03R\vshareSetEUs\x12\x18\n" +
+	"\aholders\x18\n" +
+	" \x03(\rR\aholders\x12&\n" +
 	"\x0fcommitted_at_us\x18\v \x01(\x03R\rcommittedAtUs\x12\x18\n" +
-	"\aearlier\x18\f \x01(\rR\aearlier*u\n" +
+	"\aearlier\x18\f \x01(\rR\aearlier*s\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -2188,22 +2840,12 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"\x06DELETE\x10\x04\x12\f\n" +
 	"\bUNDELETE\x10\x05\x12\v\n" +
-	"\aDESTROY\x10\x06\x12\n" +
-	"\n" +
-	"\x06REPAIR\x10\a*d\n" +
-	"\vAbortReason\x12\x1c\n" +
-	"\x18ABORT_REASON_UNSPECIFIED\x10\x00\x12\f\n" +
-	"\bDEADLINE\x10\x01\x12\v\n" +
-	"\aREFUSED\x10\x02\x12\r\n" +
-	"\tUNCHANGED\x10\x03\x12\r\n" +
-	"\tCANCELLED\x10\x04*g\n" +
+	"\aDESTROY\x10\x06\x12\b\n" +
+	"\x04KEEP\x10\a*@\n" +
 	"\aTxState\x12\x18\n" +
-	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\v\n" +
-	"\aPENDING\x10\x01\x12\r\n" +
-	"\tCOMMITTED\x10\x02\x12\f\n" +
-	"\bREJECTED\x10\x03\x12\v\n" +
-	"\aABORTED\x10\x04\x12\v\n" +
-	"\aEXPIRED\x10\x05B-Z+github.com/dsvault/dsv/internal/meta/metapbb\x06proto3"
+	"\x14TX_STATE_UNSPECIFIED\x10\x00\x12\r\n" +
+	"\tCOMMITTED\x10\x01\x12\f\n" +
+	"\bREJECTED\x10\x02B-Z+github.com/dsvault/dsv/internal/meta/metapbb\x06proto3"
 
 var (
 	file_meta_proto_rawDescOnce sync.Once
@@ -2217,62 +2859,70 @@ func file_meta_proto_rawDescGZIP() []byte {
 	return file_meta_proto_rawDescData
 }
 
-var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
 var file_meta_proto_goTypes = []any{
-	(OpKind)(0),        // 0: dsv.meta.v1.OpKind
-	(AbortReason)(0),   // 1: dsv.meta.v1.AbortReason
-	(TxState)(0),       // 2: dsv.meta.v1.TxState
-	(*Record)(nil),     // 3: dsv.meta.v1.Record
-	(*Prepare)(nil),    // 4: dsv.meta.v1.Prepare
-	(*Op)(nil),         // 5: dsv.meta.v1.Op
-	(*Ack)(nil),        // 6: dsv.meta.v1.Ack
-	(*Commit)(nil),     // 7: dsv.meta.v1.Commit
-	(*Abort)(nil),      // 8: dsv.meta.v1.Abort
-	(*Join)(nil),       // 9: dsv.meta.v1.Join
-	(*Tick)(nil),       // 10: dsv.meta.v1.Tick
-	(*Config)(nil),     // 11: dsv.meta.v1.Config
-	(*Checkpoint)(nil), // 12: dsv.meta.v1.Checkpoint
-	(*Setting)(nil),    // 13: dsv.meta.v1.Setting
-	(*Token)(nil),      // 14: dsv.meta.v1.Token
-	(*HeadRow)(nil),    // 15: dsv.meta.v1.HeadRow
-	(*StoresRow)(nil),  // 16: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil), // 17: dsv.meta.v1.StoreEntry
-	(*TxRow)(nil),      // 18: dsv.meta.v1.TxRow
-	(*OpShape)(nil),    // 19: dsv.meta.v1.OpShape
-	(*OpResult)(nil),   // 20: dsv.meta.v1.OpResult
-	(*Interval)(nil),   // 21: dsv.meta.v1.Interval
-	(*SecretRow)(nil),  // 22: dsv.meta.v1.SecretRow
-	(*VersionRow)(nil), // 23: dsv.meta.v1.VersionRow
+	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
+	(TxState)(0),           // 1: dsv.meta.v1.TxState
+	(*Record)(nil),         // 2: dsv.meta.v1.Record
+	(*State)(nil),          // 3: dsv.meta.v1.State
+	(*Mark)(nil),           // 4: dsv.meta.v1.Mark
+	(*Confirm)(nil),        // 5: dsv.meta.v1.Confirm
+	(*Row)(nil),            // 6: dsv.meta.v1.Row
+	(*Prepare)(nil),        // 7: dsv.meta.v1.Prepare
+	(*Op)(nil),             // 8: dsv.meta.v1.Op
+	(*Ack)(nil),            // 9: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 10: dsv.meta.v1.Commit
+	(*Join)(nil),           // 11: dsv.meta.v1.Join
+	(*Tick)(nil),           // 12: dsv.meta.v1.Tick
+	(*Config)(nil),         // 13: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 14: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 15: dsv.meta.v1.Address
+	(*Place)(nil),          // 16: dsv.meta.v1.Place
+	(*Setting)(nil),        // 17: dsv.meta.v1.Setting
+	(*Token)(nil),          // 18: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 19: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 20: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 21: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 22: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 23: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 24: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 25: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 26: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 27: dsv.meta.v1.OpResult
+	(*Interval)(nil),       // 28: dsv.meta.v1.Interval
+	(*SecretRow)(nil),      // 29: dsv.meta.v1.SecretRow
+	(*VersionRow)(nil),     // 30: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	4,  // 0: dsv.meta.v1.Record.prepare:type_name -> dsv.meta.v1.Prepare
-	7,  // 1: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	8,  // 2: dsv.meta.v1.Record.abort:type_name -> dsv.meta.v1.Abort
-	9,  // 3: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	10, // 4: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	11, // 5: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	12, // 6: dsv.meta.v1.Record.checkpoint:type_name -> dsv.meta.v1.Checkpoint
-	13, // 7: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
-	5,  // 8: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	0,  // 9: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	6,  // 10: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	1,  // 11: dsv.meta.v1.Abort.reason:type_name -> dsv.meta.v1.AbortReason
-	17, // 12: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	2,  // 13: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	4,  // 14: dsv.meta.v1.TxRow.prepare:type_name -> dsv.meta.v1.Prepare
-	20, // 15: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	1,  // 16: dsv.meta.v1.TxRow.abort_reason:type_name -> dsv.meta.v1.AbortReason
-	19, // 17: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 18: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 19: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	21, // 20: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	6,  // 21: dsv.meta.v1.VersionRow.acks:type_name -> dsv.meta.v1.Ack
-	22, // [22:22] is the sub-list for method output_type
-	22, // [22:22] is the sub-list for method input_type
-	22, // [22:22] is the sub-list for extension type_name
-	22, // [22:22] is the sub-list for extension extendee
-	0,  // [0:22] is the sub-list for field type_name
+	10, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	11, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	12, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	13, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	17, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
+	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
+	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
+	6,  // 8: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
+	8,  // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	0,  // 10: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 11: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
+	9,  // 12: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	16, // 13: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	15, // 14: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	22, // 15: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	24, // 16: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 17: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	27, // 18: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	26, // 19: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 20: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 21: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	28, // 22: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	23, // [23:23] is the sub-list for method output_type
+	23, // [23:23] is the sub-list for method input_type
+	23, // [23:23] is the sub-list for extension type_name
+	23, // [23:23] is the sub-list for extension extendee
+	0,  // [0:23] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -2281,24 +2931,24 @@ func file_meta_proto_init() {
 		return
 	}
 	file_meta_proto_msgTypes[0].OneofWrappers = []any{
-		(*Record_Prepare)(nil),
 		(*Record_Commit)(nil),
-		(*Record_Abort)(nil),
 		(*Record_Join)(nil),
 		(*Record_Tick)(nil),
 		(*Record_Config)(nil),
-		(*Record_Checkpoint)(nil),
 		(*Record_Setting)(nil),
+		(*Record_State)(nil),
+		(*Record_Mark)(nil),
+		(*Record_Confirm)(nil),
 	}
-	file_meta_proto_msgTypes[2].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[16].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[6].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[24].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
-			NumEnums:      3,
-			NumMessages:   21,
+			NumEnums:      2,
+			NumMessages:   29,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

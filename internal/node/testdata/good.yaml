@@ -19,4 +19,4 @@ keepers:
     - {id: k2, address: "keeper2.example.com:8410"}
     - {id: k3, address: "keeper3.example.com:8410"}
 identity: {ca: ca.crt, cert: tls.crt, key: tls.key}
-keys: {log: log.key, gossip: gossip.key}
+keys: {log: log.key, gossip: gossip.key, member: member.key}

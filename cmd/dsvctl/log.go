@@ -1,0 +1,38 @@
+package main
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+func logCommand(a *app) *cobra.Command {
+	var newest, closing bool
+	c := signed(&cobra.Command{
+		Use:   "rebuild --dir DIR --with FILE",
+		Short: "Make the log anew from what the nodes have, after its topics were lost",
+		Long: "After the topics in Kafka were deleted, emptied or cut short, make new ones and write into them what the nodes\n" +
+			"have applied. The nodes then go on by themselves. It says which changes may be lost; if it names none, nothing is.\n" +
+			"Run it on the machine that has the directory of dsvctl init; FILE has a key of the operator.",
+		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
+		Args:    args(0, 0),
+	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
+		return setup.RebuildLog(ctx, dir, with, newest, closing, a.stdout)
+	})
+	c.Flags().BoolVar(&newest, "newest", false, "go on although some nodes do not answer, or fewer than k have the newest state: what only the others know is lost")
+	c.Flags().BoolVar(&closing, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
+	upgrade := signed(&cobra.Command{
+		Use:   "upgrade --dir DIR --with FILE",
+		Short: "Let the nodes write records that only this version and later ones understand",
+		Long: "While a cluster is upgraded node by node, the new version writes nothing that the old one does not understand. Run\n" +
+			"this once all nodes run the new version, and none has to go back: older versions cannot follow the log from then on.\n" +
+			"It refuses while a node does not understand the new records, or does not answer, and says which.",
+		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
+		Args:    args(0, 0),
+	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
+		return setup.UpgradeLog(ctx, dir, with, a.stdout)
+	})
+	return group("log", "Look after the ordered log", c, upgrade)
+}

@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+func nodesCommand(a *app) *cobra.Command {
+	return group("nodes", "Look after single nodes", nodesMayStop(a), nodesNewKey(a))
+}
+
+func nodesMayStop(a *app) *cobra.Command {
+	var wait time.Duration
+	cmd := a.remote(&cobra.Command{
+		Use: "may-stop ID", Short: "Tell whether a node can be stopped or replaced now", Args: args(1, 1),
+		Long: "Tell whether a node can be stopped, or its machine or disk replaced. Yes means that without it every secret\n" +
+			"can still be read and written: enough other nodes answer and have all their shards.\n\n" +
+			"Exit codes: 0 yes; 6 no, and the output says why.",
+		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		for end := time.Now().Add(wait); ; {
+			why, err := mustRun(cmd.Context(), c, dsv.NodeID(list[0]))
+			if again := len(why) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
+				return a.tell(list[0], why, err)
+			}
+			select {
+			case <-cmd.Context().Done():
+				return cmd.Context().Err()
+			case <-time.After(time.Second):
+			}
+		}
+	})
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to wait for a yes")
+	return cmd
+}
+
+// mustRun asks why a node may not be stopped.
+func mustRun(ctx context.Context, c *client.Client, node dsv.NodeID) ([]string, error) {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := slices.IndexFunc(s.Members, func(m dsv.MemberStatus) bool { return m.Node == node })
+	if i < 0 {
+		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("the cluster has no node %q: dsvctl status lists them", node))
+	}
+	return s.Members[i].MustRun, nil
+}
+
+func (a *app) tell(node string, why []string, err error) error {
+	if err != nil {
+		return err
+	}
+	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) {
+		if len(why) == 0 {
+			row(w, "yes")
+		} else {
+			row(w, "no: "+strings.Join(why, "; "))
+		}
+	})
+	if err == nil && len(why) > 0 {
+		return exitError(exitDegraded)
+	}
+	return err
+}
+
+func nodesNewKey(a *app) *cobra.Command {
+	return signed(&cobra.Command{
+		Use:   "new-key ID --dir DIR --with FILE",
+		Short: "Replace the key of a node whose folder or machine was stolen",
+		Long: "Make a new key for a node, and sign it with a key of the operator, which FILE holds. From then on nobody can take\n" +
+			"the node's place with the old one.",
+		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
+		Args:    args(1, 1),
+	}, "a key of the operator", func(ctx context.Context, dir, with string, list []string) error {
+		return setup.ReplaceMember(ctx, dir, dsv.NodeID(list[0]), with, a.stdout)
+	})
+}

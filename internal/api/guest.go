@@ -1,0 +1,84 @@
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+
+	"github.com/dsvault/dsv/internal/crowd"
+)
+
+// maxGuests bounds the connections on which no request of a known caller is under way. Each
+// takes 30 KB.
+const maxGuests = 2048
+
+// guest is a connection. It is one of the crowd but while a request of a known caller is under
+// way on it: nobody had to say who he is.
+type guest struct {
+	net.Conn
+	crowd *crowd.Crowd
+	from  string
+
+	mu     sync.Mutex
+	known  int // requests of known callers
+	closed bool
+}
+
+// door is a listener whose connections are guests.
+type door struct {
+	net.Listener
+	crowd *crowd.Crowd
+}
+
+func (d door) Accept() (net.Conn, error) {
+	conn, err := d.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	d.crowd.Enter(conn, from, maxGuests)
+	return &guest{Conn: conn, crowd: d.crowd, from: from}, nil
+}
+
+// enter notes that a request of a known caller has begun, and leave that it has ended.
+func (g *guest) enter() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.known++; g.known == 1 {
+		g.crowd.Leave(g.Conn)
+	}
+}
+
+func (g *guest) leave() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.known--; g.known == 0 && !g.closed {
+		g.crowd.Enter(g.Conn, g.from, maxGuests)
+	}
+}
+
+func (g *guest) Close() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.closed = true
+	g.crowd.Leave(g.Conn)
+	return g.Conn.Close()
+}
+
+type guestKey struct{}
+
+// withGuest lets a request find its connection.
+func withGuest(ctx context.Context, conn net.Conn) context.Context {
+	if c, ok := conn.(*tls.Conn); ok {
+		return context.WithValue(ctx, guestKey{}, c.NetConn())
+	}
+	return ctx // Handler, on a server of somebody else
+}
+
+// guestOf is nil on a server of somebody else.
+func guestOf(r *http.Request) *guest {
+	g, _ := r.Context().Value(guestKey{}).(*guest)
+	return g
+}

@@ -1,0 +1,68 @@
+package api
+
+import (
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"testing"
+
+	"github.com/dsvault/dsv/internal/crowd"
+)
+
+// However many callers take all they can, the next one gets some.
+func TestShare(t *testing.T) {
+	s := newShare(1024)
+	var got []int64
+	for _, caller := range []string{"a", "b", "c", "d"} {
+		n := int64(0)
+		for s.take(caller, 1) {
+			n++
+		}
+		got = append(got, n)
+	}
+	if got[0] != 512 || got[1] != 256 || got[2] != 128 || got[3] != 64 {
+		t.Errorf("they got %d", got)
+	}
+	s.give("a", 512)
+	if !s.take("d", 200) || s.take("a", 400) || s.inUse() != 256+128+64+200 {
+		t.Errorf("%d are in use: %v", s.inUse(), s.of)
+	}
+}
+
+// A connection counts among those of strangers while no known caller's request is under way on it.
+func TestGuest(t *testing.T) {
+	conn, other := net.Pipe()
+	defer other.Close()
+	var strangers crowd.Crowd
+	g := &guest{Conn: conn, crowd: &strangers}
+	counts := func(want bool, when string) {
+		t.Helper()
+		if got := strangers.Leave(conn); got != want {
+			t.Errorf("%s: %v", when, got)
+		} else if got {
+			strangers.Enter(conn, "", maxGuests)
+		}
+	}
+	strangers.Enter(conn, "", maxGuests)
+	g.enter()
+	g.enter()
+	counts(false, "two requests")
+	g.leave()
+	counts(false, "one request")
+	g.leave()
+	counts(true, "no request")
+	g.enter()
+	_ = g.Close()
+	g.leave()
+	counts(false, "closed")
+
+	conn, third := net.Pipe()
+	defer third.Close()
+	strangers.Enter(conn, "", maxGuests)
+	s := New(Config{Log: slog.New(slog.DiscardHandler), Other: map[string]func(*tls.Conn, func()){"x": func(_ *tls.Conn, known func()) {
+		counts(true, "another protocol")
+		known()
+		counts(false, "another protocol, and known")
+	}}})
+	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Conn: conn, crowd: &strangers}, nil), nil)
+}

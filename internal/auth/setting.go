@@ -1,0 +1,96 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// TokenType is the type of settings that hold a token. The value is a metapb.Token.
+const TokenType = "token"
+
+// Setting is what an administrator signs.
+type Setting = metapb.Setting
+
+// Request says what a new token is for.
+type Request struct {
+	Name     string        // for people
+	Prefixes []string      // namespaces, each with all below it; "" = all
+	Verbs    []string      // see AllVerbs, or admin alone
+	Life     time.Duration // from when the log has it; 0 = for ever
+}
+
+// Issue returns the setting that puts a new token in force once an administrator has signed
+// it. The error is KindInvalid and names the field of r.
+func Issue(t Token, r Request) (*metapb.Setting, error) {
+	switch {
+	case r.Name == "":
+		return nil, dsv.Invalid("name", "is missing: say what the token is for")
+	case len(r.Prefixes) == 0:
+		return nil, dsv.Invalid("prefixes", `is missing: name the namespaces, or "" for all`)
+	case len(r.Verbs) == 0:
+		return nil, dsv.Invalid("verbs", "is missing: name one or more of "+AllVerbs.String())
+	case r.Life != 0 && r.Life < time.Second:
+		return nil, dsv.Invalid("life", "must be at least 1s")
+	}
+	key := t.Public()
+	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
+	if _, err := FromProto(row); err != nil {
+		first := dsv.AsError(err).Faults[0]
+		return nil, dsv.Invalid(first.Name, first.Detail)
+	}
+	value, err := proto.Marshal(row)
+	return &metapb.Setting{Type: TokenType, Id: t.ID, Revision: 1, Value: value}, err
+}
+
+// Revocation is the setting that ends a token for good.
+func Revocation(id string) *metapb.Setting {
+	return &metapb.Setting{Type: TokenType, Id: id, Revision: 2}
+}
+
+// Operator is the author of settings that a key of the operator has signed. It stands above all
+// tokens, and so makes a new administrator where the last token was lost.
+const Operator = "operator"
+
+// Sign signs a setting as its author, who needs the verb admin.
+func (t Token) Sign(cluster string, s *Setting) {
+	key := t.Key()
+	defer clear(key)
+	SignAs(t.ID, key, cluster, s)
+}
+
+// SignAs signs a setting with the key of an author.
+func SignAs(author string, key ed25519.PrivateKey, cluster string, s *Setting) {
+	s.Author = author
+	s.Signature = proof.Sign(key, proof.Setting, cluster, signed(s)...)
+}
+
+// ToSend is a signed setting as the API takes it.
+func ToSend(s *metapb.Setting) dsv.Setting {
+	return dsv.Setting{Type: s.Type, ID: s.Id, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
+}
+
+// SignCommand returns the header DSV-Signature of a command to one store on one TLS connection.
+func (t Token) SignCommand(cluster string, store, connection, command []byte) string {
+	key := t.Key()
+	defer clear(key)
+	return t.ID + "." + base64.RawURLEncoding.EncodeToString(proof.Sign(key, proof.Command, cluster, store, connection, command))
+}
+
+// Signed reports whether the owner of a public key has signed a setting.
+func Signed(key []byte, cluster string, s *metapb.Setting) bool {
+	return proof.Verify(key, s.GetSignature(), proof.Setting, cluster, signed(s)...)
+}
+
+func signed(s *metapb.Setting) [][]byte {
+	sum := sha256.Sum256(s.GetValue())
+	return [][]byte{[]byte(s.GetType()), []byte(s.GetId()), binary.BigEndian.AppendUint64(nil, s.GetRevision()), []byte(s.GetAuthor()), sum[:]}
+}

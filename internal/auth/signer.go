@@ -1,0 +1,67 @@
+package auth
+
+import (
+	"crypto/ed25519"
+	"crypto/hkdf"
+	"crypto/sha256"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// Key is the Ed25519 key that follows from the token's secret by HKDF-SHA256
+// (RFC 5869). The log has its public half.
+func (t Token) Key() ed25519.PrivateKey {
+	seed, err := hkdf.Key(sha256.New, t.Secret.Reveal(), nil, "dsv token key/1", ed25519.SeedSize)
+	if err != nil {
+		panic(err) // only for a length that HKDF cannot give
+	}
+	defer clear(seed)
+	return ed25519.NewKeyFromSeed(seed)
+}
+
+// Public is the public half of Key.
+func (t Token) Public() (p [ed25519.PublicKeySize]byte) {
+	k := t.Key()
+	defer clear(k)
+	copy(p[:], k.Public().(ed25519.PublicKey))
+	return p
+}
+
+// maxStatements is how many stores one Signer remembers. One more empties the memory.
+const maxStatements = 1024
+
+// Signer speaks for a caller to the stores of other nodes, which never see the caller's
+// token: it signs one statement for each store, which is of no use at any other.
+type Signer struct {
+	ID string // the token's
+
+	cluster string
+	public  [ed25519.PublicKeySize]byte
+	key     ed25519.PrivateKey
+	mu      sync.Mutex
+	made    map[dsv.StoreID][]byte
+}
+
+// NewSigner makes the signer of a token. It does not keep the secret.
+func NewSigner(cluster string, t Token) *Signer {
+	s := &Signer{ID: t.ID, cluster: cluster, key: t.Key(), made: map[dsv.StoreID][]byte{}}
+	copy(s.public[:], s.key.Public().(ed25519.PublicKey))
+	return s
+}
+
+// Statement returns the statement for one store. The caller must not change it.
+func (s *Signer) Statement(store dsv.StoreID) []byte {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.made[store]
+	if b == nil {
+		if len(s.made) >= maxStatements {
+			clear(s.made)
+		}
+		b = proof.Sign(s.key, proof.Caller, s.cluster, []byte(s.ID), store[:])
+		s.made[store] = b
+	}
+	return b
+}

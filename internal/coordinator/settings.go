@@ -1,0 +1,89 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// settingWait is how long PutSetting waits for members that answer and have not applied the
+// setting.
+const settingWait = 2 * time.Second
+
+// PutSetting passes on a setting that its author has signed. Every node judges the signature
+// where the setting stands in the log. The answer comes when all members that can be reached have
+// applied it, and names the others: there a revoked token still counts.
+func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.SettingApplied, error) {
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	set := &metapb.Setting{Type: q.Type, Id: q.ID, Revision: q.Revision, Value: q.Value, Author: q.Author, Signature: q.Signature}
+	revision, err := c.rep.PutSetting(ctx, set)
+	if dsv.KindOf(err) == dsv.KindNotFound { // or another node has made it a moment ago
+		if err = c.waitEnd(ctx, commitlog.Control); err == nil {
+			revision, err = c.rep.PutSetting(ctx, set)
+		}
+	}
+	if err != nil {
+		return dsv.SettingApplied{}, withOp(err, q.Type, "")
+	}
+	ctx, stop := context.WithTimeout(ctx, settingWait)
+	defer stop()
+	out := dsv.SettingApplied{Missing: []dsv.NodeID{}}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range c.rep.Members() {
+		if m == c.rep.Node() {
+			continue
+		}
+		wg.Go(func() {
+			if !c.hasSettings(ctx, m, revision) {
+				mu.Lock()
+				out.Missing = append(out.Missing, m)
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	slices.Sort(out.Missing)
+	return out, nil
+}
+
+// hasSettings waits until a member has a revision of the settings. It returns false if the member
+// cannot be reached or ctx ends.
+func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
+	for {
+		info, err := c.peers.Info(ctx, m)
+		if err != nil || info.SettingsStopped || info.Settings >= revision {
+			return err == nil && !info.SettingsStopped
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(5 * time.Millisecond):
+		}
+	}
+}
+
+// ListTokens lists every token without its text, by id.
+func (c *Coordinator) ListTokens(_ context.Context, s *Session) ([]dsv.Token, error) {
+	if err := s.Caller.AllowObserve(); err != nil {
+		return nil, err
+	}
+	out := []dsv.Token{}
+	err := c.rep.View(func(tx store.Txn) error {
+		list, err := replica.Tokens(tx)
+		for _, t := range list {
+			out = append(out, auth.Describe(t))
+		}
+		return err
+	})
+	return out, err
+}

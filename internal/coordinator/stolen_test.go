@@ -1,0 +1,86 @@
+package coordinator_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// Machines are stolen one after the other. Status counts the secrets that need a new value, and a list
+// names them. The shards of a successor are those of the one before it.
+func TestStolenMachines(t *testing.T) {
+	bubble(t, core.Options{Nodes: 8, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		look := func(when string, read, near string, names ...string) {
+			t.Helper()
+			s, err := n.Coord.Status(ctx, n.Session())
+			c.Must(err)
+			var want []string
+			if read != "" {
+				want = append(want, "treat "+read+" secrets of app as read")
+			}
+			if near != "" {
+				want = append(want, "thieves have 1 shards of "+near+" secrets of app")
+			}
+			if !slices.EqualFunc(s.Warnings, want, strings.HasPrefix) {
+				t.Errorf("%s: %q, want %q", when, s.Warnings, want)
+			}
+			list, err := n.Coord.List(ctx, n.Session(), core.Path("app", "A").NS, dsv.ListOptions{Limit: 10, Deleted: true})
+			c.Must(err)
+			var got []string
+			for _, name := range list.Names {
+				if name.Stolen {
+					got = append(got, name.Key)
+				}
+			}
+			if !slices.Equal(got, names) {
+				t.Errorf("%s: %q need a new value, want %q", when, got, names)
+			}
+		}
+		stolen := func(old, heir int) {
+			t.Helper()
+			next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
+			c.Must(err)
+			c.Nodes[old].Stop()
+			next = next.Rob(c.Nodes[old].ID)
+			c.Enforce(next, commitlog.Control, 0)
+			c.Eventually(time.Minute, func() error {
+				for _, n := range c.Nodes {
+					if n.Rep != nil && slices.Contains(next.Members, n.ID) && (n.Rep.Config().Epoch < c.Config().Epoch || !n.Rep.Whole()) {
+						return errors.New(string(n.ID) + " lacks shards")
+					}
+				}
+				return nil
+			})
+		}
+		for _, key := range []string{"A", "B", "C", "D"} {
+			put(t, n, key, "old")
+		}
+		look("before", "", "")
+		stolen(3, 4)
+		look("one was stolen", "", "4", "A", "B", "C", "D")
+		put(t, n, "A", "new")
+		_, err := send(n, dsv.OpDestroy, n.Session(), request{Path: path("B"), All: true})
+		c.Must(err)
+		look("one has a new value, and one is destroyed", "", "2", "C", "D")
+		stolen(4, 5)
+		look("its successor was stolen", "", "3", "A", "C", "D")
+		stolen(2, 6)
+		look("another one was stolen", "3", "", "A", "C", "D")
+		put(t, n, "D", "new")
+		put(t, n, "E", "new")
+		look("two have new values", "2", "", "A", "C")
+		put(t, n, "A", "newest")
+		put(t, n, "C", "new")
+		look("all have new values", "", "")
+		look("all still have", "", "")
+		stolen(1, 7)
+		look("a third one was stolen", "", "4", "A", "C", "D", "E")
+	})
+}

@@ -1,0 +1,156 @@
+package dotenv
+
+import (
+	"bytes"
+	"regexp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+)
+
+// Beside other text a secret has only characters that mean something to no program. Else who
+// may write that one secret could change the rest: a host, another parameter, a command.
+var fitsText = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// urlencode() takes other secrets too. It stands for a whole part of a URL that programs decode:
+// a user, a password, a parameter or, in http, a piece of the path.
+var (
+	inURL = regexp.MustCompile(`^(?i:` + // with a NUL for it, and an x for other secrets and variables
+		`[a-z][a-z0-9+.-]*://(\x00(:[^/?#@]*)?|[^/?#:]*:\x00)@[^/?#@(]*([/?#].*)?|` +
+		`[a-z][a-z0-9+.-]*://[^?#]+\?([^#]*&)?[^&=#]+=\x00([&#].*)?|` +
+		`https?://[^/?#]+/([^?#]*/)?\x00([/?#].*)?)$`)
+	upward = regexp.MustCompile(`(^|[/\\])\.+([/\\]|$)`) // no escape hides that in a path
+
+	// expanded is a variable in any form that some program fills in, in any quotes.
+	expanded = regexp.MustCompile(`\$(?:\{((\w+)[\w.-]*)[^${}]*\}?|(\w+))`)
+)
+
+// A value that is longer than maxURL is no URL.
+const maxURL = 64 << 10
+
+func (f *File) fitsURL(secret, value []byte, at span) bool {
+	if len(secret) == 0 || !utf8.Valid(secret) || upward.Match(secret) || len(value) > maxURL {
+		return false
+	}
+	shape := expanded.ReplaceAllString(f.base(value[:at.from]), "x") + "\x00" + expanded.ReplaceAllString(string(value[at.to:]), "x")
+	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL.MatchString(shape)
+}
+
+// base is text with the value of the variable that it begins with, as in ${API_URL}/x, if one line sets it.
+func (f *File) base(text []byte) string {
+	m := expanded.FindSubmatch(text)
+	if m == nil || !bytes.HasPrefix(text, m[0]) {
+		return string(text)
+	}
+	lines := f.names[string(m[1])+string(m[3])]
+	if len(lines) != 1 || f.items[lines[0]].value.to-f.items[lines[0]].value.from > maxURL {
+		return string(text)
+	}
+	first, _ := f.items[lines[0]].fill(f.text, func(int) []byte { return []byte{'x'} })
+	return string(first.value) + string(text[len(m[0]):])
+}
+
+// beside has a fault for each line with a secret, by itself or in a variable, that does not fit
+// beside the other text there.
+func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) {
+	type use struct {
+		item  int
+		whole bool // the variable is all of the value
+		first int  // where the text begins that goes on with the variable's value; 0 if more stands before it
+	}
+	uses := map[string][]use{} // by variable
+	odd := map[string]Ref{}    // by name: a secret in its value that fits beside no text
+	misfits := map[int]Ref{}   // by item
+	var next []string
+	spread := func(name string, r Ref) {
+		if _, known := odd[name]; !known {
+			odd[name] = r
+			next = append(next, name)
+		}
+	}
+	for i := range f.items {
+		it := &f.items[i]
+		if it.alone || it.literal {
+			continue
+		}
+		read, at := it.fill(f.text, func(int) []byte { return []byte{'x'} })
+		for n, r := range it.refs {
+			v, _ := lookup(r)
+			plain := fitsText.Match(v.Reveal())
+			if fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n]); !fits && len(it.parts) > 1 {
+				misfits[i] = r
+			}
+			if !plain {
+				spread(it.name, r)
+			}
+		}
+		for _, m := range expanded.FindAllSubmatchIndex(read.value, -1) {
+			u := use{item: i, whole: m[1]-m[0] == len(read.value)}
+			if m[0] == 0 {
+				u.first = m[1]
+			}
+			for n := 2; n < len(m); n += 2 {
+				if m[n] >= 0 {
+					name := string(read.value[m[n]:m[n+1]])
+					uses[name] = append(uses[name], u)
+				}
+			}
+		}
+	}
+	for len(next) > 0 {
+		r := odd[next[0]]
+		for _, u := range uses[next[0]] {
+			if _, known := misfits[u.item]; !u.whole && !known && !(u.first > 0 && f.goesOn(next[0], u.item, u.first, lookup)) {
+				misfits[u.item] = r
+			}
+			spread(f.items[u.item].name, r)
+		}
+		next = next[1:]
+	}
+	for i, r := range misfits {
+		v, _ := lookup(r)
+		faults = append(faults, invalid(f.items[i].line, f.items[i].name, r.misfit(f.items[i].name, v.Reveal())))
+	}
+	return byLine(faults)
+}
+
+// goesOn reports an item that is the URL in the variable name, with more text behind it from a place
+// on, like "${DATABASE_URL}?schema=a", if each urlencode() in that URL fits there, too.
+func (f *File) goesOn(name string, item, from int, lookup func(Ref) (dsv.Secret, bool)) bool {
+	lines := f.names[name]
+	if len(lines) != 1 || len(f.items[lines[0]].refs) == 0 {
+		return false
+	}
+	x := func(int) []byte { return []byte{'x'} }
+	url, at := f.items[lines[0]].fill(f.text, x)
+	more, _ := f.items[item].fill(f.text, x)
+	value := append(url.value, more.value[from:]...)
+	for n, r := range f.items[lines[0]].refs {
+		if v, _ := lookup(r); !fitsText.Match(v.Reveal()) && !(r.Encoded && f.fitsURL(v.Reveal(), value, at[n])) {
+			return false
+		}
+	}
+	return true
+}
+
+// encoded is in a value that somebody has made ready for a URL.
+var encoded = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
+
+func (r Ref) misfit(name string, value []byte) string {
+	text := "has other text beside " + r.String()
+	again := r
+	again.Encoded = true
+	const fits = ", which may then have only letters, digits and . _ - and begin with no . or -: "
+	switch {
+	case r.Encoded:
+		text += ", which stands only for a whole user, password or parameter of a URL, or between two / of an http path, and never holds a part like ..: "
+	case bytes.Contains(value, []byte("://")):
+		text += fits + "it is a URL, so write that into the file, with a secret for its password alone; or "
+	case encoded.Match(value):
+		text += fits + "for a user, password or parameter of a URL write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like in it; else "
+	default:
+		text += fits + "for a user, password or parameter of a URL write " + again.String() + "; else "
+	}
+	return text + "store the whole value as one secret, and write " + name + "=secret(" + name + ")"
+}

@@ -1,0 +1,70 @@
+package dotenv
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+var (
+	comment   = regexp.MustCompile(`#[^\r\n]*`)
+	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@-]+\)`)
+	word      = regexp.MustCompile(`[\pL\pN]`)
+	inherited = regexp.MustCompile(`^([A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
+)
+
+// Plain lists, with their lines, what can still be read in the file: each value that has text
+// of its own beside references and variables, and each comment. Which of that is secret is for a
+// person to say.
+func (f *File) Plain() []string {
+	var out []string
+	tell := func(what string, line int) { out = append(out, fmt.Sprintf("%s (line %d)", what, line)) }
+	at, commented, last := 0, "", -1
+	comments := func(to int) {
+		for _, c := range comment.FindAllIndex(f.text[at:to], -1) {
+			if text := reference.ReplaceAll(f.text[at+c[0]:at+c[1]], nil); !word.Match(text) {
+				continue
+			}
+			switch line := 1 + bytes.Count(f.text[:at+c[0]], []byte{'\n'}); {
+			case last < 0:
+				commented, last = strconv.Itoa(line), line
+			case line == last+1:
+				commented, last = strings.TrimSuffix(commented, "-"+strconv.Itoa(last))+"-"+strconv.Itoa(line), line
+			default:
+				commented, last = commented+", "+strconv.Itoa(line), line
+			}
+		}
+	}
+	for i := range f.items {
+		it := &f.items[i]
+		comments(it.all.from)
+		at = it.outer.to
+		switch {
+		case it.alone:
+			at = it.all.from
+			if !inherited.MatchString(it.name) { // a word that somebody left there, or a part of a value
+				tell("a word", it.line)
+			}
+		case f.ownText(it):
+			tell(it.name, it.line)
+		}
+	}
+	comments(len(f.text))
+	if last > 0 {
+		out = append(out, "comments (line "+commented+")")
+	}
+	return out
+}
+
+// ownText reports text in a value beside references and variables, or in ${NAME:-text}.
+func (f *File) ownText(it *item) bool {
+	own, _ := it.fill(f.text, func(int) []byte { return nil })
+	clear(own.value)
+	size := len(own.value)
+	for _, m := range f.variables(it) {
+		size -= len(m[0]) - len(m[3])
+	}
+	return size > 0
+}

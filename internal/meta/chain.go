@@ -1,0 +1,52 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Chain finds the CONFIGs that count in the control topic of one log. A log that was made anew begins with
+// those of the logs before. Others may have put some among them that the operator has signed and that never
+// counted. So all that can follow each other are kept, until one makes this log.
+type Chain struct {
+	ClusterID  string
+	Generation int // of the log
+	ends       []chainEnd
+}
+
+type chainEnd struct {
+	now Config
+	all []*metapb.Config // up to now, the first one first
+}
+
+// Add takes the next CONFIG of the topic, and reports whether it can count.
+func (c *Chain) Add(pb *metapb.Config) (bool, error) {
+	if c.ends == nil {
+		c.ends = []chainEnd{{}}
+	}
+	for _, e := range c.ends {
+		next, void := Accept(e.now, pb)
+		switch {
+		case next.ClusterID != c.ClusterID || next.Generation > c.Generation:
+		case void == VoidTooOld:
+			return false, next.TooOld()
+		case void == "" && !slices.ContainsFunc(c.ends, func(e chainEnd) bool { return e.now.Sum == next.Sum }):
+			if next.Generation == c.Generation {
+				c.ends = nil
+			}
+			c.ends = append(c.ends, chainEnd{next, append(slices.Clip(e.all), pb)})
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// Now returns the newest CONFIG, the zero Config before one, and all up to it.
+func (c *Chain) Now() (Config, []*metapb.Config) {
+	if c.ends == nil {
+		return Config{}, nil
+	}
+	e := c.ends[len(c.ends)-1]
+	return e.now, e.all
+}

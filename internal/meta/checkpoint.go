@@ -1,0 +1,162 @@
+package meta
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/binary"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// A checkpoint is the state of a partition as of a MARK, written into the log behind it. Members
+// that have this state on their disks confirm its sum. When enough of them agree, one writes the
+// pieces. Once all are there, nobody needs the records before the MARK.
+
+// RowsSum is the SHA-256 of the rows in a piece of a state: of each the key and the value, each behind
+// its length in 4 bytes.
+func RowsSum(piece *metapb.State) []byte {
+	h := sha256.New()
+	var size [4]byte
+	for _, r := range piece.GetRows() {
+		for _, b := range [][]byte{r.GetKey(), r.GetValue()} {
+			binary.BigEndian.PutUint32(size[:], uint32(len(b)))
+			_, _ = h.Write(size[:])
+			_, _ = h.Write(b)
+		}
+	}
+	return h.Sum(nil)
+}
+
+// ChainSum is the sum of a piece with such rows, and of all pieces behind it: rest is the sum of the
+// next one, nil for the last. So who knows that of the first can judge each piece as it comes.
+func ChainSum(rows, rest []byte) []byte {
+	sum := sha256.Sum256(append(bytes.Clone(rows), rest...))
+	return sum[:]
+}
+
+// NextPiece returns the sum of the piece behind this one, nil if it is the last. ok is false if this is
+// not the piece with the sum want.
+func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
+	if len(want) == 0 || !bytes.Equal(ChainSum(RowsSum(piece), piece.GetRest()), want) {
+		return want, false
+	}
+	return piece.GetRest(), true
+}
+
+// NewConfirm returns the CONFIRM of a member for its state as of the MARK at a place.
+func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, place int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
+	r := &metapb.Confirm{Node: string(node), Place: place, Sum: sum}
+	r.Signature = proof.Sign(member, proof.Confirm, cluster, confirmFields(p, r)...)
+	return r
+}
+
+func confirmFields(p dsv.Partition, r *metapb.Confirm) [][]byte {
+	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), binary.BigEndian.AppendUint64(nil, uint64(r.GetPlace())), r.GetSum()}
+}
+
+// Confirmed reports whether a member has signed a CONFIRM.
+func (c Config) Confirmed(p dsv.Partition, r *metapb.Confirm) bool {
+	i := slices.Index(c.Members, dsv.NodeID(r.GetNode()))
+	return i >= 0 && len(r.GetSum()) == sha256.Size && proof.Verify(c.MemberKeys[i], r.GetSignature(), proof.Confirm, c.ClusterID, confirmFields(p, r)...)
+}
+
+// ReadCheckpoint returns the checkpoints of a partition, nil if there are none.
+func ReadCheckpoint(tx store.Txn, p dsv.Partition) (*metapb.CheckpointRow, error) {
+	row := new(metapb.CheckpointRow)
+	if b, err := get(tx, checkpointKey(p), row); err != nil || b == nil {
+		return nil, err
+	}
+	return row, nil
+}
+
+func (m *machine) checkpoint() (row *metapb.CheckpointRow, old []byte, err error) {
+	row = new(metapb.CheckpointRow)
+	old, err = get(m.tx, checkpointKey(m.p), row)
+	return row, old, err
+}
+
+// mark applies a MARK. It names the one before, so of two nodes that ask at the same time one succeeds.
+func (m *machine) mark(r *metapb.Mark) error {
+	row, old, err := m.checkpoint()
+	if err != nil {
+		return err
+	}
+	if old == nil {
+		row.Mark, row.Whole = -1, -1
+	}
+	if r.GetAfter() != row.GetMark() {
+		return m.void(VoidNumber)
+	}
+	row.Mark, row.MarkUs, row.MovedUs = m.in.Offset, m.head.GetLastAppendUs(), m.head.GetLastAppendUs()
+	row.Confirmed, row.Want = nil, nil
+	return m.put(checkpointKey(m.p), old, row)
+}
+
+// confirm applies a CONFIRM. Enough owners of the partition agree when k do, so one at least is honest, and
+// when any k of them include one that has the state on its disk.
+func (m *machine) confirm(r *metapb.Confirm) error {
+	row, old, err := m.checkpoint()
+	if err != nil {
+		return err
+	}
+	c, err := m.config()
+	if err != nil {
+		return err
+	}
+	before := func(o *metapb.Confirmation) bool { return o.GetNode() == r.GetNode() }
+	switch {
+	case old == nil || r.GetPlace() != row.GetMark() || slices.ContainsFunc(row.GetConfirmed(), before):
+		return m.void(VoidNumber)
+	case !c.Confirmed(m.p, r):
+		return m.void(VoidSignature)
+	case len(row.GetWant()) > 0 || row.GetWhole() == row.GetMark():
+		return nil // it comes late
+	case !slices.Contains(c.Owners[m.p], dsv.NodeID(r.GetNode())):
+		return nil // it counts only for who begins with the state
+	}
+	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
+	row.MovedUs = m.head.GetLastAppendUs()
+	agree := 0
+	for _, o := range row.GetConfirmed() {
+		if bytes.Equal(o.GetSum(), r.GetSum()) {
+			agree++
+		}
+	}
+	if agree >= max(c.Q.K, c.Q.N-c.Q.K+1) {
+		row.Want, row.Confirmed = r.GetSum(), nil
+	}
+	return m.put(checkpointKey(m.p), old, row)
+}
+
+// state applies a piece of a state: the next one of the checkpoint, or one that a log made anew begins
+// with, which says nothing here.
+func (m *machine) state(piece *metapb.State) error {
+	row, old, err := m.checkpoint()
+	if err != nil || len(row.GetWant()) == 0 {
+		return err
+	}
+	rest, ok := NextPiece(piece, row.GetWant())
+	if !ok {
+		return nil
+	}
+	row.Want, row.MovedUs = rest, m.head.GetLastAppendUs()
+	if len(rest) == 0 {
+		row.Whole, row.WholeUs, row.WholeEnd, row.Due = row.GetMark(), row.GetMarkUs(), m.in.Offset, false
+	}
+	return m.put(checkpointKey(m.p), old, row)
+}
+
+// renewCheckpoint has the members make another checkpoint, since others have confirmed the newest one.
+func (m *machine) renewCheckpoint() error {
+	row, old, err := m.checkpoint()
+	if err != nil || old == nil {
+		return err
+	}
+	row.Due, row.Confirmed, row.Want, row.MovedUs = true, nil, nil, 0
+	return m.put(checkpointKey(m.p), old, row)
+}

@@ -1,0 +1,108 @@
+package meta
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// chainOf links pieces and returns the sum of the first.
+func chainOf(pieces ...*metapb.State) (sum []byte) {
+	for i := len(pieces) - 1; i >= 0; i-- {
+		pieces[i].Rest = sum
+		sum = ChainSum(RowsSum(pieces[i]), sum)
+	}
+	return sum
+}
+
+func piece(key string) *metapb.State {
+	return &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("v")}}}
+}
+
+func TestCheckpoint(t *testing.T) {
+	w := newWorld(t)
+	at := func() (row *metapb.CheckpointRow) {
+		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
+		return row
+	}
+	confirm := func(node dsv.NodeID, place int64, sum []byte) *metapb.Confirm {
+		return NewConfirm(w.cfg.ClusterID, w.p, node, place, sum, keyOf(string(node)))
+	}
+	do := func(body any, void string) {
+		t.Helper()
+		if eff := w.do(body); eff.Void != void {
+			t.Errorf("%T is void for %q, want %q", body, eff.Void, void)
+		}
+	}
+	do(&metapb.Mark{After: 3}, VoidNumber)
+	do(&metapb.Mark{After: -1}, "")
+	mark := w.off
+	do(&metapb.Mark{After: -1}, VoidNumber) // of another node at the same time
+	a, b := piece("a"), piece("b")
+	sum, lie := chainOf(a, b), chainOf(piece("forged"))
+	do(confirm("n1", mark, lie), "")
+	do(confirm("n2", mark, sum), "")
+	do(confirm("n2", mark, sum), VoidNumber)
+	do(confirm("n3", mark-1, sum), VoidNumber)
+	forged := confirm("n3", mark, lie)
+	forged.Sum = sum
+	do(forged, VoidSignature)
+	do(confirm("n3", mark, sum), "")
+	do(a, "")
+	if row := at(); len(row.Want) > 0 || len(row.Confirmed) != 3 {
+		t.Fatalf("two of three agree: %v", row)
+	}
+	do(confirm("n4", mark, sum), "")
+	for _, p := range []*metapb.State{b, piece("a"), piece("forged"), a, a} {
+		do(p, "")
+	}
+	if at().Whole >= 0 {
+		t.Fatal("it is whole without its last piece")
+	}
+	w.pass(7)
+	do(b, "")
+	if row := at(); row.Whole != mark || row.WholeUs != w.now-7 || row.WholeEnd != w.off || len(row.Want) > 0 {
+		t.Errorf("it is whole: %v", row)
+	}
+	do(confirm("n5", mark, sum), "") // late
+	do(&metapb.Mark{After: mark}, "")
+	if row := at(); row.Whole != mark || row.Mark != w.off {
+		t.Errorf("another one begins: %v", row)
+	}
+	next := w.cfg
+	next.MemberKeys = append([][]byte{publicOf("stranger")}, next.MemberKeys[1:]...)
+	do(must(next.Sign(keyOf("operator-1"), w.cfg))(t), "")
+	if row := at(); !row.Due {
+		t.Errorf("other members, and it counts: %v", row)
+	}
+}
+
+// Who owns no shards of a partition does not count: the others alone may be left to say what the state is.
+func TestOwnersConfirm(t *testing.T) {
+	w := newWorld(t)
+	next := w.cfg
+	for _, id := range []dsv.NodeID{"x1", "x2"} {
+		next = next.Add(id, publicOf(string(id)))
+	}
+	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
+	w.do(&metapb.Mark{After: -1})
+	mark, sum := w.off, chainOf(piece("a"))
+	confirmed := func(nodes ...dsv.NodeID) bool {
+		for _, n := range nodes {
+			if eff := w.do(NewConfirm(next.ClusterID, w.p, n, mark, sum, keyOf(string(n)))); eff.Void != "" {
+				t.Errorf("the CONFIRM of %s is void: %s", n, eff.Void)
+			}
+		}
+		var row *metapb.CheckpointRow
+		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
+		return len(row.Want) > 0
+	}
+	if confirmed("x1", "x2", "n1", "n2") {
+		t.Error("two owners are enough")
+	}
+	if !confirmed("n3") {
+		t.Error("three owners are not enough")
+	}
+}

@@ -1,0 +1,107 @@
+package meta
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// An operator's tool changes the members in two steps. Appoint makes others the heirs of who leaves.
+// Once they have their shards, Retire gives them its place.
+
+// Add returns c with one more member, which owns nothing.
+func (c Config) Add(id dsv.NodeID, key []byte) Config {
+	i, _ := slices.BinarySearch(c.Members, id)
+	c.Members, c.MemberKeys = slices.Insert(slices.Clone(c.Members), i, id), slices.Insert(slices.Clone(c.MemberKeys), i, key)
+	return c
+}
+
+// Appoint returns c with heirs of a member, and of how many partitions each is one. With only, that one
+// inherits everything, else those who have the least.
+func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
+	if !slices.Contains(c.Members, old) {
+		return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s is no member of the cluster", old))
+	}
+	next, heirs = c, map[dsv.NodeID]int{}
+	if next.Next = cloneTable(c.Next); c.Next == nil {
+		next.Next = cloneTable(c.Owners)
+	}
+	load := map[dsv.NodeID]int{}
+	for _, owners := range next.Next {
+		for _, m := range owners {
+			load[m]++
+		}
+	}
+	for p, owners := range next.Owners {
+		rank := slices.Index(owners, old)
+		if rank < 0 {
+			continue
+		}
+		if next.Next[p][rank] == old {
+			free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool {
+				return next.Rank(dsv.Partition(p), m) >= 0 || only != "" && m != only
+			})
+			if len(free) == 0 {
+				return c, nil, dsv.Invalid("ID", fmt.Sprintf("nobody can take the place of %s: each secret has %d shards, every one at another member. Use dsvctl member replace, or add a member first", old, c.Q.N))
+			}
+			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int { return cmp.Or(load[a]-load[b], cmp.Compare(a, b)) })
+			next.Next[p][rank] = heir
+			load[heir]++
+		}
+		heirs[next.Next[p][rank]]++
+	}
+	if len(heirs) == 0 && c.Next == nil {
+		next.Next = nil
+	}
+	return next, heirs, nil
+}
+
+// Retire returns c without a member, in whose place its heirs are.
+func (c Config) Retire(old dsv.NodeID) Config {
+	c.Owners, c.Next = cloneTable(c.Owners), cloneTable(c.Next)
+	moves := false
+	for p, owners := range c.Owners {
+		if r := slices.Index(owners, old); r >= 0 {
+			owners[r] = c.Next[p][r]
+		}
+		if c.Next == nil {
+			continue
+		}
+		if r := slices.Index(c.Next[p], old); r >= 0 { // it was an heir itself
+			c.Next[p][r] = owners[r]
+		}
+		moves = moves || !slices.Equal(owners, c.Next[p])
+	}
+	if !moves {
+		c.Next = nil
+	}
+	i := slices.Index(c.Members, old)
+	c.Members, c.MemberKeys = slices.Delete(slices.Clone(c.Members), i, i+1), slices.Delete(slices.Clone(c.MemberKeys), i, i+1)
+	c.Addresses = slices.DeleteFunc(slices.Clone(c.Addresses), func(a Address) bool { return a.Member == old })
+	c.Removed = append(slices.Clone(c.Removed), old)
+	slices.Sort(c.Removed)
+	return c
+}
+
+// Rob is Retire for a member whose machine was stolen.
+func (c Config) Rob(old dsv.NodeID) Config {
+	c = c.Retire(old)
+	c.Stolen = append(slices.Clone(c.Stolen), old)
+	slices.Sort(c.Stolen)
+	return c
+}
+
+// SameMembers reports whether two CONFIGs have the same members, who own and inherit the same.
+func (c Config) SameMembers(d Config) bool {
+	equal := func(a, b [][]dsv.NodeID) bool { return slices.EqualFunc(a, b, slices.Equal[[]dsv.NodeID]) }
+	return slices.Equal(c.Members, d.Members) && equal(c.Owners, d.Owners) && equal(c.Next, d.Next)
+}
+
+func cloneTable(table [][]dsv.NodeID) (out [][]dsv.NodeID) {
+	for _, owners := range table {
+		out = append(out, slices.Clone(owners))
+	}
+	return out
+}

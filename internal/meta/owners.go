@@ -1,0 +1,160 @@
+package meta
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// Owners stand in a table that an operator signs. Who owns a rank of a partition keeps it until he
+// leaves the cluster, and never comes back under that name. So no member ever has two ranks in a
+// partition, and with them two shards of one version.
+
+// spread returns the owners of a new cluster: each member has as many partitions as any other.
+func (c Config) spread() [][]dsv.NodeID {
+	out := make([][]dsv.NodeID, min(c.Partitions, maxPartitions))
+	for p := range out {
+		for r := range min(c.Q.N, len(c.Members)) {
+			out[p] = append(out[p], c.Members[(p+r)%len(c.Members)])
+		}
+	}
+	return out
+}
+
+// Rank returns the rank of a member in a partition, whether it owns it or is to take it over; -1 if
+// it has none.
+func (c Config) Rank(p dsv.Partition, m dsv.NodeID) int {
+	r := slices.Index(c.Owners[p], m)
+	if r < 0 && c.Next != nil {
+		r = slices.Index(c.Next[p], m)
+	}
+	return r
+}
+
+// Heirs returns who is to take over the ranks of a partition from their owners, by rank; "" where
+// nobody is.
+func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {
+	out := make([]dsv.NodeID, len(c.Owners[p]))
+	if c.Next != nil {
+		for r, m := range c.Next[p] {
+			if m != c.Owners[p][r] {
+				out[r] = m
+			}
+		}
+	}
+	return out
+}
+
+// Work returns of how many partitions a member holds the shards, and of how many it is an heir.
+func (c Config) Work(m dsv.NodeID) (owns, inherits int) {
+	for p, owners := range c.Owners {
+		switch {
+		case slices.Contains(owners, m):
+			owns++
+		case c.Next != nil && slices.Contains(c.Next[p], m):
+			inherits++
+		}
+	}
+	return owns, inherits
+}
+
+// Fewest returns how many owners of a partition are among these members, for the partition that has
+// the fewest.
+func (c Config) Fewest(of []dsv.NodeID) int {
+	least := c.Q.N
+	for _, owners := range c.Owners {
+		n := 0
+		for _, m := range owners {
+			if slices.Contains(of, m) {
+				n++
+			}
+		}
+		least = min(least, n)
+	}
+	return least
+}
+
+func (c Config) checkOwners() error {
+	if len(c.Owners) != c.Partitions || c.Next != nil && len(c.Next) != c.Partitions {
+		return dsv.Invalid("owners", "must be there for each partition")
+	}
+	for p, owners := range c.Owners {
+		if len(owners) != c.Q.N || c.Next != nil && len(c.Next[p]) != c.Q.N {
+			return dsv.Invalid("owners", "must be n")
+		}
+		all := slices.Clone(owners)
+		for _, m := range c.Heirs(dsv.Partition(p)) {
+			if m != "" {
+				all = append(all, m)
+			}
+		}
+		slices.Sort(all)
+		if len(slices.Compact(all)) != len(all) {
+			return dsv.Invalid("owners", "must have one rank each")
+		}
+	}
+	member := func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) }
+	if slices.ContainsFunc(c.Removed, member) || len(c.Removed) > maxRemoved {
+		return dsv.Invalid("removed", "must be 1000 at most, and no members")
+	}
+	if slices.ContainsFunc(c.Stolen, func(m dsv.NodeID) bool { return !slices.Contains(c.Removed, m) }) {
+		return dsv.Invalid("stolen", "must be removed")
+	}
+	for i, a := range c.Addresses {
+		if !member(a.Member) || i > 0 && c.Addresses[i-1].Member >= a.Member {
+			return dsv.Invalid("addresses", "must be of members, sorted, each once")
+		}
+	}
+	return nil
+}
+
+// keepsRanks reports whether all that have a rank in before keep it, or are removed for good. Who is
+// removed was stolen then or never.
+func (c Config) keepsRanks(before Config) bool {
+	removed := slices.Clone(before.Removed)
+	for _, m := range before.Members {
+		if !slices.Contains(c.Members, m) {
+			removed = append(removed, m)
+		}
+	}
+	slices.Sort(removed)
+	stolen := slices.DeleteFunc(slices.Clone(c.Stolen), func(m dsv.NodeID) bool { return !slices.Contains(before.Removed, m) })
+	if !slices.Equal(removed, c.Removed) || !slices.Equal(stolen, before.Stolen) {
+		return false
+	}
+	for p := range dsv.Partition(c.Partitions) {
+		for _, m := range c.Members {
+			if r := before.Rank(p, m); r >= 0 && r != c.Rank(p, m) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// encodeOwners writes a table with the place of each owner in Members.
+func (c Config) encodeOwners(table [][]dsv.NodeID) (out [][]byte) {
+	for _, owners := range table {
+		row := make([]byte, len(owners))
+		for r, m := range owners {
+			row[r] = byte(slices.Index(c.Members, m))
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+func (c Config) decodeOwners(table [][]byte) (out [][]dsv.NodeID, err error) {
+	for _, row := range table {
+		owners := make([]dsv.NodeID, len(row))
+		for r, at := range row {
+			if int(at) >= len(c.Members) {
+				return nil, fmt.Errorf("%w: an owner is no member", ErrRecord)
+			}
+			owners[r] = c.Members[at]
+		}
+		out = append(out, owners)
+	}
+	return out, nil
+}

@@ -1,0 +1,178 @@
+package meta
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/dsvault/dsv"
+)
+
+// nextOf gives each member a key, and signs c as the CONFIG behind before.
+func nextOf(t *testing.T, c *Config, before Config) string {
+	t.Helper()
+	c.MemberKeys = nil
+	for _, m := range c.Members {
+		c.MemberKeys = append(c.MemberKeys, publicOf(string(m)))
+	}
+	got, void := Accept(before, must(c.Sign(keyOf("operator-1"), before))(t))
+	if void == "" {
+		*c = got
+	}
+	return void
+}
+
+func seven(t *testing.T) Config {
+	t.Helper()
+	c := Config{Cluster: "test", Members: []dsv.NodeID{"a", "b", "c", "d", "e", "f", "g"}, Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 14}
+	first(&c)
+	return c
+}
+
+func TestANewClusterSharesTheWork(t *testing.T) {
+	c := seven(t)
+	for _, m := range c.Members {
+		owned, first := 0, 0
+		for _, owners := range c.Owners {
+			if slices.Contains(owners, m) {
+				owned++
+			}
+			if owners[0] == m {
+				first++
+			}
+		}
+		if owned != 10 || first != 2 {
+			t.Errorf("%s owns %d of 14 partitions, and is the first of %d", m, owned, first)
+		}
+	}
+}
+
+// A spare takes the place of an owner, who leaves.
+func TestWhoOwnsARankKeepsIt(t *testing.T) {
+	one := seven(t)
+	leave := func(c *Config, who dsv.NodeID) {
+		c.Members = slices.DeleteFunc(slices.Clone(c.Members), func(m dsv.NodeID) bool { return m == who })
+		c.Removed = append(slices.Clone(c.Removed), who)
+	}
+	give := func(table [][]dsv.NodeID, from, to dsv.NodeID) {
+		for _, owners := range table {
+			if r := slices.Index(owners, from); r >= 0 {
+				owners[r] = to
+			}
+		}
+	}
+	for name, x := range map[string]struct {
+		void string
+		edit func(*Config)
+	}{
+		"two ranks change hands": {VoidRank, func(c *Config) { c.Owners[0][0], c.Owners[0][1] = c.Owners[0][1], c.Owners[0][0] }},
+		"an owner loses a rank":  {VoidRank, func(c *Config) { c.Owners[0][0] = "g" }},
+		"an owner has two":       {VoidMalformed, func(c *Config) { c.Owners[0][0] = "b" }},
+		"an owner gets another":  {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[0][0] = "b" }},
+		"an heir has two":        {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[0][0], c.Next[0][1] = "g", "g" }},
+		"no member":              {VoidMalformed, func(c *Config) { c.Owners[0][0] = "z" }},
+		"a row less":             {VoidMalformed, func(c *Config) { c.Owners = c.Owners[1:] }},
+		"a short row":            {VoidMalformed, func(c *Config) { c.Owners[3] = c.Owners[3][:4] }},
+		"a short next row":       {VoidMalformed, func(c *Config) { c.Next = cloneTable(c.Owners); c.Next[3] = c.Next[3][:4] }},
+		"an owner is gone":       {VoidMalformed, func(c *Config) { leave(c, "a") }},
+		"removed and forgotten": {VoidRank, func(c *Config) {
+			leave(c, "a")
+			c.Members, c.Removed = append(c.Members, "h"), nil
+			give(c.Owners, "a", "h")
+		}},
+		"removed and there": {VoidMalformed, func(c *Config) { c.Removed = []dsv.NodeID{"g"} }},
+		"stolen and there":  {VoidMalformed, func(c *Config) { c.Stolen = []dsv.NodeID{"g"} }},
+		"a new member takes its place": {"", func(c *Config) {
+			leave(c, "a")
+			c.Members = append(c.Members, "h")
+			give(c.Owners, "a", "h")
+		}},
+	} {
+		two := one
+		two.Owners = cloneTable(one.Owners)
+		x.edit(&two)
+		if void := nextOf(t, &two, one); void != x.void {
+			t.Errorf("%s: void %q, want %q", name, void, x.void)
+		}
+		if x.void != "" {
+			continue
+		}
+		back := two
+		back.Members, back.Removed = append([]dsv.NodeID{"a"}, two.Members...), nil
+		if void := nextOf(t, &back, two); void != VoidRank {
+			t.Errorf("who was removed comes back: void %q", void)
+		}
+		late := two
+		late.Stolen = []dsv.NodeID{"a"}
+		if void := nextOf(t, &late, two); void != VoidRank {
+			t.Errorf("who was removed before is stolen: void %q", void)
+		}
+	}
+}
+
+// However an operator's tool goes wrong, no member ever has two ranks in a partition.
+func TestNoTablesGiveAMemberTwoRanks(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 2))
+	conf, accepted := seven(t), 0
+	had := map[string]int{}
+	for i := range 1000 {
+		next := conf
+		next.Owners, next.Next = cloneTable(conf.Owners), cloneTable(conf.Next)
+		if next.Next == nil && rnd.IntN(2) == 0 {
+			next.Next = cloneTable(conf.Owners)
+		}
+		if rnd.IntN(2) == 0 { // somebody comes
+			next.Members = append(slices.Clone(next.Members), dsv.NodeID(fmt.Sprintf("x%04d", i)))
+		}
+		if len(next.Members) > 5 && rnd.IntN(3) > 0 { // somebody leaves, and others take his places
+			gone := next.Members[rnd.IntN(len(next.Members))]
+			next.Members = slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool { return m == gone })
+			if rnd.IntN(10) > 0 {
+				next.Removed = append(slices.Clone(next.Removed), gone)
+				slices.Sort(next.Removed)
+			}
+			for p, owners := range next.Owners {
+				r := slices.Index(owners, gone)
+				if r < 0 {
+					continue
+				}
+				free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool { return next.Rank(dsv.Partition(p), m) >= 0 })
+				if next.Next != nil && next.Next[p][r] != gone {
+					owners[r] = next.Next[p][r]
+				} else if len(free) > 0 {
+					owners[r] = free[rnd.IntN(len(free))]
+				}
+				if next.Next != nil {
+					next.Next[p][r] = owners[r]
+				}
+			}
+		}
+		if rnd.IntN(5) == 0 {
+			table := next.Owners
+			if next.Next != nil {
+				table = next.Next
+			}
+			table[rnd.IntN(14)][rnd.IntN(5)] = next.Members[rnd.IntN(len(next.Members))]
+		}
+		if nextOf(t, &next, conf) != "" {
+			continue
+		}
+		conf, accepted = next, accepted+1
+		for p := range dsv.Partition(14) {
+			for _, m := range conf.Members {
+				r, key := conf.Rank(p, m), fmt.Sprintf("%d %s", p, m)
+				if r < 0 {
+					continue
+				}
+				if old, ok := had[key]; ok && old != r {
+					t.Fatalf("after %d tables %s has rank %d in partition %d, and had %d", i, m, r, p, old)
+				}
+				had[key] = r
+			}
+		}
+	}
+	if accepted < 100 || len(conf.Removed) < 10 {
+		t.Errorf("only %d tables counted, %d left", accepted, len(conf.Removed))
+	}
+}

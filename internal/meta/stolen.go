@@ -1,0 +1,99 @@
+package meta
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Who steals a member's machine has the shards of its rank, of all versions until then. Who takes over
+// that rank has the same shards, so a second theft there tells nothing more about these versions.
+
+// thefts has for each rank the place of the newest theft in a partition, 0 before one. It is nil before
+// the first.
+type thefts []int64
+
+func theftsOf(tx store.Txn, p dsv.Partition) (thefts, error) {
+	row := new(metapb.ConfigRow)
+	_, err := get(tx, configKey(p), row)
+	return row.GetStolen(), err
+}
+
+// stolenBy returns the thefts once now follows before.
+func (m *machine) stolenBy(before, now Config) (thefts, error) {
+	t, err := theftsOf(m.tx, m.p)
+	if err != nil || before.Epoch == 0 || int(m.p) >= now.Partitions {
+		return t, err
+	}
+	for _, s := range now.Stolen {
+		if r := before.Rank(m.p, s); r >= 0 { // it was a member until now
+			if t == nil {
+				t = make(thefts, now.Q.N)
+			}
+			t[r] = m.in.Offset
+		}
+	}
+	return t, nil
+}
+
+// of returns how many different shards of the last version of a secret thieves have, 0 if it is destroyed.
+func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.SecretRow) (n int, err error) {
+	if t == nil || s.GetLastVersion() <= s.GetDestroyedTo() {
+		return 0, nil
+	}
+	v := new(metapb.VersionRow)
+	if _, err := get(tx, versionKey(p, path, s.GetLastVersion()), v); err != nil || v.GetDestroyed() {
+		return 0, err
+	}
+	for _, place := range t {
+		if v.GetCommittedOffset() < place {
+			n++
+		}
+	}
+	return n, nil
+}
+
+// Exposed counts the secrets of a namespace of which thieves have many shards.
+type Exposed struct {
+	NS   dsv.Namespace
+	Near int // they have k-1 shards of the last version
+	Read int // they have k or more
+}
+
+// ListExposed returns the namespaces of a partition that have such secrets, and the place of the newest
+// theft. Once there are none, only another theft makes some: it does not look again if that place is clean.
+func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, theft int64, err error) {
+	t, err := theftsOf(tx, p)
+	if err != nil || t == nil {
+		return nil, 0, err
+	}
+	if theft = slices.Max(t); theft == clean {
+		return nil, theft, nil
+	}
+	err = scan(tx, rowKey(p, kindSecret, 0), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+		row := new(metapb.SecretRow)
+		if err := unmarshal(it, row); err != nil {
+			return false, err
+		}
+		path, ok := pathOf(it.Key[prefixLen:])
+		if !ok {
+			return false, corrupt(it.Key, "not a secret")
+		}
+		n, err := t.of(tx, p, path, row)
+		if err != nil || n < k-1 {
+			return true, err
+		}
+		if len(out) == 0 || out[len(out)-1].NS != path.NS {
+			out = append(out, Exposed{NS: path.NS})
+		}
+		if last := &out[len(out)-1]; n < k {
+			last.Near++
+		} else {
+			last.Read++
+		}
+		return true, nil
+	})
+	return out, theft, err
+}

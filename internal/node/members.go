@@ -1,0 +1,46 @@
+package node
+
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// members are those of the newest CONFIG that this node has applied. Before one is known they are
+// those of the configuration file, which has addresses to begin with.
+func (n *Node) members() []Member {
+	if now := n.inForce.Load(); now != nil {
+		return *now
+	}
+	return n.cfg.Members
+}
+
+// setMembers takes the members of a CONFIG. The addresses in the file go before those in CONFIG: a
+// machine may have moved.
+func (n *Node) setMembers(c meta.Config) {
+	var now []Member
+	for _, id := range c.Members {
+		m := Member{ID: id}
+		if i := slices.IndexFunc(c.Addresses, func(a meta.Address) bool { return a.Member == id }); i >= 0 {
+			m.Peer, m.Gossip, m.API = c.Addresses[i].Peer, c.Addresses[i].Gossip, c.Addresses[i].API
+		}
+		if i := slices.IndexFunc(n.cfg.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
+			m = n.cfg.Members[i]
+		}
+		if m.Peer != "" { // else it left long ago, and this node is reading an old CONFIG
+			now = append(now, m)
+		}
+	}
+	n.inForce.Store(&now)
+	n.pool.SetMembers(addresses(now, func(m Member) string { return m.Peer }))
+	n.gossip.SetMembers(addresses(now, func(m Member) string { return m.Gossip }))
+}
+
+func addresses(members []Member, of func(Member) string) map[dsv.NodeID]string {
+	out := map[dsv.NodeID]string{}
+	for _, m := range members {
+		out[m.ID] = of(m)
+	}
+	return out
+}

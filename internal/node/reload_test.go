@@ -1,0 +1,37 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"github.com/dsvault/dsv"
+)
+
+// At a hangup a node looks at its configuration file: at the faults that its next start would
+// meet, and at the keepers, which status compares with those in force.
+func TestReloadReadsTheConfiguration(t *testing.T) {
+	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, fault := cfg, error(nil)
+	key := dsv.SecretOf(make([]byte, 32))
+	n, err := New(cfg, World{Insecure: true, Memory: &Memory{}, LogKey: key, GossipKey: key, MemberKey: key, Config: func() (Config, error) { return file, fault }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file.Keepers.Keepers = slices.Clone(cfg.Keepers.Keepers)
+	file.Keepers.Keepers[0].Addr = "new.example.com:8410"
+	if err := n.Reload(); err != nil || !n.staleKeepers() {
+		t.Errorf("other keepers in the file: %v, stale %v", err, n.staleKeepers())
+	}
+	file = cfg
+	if err := n.Reload(); err != nil || n.staleKeepers() {
+		t.Errorf("the same keepers again: %v, stale %v", err, n.staleKeepers())
+	}
+	fault = errors.New("line 7: no such key")
+	if err := n.Reload(); !errors.Is(err, fault) {
+		t.Errorf("a fault in the file: %v", err)
+	}
+}

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// Whenever a new log appears, no two of five nodes restart for it within the same second.
+func TestNodesTakeTurns(t *testing.T) {
+	members := []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}
+	for ms := range 5000 {
+		now := time.UnixMilli(1_800_000_000_000 + int64(ms))
+		var at []time.Duration
+		for _, m := range members {
+			n := &Node{cfg: Config{Members: members}}
+			n.cfg.Node.ID = m.ID
+			at = append(at, n.turn(now))
+		}
+		slices.Sort(at)
+		for i, d := range at {
+			if d <= 0 || d > lookForLog || i > 0 && d-at[i-1] < time.Second {
+				t.Fatalf("%d ms: the nodes look after %v", ms, at)
+			}
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package peer
+
+import (
+	"context"
+	"crypto/tls"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Stores proves to other nodes which store this node has, and judges what they prove. So who
+// only has a node's configuration folder, with its certificate and keys, can connect to nobody.
+// *replica.Replica is one.
+type Stores interface {
+	// Prove signs binding, which belongs to one connection, with the keys of the store.
+	Prove(binding []byte) []*wire.StoreProof
+	// Admit returns the store of a node that has proved to be the one in force.
+	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (dsv.StoreID, error)
+}
+
+// trusting believes every hello.
+type trusting struct{}
+
+func (trusting) Prove([]byte) []*wire.StoreProof { return nil }
+
+func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) (id dsv.StoreID, err error) {
+	return id, nil
+}
+
+// stores returns errSealed while this node has no open store.
+func (p *Pool) stores() (Stores, error) {
+	if p.cfg.Stores == nil {
+		return trusting{}, nil
+	}
+	if s := p.cfg.Stores(); s != nil {
+		return s, nil
+	}
+	return nil, errSealed
+}
+
+// admitFor is how long a node waits at the door: its JOIN, or that of this node, may be on its way.
+const admitFor = time.Second
+
+func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {
+	for end := time.Now().Add(admitFor); ; {
+		stores, err := p.stores()
+		if err == nil {
+			id, err = stores.Admit(node, binding, proofs)
+		}
+		if err == nil || ctx.Err() != nil || !time.Now().Before(end) {
+			return id, err
+		}
+		p.pause(10 * time.Millisecond)
+	}
+}
+
+// bindingOf returns 32 bytes that both ends of a connection know, and that no other connection
+// has; none without TLS.
+func bindingOf(tc *tls.Conn) ([]byte, error) {
+	cs := tc.ConnectionState()
+	return cs.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
+}
+
+// Store returns the store that a connected node has proved.
+func (p *Pool) Store(n dsv.NodeID) (dsv.StoreID, bool) {
+	if r := p.remote(n); r != nil {
+		if m := r.cur.Load(); m != nil {
+			return m.store, true
+		}
+	}
+	return dsv.StoreID{}, false
+}

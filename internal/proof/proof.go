@@ -1,0 +1,54 @@
+// Package proof has the signatures of DSV: who signs what, over which bytes.
+//
+// All are Ed25519 over "dsv/LABEL/1", a zero byte, and then the cluster id and each field
+// behind its length in 4 bytes, big endian. So a signature counts for one label, one cluster
+// and one list of fields only. The cluster id is signed as the text that stands in
+// configurations; numbers have 8 bytes, big endian, unless a label says otherwise.
+//
+// The standard library verifies each signature alone. Batch verifiers disagree with it, and
+// with each other, about signatures that are crafted for it; nodes that judge one log must not.
+package proof
+
+import (
+	"crypto/ed25519"
+	"encoding/binary"
+)
+
+// Label says what a signature is for.
+type Label string
+
+// The labels, each with who signs and the fields behind the cluster id.
+const (
+	Config  Label = "config"  // an operator's key: SHA-256 of the CONFIG before (empty for the first), this CONFIG
+	Join    Label = "join"    // the member's key and the new store's: partition (2 bytes), node, number, store id, mask key
+	Confirm Label = "confirm" // the member's key: partition (2 bytes), place of the MARK, sum of the state there
+	Hello   Label = "hello"   // the store's key, before its JOIN the member's: 32 bytes of the TLS connection's exporter
+	Stage   Label = "stage"   // the store's key: size and root of the tree of acknowledgements
+	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value
+	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
+	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
+)
+
+// Sign signs fields of a cluster.
+func Sign(key ed25519.PrivateKey, l Label, cluster string, fields ...[]byte) []byte {
+	return ed25519.Sign(key, message(l, cluster, fields))
+}
+
+// Verify reports whether the owner of a public key signed these fields. A key or signature of
+// a wrong length is no error, it just does not count.
+func Verify(key, signature []byte, l Label, cluster string, fields ...[]byte) bool {
+	return len(key) == ed25519.PublicKeySize && ed25519.Verify(key, message(l, cluster, fields), signature)
+}
+
+func message(l Label, cluster string, fields [][]byte) []byte {
+	size := len("dsv//1") + len(l) + 1 + 4 + len(cluster)
+	for _, f := range fields {
+		size += 4 + len(f)
+	}
+	b := append(append(append(make([]byte, 0, size), "dsv/"...), l...), "/1\x00"...)
+	b = append(binary.BigEndian.AppendUint32(b, uint32(len(cluster))), cluster...)
+	for _, f := range fields {
+		b = append(binary.BigEndian.AppendUint32(b, uint32(len(f))), f...)
+	}
+	return b
+}

@@ -1,0 +1,272 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	// pageBytes is how many bytes one helper sends for a page, beside one shard.
+	pageBytes = 1 << 20
+	// maxChoices bounds the choices of helpers for one page.
+	maxChoices = 64
+)
+
+// job is a lost shard that is made again.
+type job struct {
+	hole  replica.Hole
+	v     meta.Version
+	lacks []int   // ranks that are not asked again now: most have lost theirs, too
+	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
+	later bool    // a helper could not tell, or refused: it is worth another try soon
+}
+
+// remake makes shards of this node again, and returns how many.
+func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) {
+	ctx, cancel := context.WithTimeout(ctx, remakeFor)
+	defer cancel()
+	jobs, err := r.jobs(holes)
+	if err != nil {
+		r.cfg.Logger.Error("lost shards could not be looked up", "err", err)
+		return 0
+	}
+	for len(jobs) > 0 {
+		of, err := r.rep.Holders(jobs[0].v.Path.NS)
+		if err != nil {
+			return made
+		}
+		n, size := 0, 0 // how many go into one question: they have the same holders
+		for _, j := range jobs {
+			holders, err := r.rep.Holders(j.v.Path.NS)
+			if err != nil || size > pageBytes || !slices.Equal(holders, of) {
+				break
+			}
+			n, size = n+1, size+shard.EncodedSize(j.v.PaddedSize, r.rep.Quorum().K)
+		}
+		made += r.remakeGroup(ctx, of, jobs[:n])
+		jobs = jobs[n:]
+	}
+	return made
+}
+
+// jobs looks up the versions of holes in one partition. A hole without a version is of one that
+// was destroyed just now.
+func (r *Repairer) jobs(holes []replica.Hole) (jobs []*job, err error) {
+	err = r.rep.View(func(tx store.Txn) error {
+		for _, h := range holes {
+			v, ok, err := meta.LookupVersion(tx, h.Set.Tx.Partition, h.Path, h.Version)
+			if err != nil {
+				return err
+			}
+			if ok && !v.Destroyed {
+				jobs = append(jobs, &job{hole: h, v: v})
+			}
+		}
+		return nil
+	})
+	return jobs, err
+}
+
+// remakeGroup tries one choice of helpers after the other, until all shards are made again.
+func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
+	own, err := r.rep.Rank(jobs[0].v.Path.NS)
+	if err != nil {
+		return 0
+	}
+	var others, doubted []int
+	for rank, h := range holders {
+		if rank == own || !r.cfg.Peers.Reachable(h) {
+			continue
+		}
+		if _, ok := r.doubted.Load(h); ok {
+			doubted = append(doubted, rank)
+		} else {
+			others = append(others, rank)
+		}
+	}
+	others = append(others, doubted...)
+	all := len(others) == len(holders)-1
+	var failed []*job
+	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
+		choice := jobs[0].helpers(others, r.rep.Quorum().K)
+		if choice == nil || tries == maxChoices {
+			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // its turn did not come
+			failed, jobs = append(failed, jobs[0]), jobs[1:]
+			continue
+		}
+		tries++
+		var now, rest []*job
+		for _, j := range jobs {
+			if slices.Equal(j.helpers(others, r.rep.Quorum().K), choice) {
+				now = append(now, j)
+			} else {
+				rest = append(rest, j)
+			}
+		}
+		left := r.try(ctx, holders, own, choice, now)
+		made += len(now) - len(left)
+		jobs = append(rest, left...)
+	}
+	jobs = append(jobs, failed...)
+	r.stats.done.Add(int64(made))
+	r.stats.failed.Add(int64(len(jobs)))
+	if !all || ctx.Err() != nil {
+		return made
+	}
+	var lost []replica.Hole
+	for _, j := range jobs {
+		if !j.later {
+			lost = append(lost, j.hole)
+		}
+	}
+	if len(lost) > 0 {
+		for _, h := range lost {
+			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day. "+
+				"If nobody can read that version, destroy it", "secret", h.Path, "version", h.Version)
+		}
+		if err := r.rep.PutOff(ctx, unfixable, lost...); err != nil {
+			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
+		}
+	}
+	return made
+}
+
+// helpers returns the next k to ask, nil if there are none. Those without a part to give are left
+// out. The first choices differ by one helper each, so a single one that lies does not spoil all of
+// them, and blame finds it. Behind them comes every choice.
+func (j *job) helpers(others []int, k int) []int {
+	others = slices.DeleteFunc(slices.Clone(others), func(rank int) bool { return slices.Contains(j.lacks, rank) })
+	n := len(j.wrong)
+	switch {
+	case len(others) < k, len(others) == k && n > 0:
+		return nil
+	case n < len(others):
+		return slices.Concat(others[n:], others[:n])[:k]
+	}
+	n -= len(others)
+	for choice := range choices(others, k) {
+		if n == 0 {
+			return choice
+		}
+		n--
+	}
+	return nil
+}
+
+// choices yields every k of ranks.
+func choices(ranks []int, k int) iter.Seq[[]int] {
+	return func(yield func([]int) bool) {
+		var pick func(chosen, rest []int) bool
+		pick = func(chosen, rest []int) bool {
+			if len(chosen) == k {
+				return yield(slices.Clone(chosen))
+			}
+			for i := 0; i+k-len(chosen) <= len(rest); i++ {
+				if !pick(append(chosen, rest[i]), rest[i+1:]) {
+					return false
+				}
+			}
+			return true
+		}
+		pick(make([]int, 0, k), ranks)
+	}
+}
+
+// try makes shards again with one choice of helpers, and returns what is left.
+func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
+	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
+	for _, rank := range choice {
+		q.Stores[rank] = r.rep.StoreOf(jobs[0].v.ShareSet.Tx.Partition, holders[rank])
+	}
+	for _, j := range jobs {
+		q.Lost = append(q.Lost, replica.Lost{Path: j.v.Path, Version: j.v.Number})
+	}
+	h, err := shard.NewHelpers(r.rep.Quorum(), own, q.Stores)
+	if err != nil {
+		return jobs
+	}
+	answers, refused := make([][]replica.Part, len(choice)), make([]bool, len(choice))
+	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
+	defer cancel()
+	var wg sync.WaitGroup
+	for i, rank := range choice {
+		wg.Go(func() {
+			var err error
+			if answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q); err != nil {
+				r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
+				answers[i] = make([]replica.Part, len(jobs)) // nothing is known of its shards
+				_, refused[i] = errors.AsType[*dsv.Error](err)
+			}
+			if err == nil || refused[i] {
+				r.doubted.Delete(holders[rank])
+			} else {
+				r.doubted.Store(holders[rank], nil)
+			}
+		})
+	}
+	wg.Wait()
+	var remade []replica.Remade
+	for i, j := range jobs {
+		parts, lacks := map[int][]byte{}, len(j.lacks)
+		for at, rank := range choice {
+			switch p := answers[at][i]; {
+			case refused[at]: // maybe for another one of the choice, whose store it does not know
+				j.later = true
+			case p.State == replica.ShardGood:
+				parts[rank] = p.Bytes
+			case p.State == replica.ShardNotAsked:
+				j.later, j.lacks = true, append(j.lacks, rank)
+			default:
+				j.lacks = append(j.lacks, rank)
+			}
+		}
+		if len(parts) == len(choice) {
+			b, err := h.Remake(j.v.ShareSet, j.v.PaddedSize, j.v.Digests[own], parts)
+			if err == nil {
+				defer clear(b)
+				r.blame(holders, choice, j)
+				remade = append(remade, replica.Remade{Version: j.v, Shard: b})
+				continue
+			}
+		}
+		if len(j.lacks) == lacks {
+			j.wrong = append(j.wrong, choice)
+		}
+		left = append(left, j)
+	}
+	if len(remade) == 0 {
+		return left
+	}
+	if err := r.rep.Refill(ctx, remade); err != nil {
+		r.cfg.Logger.Warn("shards that were made again could not be stored", "err", err)
+		for _, j := range jobs {
+			j.later, j.lacks = true, append(j.lacks, choice...)
+		}
+		return jobs
+	}
+	return left
+}
+
+// blame names the helpers that were in every choice that failed and are not in the one that
+// worked. Others come first from then on: each wrong part can take as long as no answer.
+func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
+	if len(j.wrong) == 0 || j.later {
+		return
+	}
+	for _, rank := range j.wrong[0] {
+		always := !slices.ContainsFunc(j.wrong, func(c []int) bool { return !slices.Contains(c, rank) })
+		if always && !slices.Contains(worked, rank) {
+			r.doubted.Store(holders[rank], nil)
+			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[rank], "path", j.v.Path, "version", j.v.Number)
+		}
+	}
+}

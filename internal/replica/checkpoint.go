@@ -1,0 +1,251 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Members keep the log short. One asks for a checkpoint with a MARK. Each confirms the sum of its state
+// as of there, and who has asked writes the pieces into the log (see package meta). Once that is as old
+// as records have to be, they delete what stands before the MARK, and make the next one.
+
+const (
+	// trimEvery is the longest pause between two looks at the partitions.
+	trimEvery = time.Minute
+	// worthIt is how many new records a checkpoint is made for.
+	worthIt = 100
+	// markAgain is after how much time without progress a checkpoint is given up: who was to write it is away.
+	markAgain = 5 * time.Minute
+	// pieceRest is how much longer than the work for a piece the pause behind it is.
+	pieceRest = 4
+)
+
+// trimLoop trims the log, and makes one checkpoint at a time.
+func (r *Replica) trimLoop(ctx context.Context) {
+	if r.cfg.KeepLog == 0 {
+		return
+	}
+	for wait := time.Second; ; wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		marked := false
+		for _, p := range r.parts {
+			if !p.complete.Load() || !r.joined(p.id) || p.diverged.Load() != nil || r.Stuck() != nil || r.cfg.Log.Silent(p.id) {
+				continue
+			}
+			row, err := r.checkpoint(p.id)
+			if err == nil {
+				err = r.trim(ctx, p, row)
+			}
+			if err == nil && !marked && r.markDue(p, row) {
+				marked = true
+				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: &metapb.Mark{After: lastMark(row)}}}, nil)
+			}
+			if err != nil && ctx.Err() == nil {
+				r.cfg.Logger.Warn("the log could not be trimmed; this node tries again", "partition", p.id, "err", err)
+			}
+		}
+	}
+}
+
+func (r *Replica) checkpoint(p dsv.Partition) (row *metapb.CheckpointRow, err error) {
+	err = r.View(func(tx store.Txn) error {
+		row, err = meta.ReadCheckpoint(tx, p)
+		return err
+	})
+	return row, err
+}
+
+func lastMark(row *metapb.CheckpointRow) int64 {
+	if row == nil {
+		return -1
+	}
+	return row.GetMark()
+}
+
+// old reports whether an append time is as long ago as records have to stay.
+func (r *Replica) old(us int64) bool { return time.Since(time.UnixMicro(us)) >= r.cfg.KeepLog }
+
+// trim deletes the records before the newest whole checkpoint once that is old.
+func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow) error {
+	ctx, cancel := context.WithTimeout(ctx, trimFor)
+	defer cancel()
+	begin, err := r.cfg.Log.Begin(ctx, p.id)
+	if err != nil {
+		return err
+	}
+	if row.GetWhole() <= begin || row.GetDue() || !r.old(row.GetWholeUs()) {
+		return nil
+	}
+	err = r.cfg.Log.Trim(ctx, p.id, row.GetWhole())
+	if err == nil {
+		r.mayNotTrim.Store(nil)
+	}
+	if !errors.Is(err, commitlog.ErrRefused) {
+		return err
+	}
+	if reason := err.Error(); r.mayNotTrim.Swap(&reason) == nil {
+		r.cfg.Logger.Warn("the log grows, for this node may not delete old records", "err", err)
+	}
+	return nil
+}
+
+// trimFor bounds one request to delete records.
+const trimFor = 5 * time.Second
+
+// MayNotTrim returns why Kafka does not let this node delete old records, "" if it does or was not asked.
+func (r *Replica) MayNotTrim() string {
+	if reason := r.mayNotTrim.Load(); reason != nil {
+		return *reason
+	}
+	return ""
+}
+
+// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so that
+// not all nodes ask at once. Marks of a log before this one say nothing.
+func (r *Replica) markDue(p *part, row *metapb.CheckpointRow) bool {
+	first := r.cfg.Log.First()
+	making := row.GetMark() > max(row.GetWhole(), first) && time.Since(time.UnixMicro(row.GetMovedUs())) < markAgain
+	due := r.old(row.GetWholeUs()) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= worthIt
+	return !making && (due || row.GetDue() || r.cut(p.id, row)) && rand.IntN(3) == 0
+}
+
+// cut reports whether a partition lacks its first records, and has no state in their place.
+func (r *Replica) cut(p dsv.Partition, row *metapb.CheckpointRow) bool {
+	begin := r.cfg.Log.LastBegin(p)
+	return begin > r.cfg.Log.First() && row.GetWhole() < begin
+}
+
+// Cut reports whether that is so anywhere: who has read those records goes on, and nobody can begin.
+func (r *Replica) Cut() bool {
+	return slices.ContainsFunc(r.all(), func(p *part) bool {
+		row, err := r.checkpoint(p.id)
+		return err == nil && r.cut(p.id, row)
+	})
+}
+
+// marked begins the checkpoint of a MARK that was just applied. Only the apply loop calls it, so no later
+// record of the partition is applied yet.
+func (r *Replica) marked(ctx context.Context, rec entry) error {
+	p := r.part(rec.Partition)
+	if !p.complete.Load() || !p.marked.CompareAndSwap(false, true) {
+		return nil // it reads old records, or still sums up an earlier state
+	}
+	tx, err := r.begin(ctx, store.ReadOnly)
+	if err != nil {
+		p.marked.Store(false)
+		return err
+	}
+	end := func() {
+		_ = tx.Abort()
+		p.marked.Store(false)
+	}
+	row, err := meta.ReadCheckpoint(tx, p.id)
+	if err != nil || lastMark(row) != rec.Offset || !r.tasks.Go(func() {
+		defer end()
+		if err := r.keepState(r.tasks.Ctx, tx, p, rec); err != nil && r.tasks.Ctx.Err() == nil {
+			r.cfg.Logger.Warn("this node took no part in a checkpoint of the log", "partition", p.id, "err", err)
+		}
+	}) {
+		end()
+	}
+	return err
+}
+
+// keepState confirms the state that tx sees, and writes it into the log if this node has asked for that.
+func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark entry) error {
+	began := time.Now()
+	pause := func() error {
+		select {
+		case <-time.After(pieceRest * time.Since(began)):
+		case <-ctx.Done():
+		}
+		began = time.Now()
+		return ctx.Err()
+	}
+	r.summing.Lock() // one partition at a time
+	sums, err := StateSums(tx, p.id, pause)
+	r.summing.Unlock()
+	if err != nil {
+		return err
+	}
+	synced, err := r.begin(ctx, store.ReadOnly)
+	if err == nil {
+		err = r.noteFailure(synced.Commit()) // what others are told of must be on the disk
+	}
+	if err == nil {
+		confirm := meta.NewConfirm(r.cfg.ClusterID, p.id, r.cfg.Node, mark.Offset, sums[0], r.member)
+		err = r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}})
+	}
+	if err != nil || mark.Incarnation != r.cfg.Incarnation {
+		return err
+	}
+	if err := r.awaitConfirmed(ctx, p.id, mark.Offset, sums[0]); err != nil {
+		return err
+	}
+	began = time.Now()
+	return EachOfState(tx, p.id, sums, func(piece *metapb.State) error {
+		if err := r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_State{State: piece}}); err != nil {
+			return err
+		}
+		return pause()
+	})
+}
+
+// awaitConfirmed waits until enough members have the same state.
+func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int64, sum []byte) error {
+	for end := time.Now().Add(markAgain); time.Now().Before(end); {
+		row, err := r.checkpoint(p)
+		switch {
+		case err != nil:
+			return err
+		case lastMark(row) != mark:
+			return errors.New("another one has begun")
+		case bytes.Equal(row.GetWant(), sum):
+			return nil
+		case len(row.GetWant()) > 0:
+			return errors.New("the other members have another state than this node")
+		}
+		select {
+		case <-time.After(100 * time.Millisecond):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return errors.New("too few members have confirmed the state")
+}
+
+// appendWait returns once a record is in the log. It tries again while the log does not answer. So the record may be there
+// twice.
+func (r *Replica) appendWait(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
+	for end := time.Now().Add(markAgain); ; {
+		done := make(chan error, 1)
+		err := r.Append(p, rec, func(_ int64, err error) { done <- err })
+		if err == nil {
+			select {
+			case err = <-done:
+			case <-ctx.Done():
+			}
+		}
+		if err == nil || ctx.Err() != nil || time.Now().After(end) {
+			return errors.Join(err, ctx.Err())
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+		}
+	}
+}

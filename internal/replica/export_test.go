@@ -1,0 +1,13 @@
+package replica
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+)
+
+// JoinAgain is what joinLoop does for a partition where this store is not in force.
+func (r *Replica) JoinAgain(p dsv.Partition) { r.joinOne(r.part(p)) }
+
+// Walk is the look at all shards that comes once a week.
+func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }

@@ -1,0 +1,118 @@
+package replica
+
+import (
+	"context"
+	"crypto/ecdh"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// HelpRequest asks a holder for its parts of shards that another one has lost.
+type HelpRequest struct {
+	Rank   int                 // of the node that asks
+	Stores map[int]dsv.StoreID // of the helpers, by rank
+	Lost   []Lost
+}
+
+// Lost is a version whose shard a holder has lost.
+type Lost struct {
+	Path    dsv.Path
+	Version uint64
+}
+
+// Part is what a helper gives for one lost shard. State is that of the helper's own
+// shard, ShardNotAsked if it cannot tell; only with ShardGood there are Bytes.
+type Part struct {
+	State ShardState
+	Bytes []byte
+}
+
+// Help returns this node's parts of shards that the node from has lost, one for each. Only
+// the owner of a rank gets its shards made again, and all helpers must be stores in force:
+// the parts are hidden behind what only these have in common.
+func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]Part, error) {
+	h, err := shard.NewHelpers(r.cfg.Quorum, q.Rank, q.Stores)
+	if err != nil {
+		return nil, err
+	}
+	one, _ := r.helping.LoadOrStore(from, make(chan struct{}, 1))
+	turn := one.(chan struct{})
+	select { // one at a time for each: others wait for reads and writes
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	out := make([]Part, len(q.Lost))
+	secrets := map[dsv.StoreID][]byte{}
+	err = r.View(func(tx store.Txn) error {
+		for i, l := range q.Lost {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if out[i], err = r.help(tx, from, q, h, l, secrets); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return out, err
+}
+
+func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[dsv.StoreID][]byte) (Part, error) {
+	p := r.PartitionOf(l.Path.NS)
+	if err := r.Usable(p); err != nil {
+		return Part{}, err
+	}
+	holders, err := r.Holders(l.Path.NS)
+	if err != nil {
+		return Part{}, err
+	}
+	if r.placement(l.Path.NS).conf.Rank(p, from) != q.Rank {
+		return Part{}, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
+	}
+	shared := make(map[int][]byte, len(q.Stores))
+	for rank, id := range q.Stores {
+		if !r.CurrentStore(p, holders[rank], id) {
+			return Part{}, ErrNotJoined
+		}
+		if holders[rank] == r.cfg.Node {
+			continue
+		}
+		if secrets[id] == nil {
+			if secrets[id], err = r.secretWith(p, holders[rank]); err != nil {
+				return Part{}, err
+			}
+		}
+		shared[rank] = secrets[id]
+	}
+	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
+	if err != nil || !ok || v.Destroyed {
+		return Part{}, err
+	}
+	state, b, err := r.ownShard(tx, v)
+	defer clear(b)
+	if err != nil || state != ShardGood {
+		r.reportLost(tx, l)
+		return Part{State: state}, err
+	}
+	s, err := shard.Parse(b)
+	if err != nil {
+		return Part{}, err
+	}
+	part, err := h.Part(s, shared)
+	return Part{ShardGood, part}, err
+}
+
+// secretWith returns what only this store and that of another node know.
+func (r *Replica) secretWith(p dsv.Partition, n dsv.NodeID) ([]byte, error) {
+	mask := (*r.part(p).stores.Load())[n].Mask
+	public, err := ecdh.X25519().NewPublicKey(mask[:])
+	if err != nil {
+		return nil, err
+	}
+	return r.keys.Mask.ECDH(public)
+}

@@ -1,0 +1,81 @@
+package replica_test
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// Nodes take a state as it is. So whoever sends it to dsvctl puts no keys into it that nobody signed.
+func TestKeysInAState(t *testing.T) {
+	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
+	n := c.Nodes[0]
+	now := c.Config()
+	tx, err := n.Store.Begin(t.Context(), store.ReadOnly)
+	c.Must(err)
+	configs, err := replica.Configs(tx)
+	c.Must(err)
+	good := func(p dsv.Partition) (tokens []string) {
+		sums, err := replica.StateSums(tx, p, replica.GoOn)
+		c.Must(err)
+		c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
+			ids, err := replica.JudgeState(p, piece, configs, now)
+			tokens = append(tokens, ids...)
+			return err
+		}))
+		return tokens
+	}
+	if good(0); len(good(commitlog.Control)) == 0 {
+		t.Error("it has no token")
+	}
+	c.Must(tx.Abort())
+
+	later := now
+	later.Removed = []dsv.NodeID{"gone"}
+	b, err := proto.Marshal(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "gone"}}})
+	c.Must(err)
+	if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later); err != nil {
+		t.Errorf("the store of a member that was removed: %v", err)
+	}
+
+	pieces := map[string]*metapb.State{}
+	mine := now
+	mine.Operators = [][]byte{make([]byte, 32)}
+	pb, err := mine.Sign(c.Operator, now)
+	c.Must(err)
+	conf := func(m proto.Message) []byte {
+		b, err := proto.Marshal(m)
+		c.Must(err)
+		return b
+	}
+	row := conf(&metapb.ConfigRow{ClusterId: now.ClusterID, Document: pb.Document})
+	put := func(name string, key string, value []byte) {
+		pieces[name] = &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: value}}}
+	}
+	put("the operator's keys", string(meta.Prefix(commitlog.Control))+"c", row)
+	put("a chain", "rc\x00\x00\x00\x00\x00\x00\x00\x09", conf(pb))
+	put("a token under another id", "dtoken:0123456789abcdef", conf(&metapb.Token{Id: c.Admin.ID}))
+	put("a token that no id names", "dtoken:x", conf(&metapb.Token{Id: "x"}))
+	for name, piece := range pieces {
+		if _, err := replica.JudgeState(commitlog.Control, piece, configs, now); err == nil {
+			t.Errorf("%s: taken", name)
+		}
+	}
+	for name, r := range map[string]*metapb.Row{
+		"the members' keys":      {Key: append(meta.Prefix(0), 'c'), Value: row},
+		"a store of no member":   {Key: append(meta.Prefix(0), 'j'), Value: conf(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "zz"}}})},
+		"stores that are no row": {Key: append(meta.Prefix(0), 'j'), Value: []byte("x")},
+	} {
+		if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now); err == nil {
+			t.Errorf("%s: taken", name)
+		}
+	}
+}

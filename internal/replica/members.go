@@ -1,0 +1,165 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Config returns the newest CONFIG that is applied here, the zero Config before one. An operator's
+// tool writes it to the control topic first.
+func (r *Replica) Config() (c meta.Config) {
+	for _, p := range r.all() {
+		if conf := p.conf.Load(); conf != nil && conf.Epoch > c.Epoch {
+			c = *conf
+		}
+	}
+	return c
+}
+
+// Members are those of the newest CONFIG.
+func (r *Replica) Members() []dsv.NodeID { return r.Config().Members }
+
+func (r *Replica) tellMembers() {
+	if c := r.Config(); r.cfg.Changed != nil && c.Epoch > r.told {
+		r.told = c.Epoch
+		r.cfg.Changed(c)
+	}
+}
+
+// errStranger tells what a new node waits for.
+var errStranger = errors.New("the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
+
+// isMember reports whether the CONFIG that is applied for a partition names this node.
+func (r *Replica) isMember(p *part) bool {
+	conf := p.conf.Load()
+	return conf == nil || slices.Contains(conf.Members, r.cfg.Node)
+}
+
+// checkConfig refuses a CONFIG in the log that differs from this node's configuration.
+func (r *Replica) checkConfig(c meta.Config) error {
+	bad := func(what string, log, own any) error {
+		return fmt.Errorf("this node's configuration differs from the cluster's: %s is %v here, but the cluster was made with %v", what, own, log)
+	}
+	switch {
+	case c.ClusterID != r.cfg.ClusterID:
+		return bad("cluster.id", c.ClusterID, r.cfg.ClusterID)
+	case c.Q != r.cfg.Quorum:
+		return bad("quorum", c.Q, r.cfg.Quorum)
+	case c.Partitions != r.cfg.Partitions:
+		return bad("log.partitions", c.Partitions, r.cfg.Partitions)
+	case slices.Contains(c.Removed, r.cfg.Node):
+		return fmt.Errorf("%s was removed from the cluster: delete its data directory, and its configuration with the keys", r.cfg.Node)
+	}
+	return nil
+}
+
+// checkMemberKey refuses a key that the newest CONFIG does not name: nobody would count what this
+// node signs.
+func (r *Replica) checkMemberKey(c meta.Config) error {
+	if i := slices.Index(c.Members, r.cfg.Node); i >= 0 && !bytes.Equal(c.MemberKeys[i], r.member.Public().(ed25519.PublicKey)) {
+		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s", r.cfg.Node)
+	}
+	return nil
+}
+
+// noteWalk notes that this node gets a rank in a partition and has to look which shards it lacks. A
+// partition without CONFIG has no versions.
+func (r *Replica) noteWalk(tx store.Txn, p dsv.Partition, eff meta.Effects, out *applied) error {
+	if eff.Before.Epoch == 0 || eff.Before.Rank(p, r.cfg.Node) >= 0 || eff.Config.Rank(p, r.cfg.Node) < 0 {
+		return nil
+	}
+	out.walks = append(out.walks, p)
+	return tx.Put(walkKey(p), nil)
+}
+
+func (r *Replica) loadWalks(tx store.Txn) error {
+	for _, p := range r.parts {
+		switch _, err := tx.Get(walkKey(p.id)); {
+		case err == nil:
+			p.walk.Store(true)
+		case !errors.Is(err, store.ErrNotFound):
+			return err
+		}
+	}
+	return nil
+}
+
+// settled reports whether each partition has the newest CONFIG, and this node knows which shards it
+// lacks there.
+func (r *Replica) settled() bool {
+	epoch := r.Config().Epoch
+	return !slices.ContainsFunc(r.parts, func(p *part) bool {
+		conf := p.conf.Load()
+		return p.walk.Load() || conf == nil || conf.Epoch < epoch
+	})
+}
+
+// membersEvery is how often membersLoop looks whether there is something to do.
+const membersEvery = 200 * time.Millisecond
+
+// membersLoop looks for the shards that this node lacks in partitions where it got a rank, and
+// completes a change of CONFIG that an operator's tool has only begun.
+func (r *Replica) membersLoop(ctx context.Context) {
+	t := time.NewTicker(membersEvery)
+	defer t.Stop()
+	late := map[*part]int{} // how often a partition had an older CONFIG than the control topic
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-t.C:
+		}
+		for _, p := range r.parts {
+			err := r.walkNew(ctx, p)
+			if now, conf := r.control.conf.Load(), p.conf.Load(); err == nil && p.complete.Load() && now != nil && conf != nil && conf.Epoch < now.Epoch {
+				late[p]++
+				if turn := 5 * (1 + slices.Index(now.Members, r.cfg.Node)); late[p]%(5*(1+len(now.Members))) == turn { // one node each second
+					err = r.carryOn(p.id, conf.Epoch)
+				}
+			} else {
+				delete(late, p)
+			}
+			if err != nil && ctx.Err() == nil {
+				r.cfg.Logger.Warn("a change of the members is not complete yet; this node tries again", "partition", p.id, "err", err)
+			}
+		}
+	}
+}
+
+func (r *Replica) walkNew(ctx context.Context, p *part) error {
+	if !p.walk.Load() || !r.joined(p.id) || p.conf.Load().Rank(p.id, r.cfg.Node) < 0 { // publish may be at it
+		return nil
+	}
+	err := r.auditPartition(ctx, p.id, 0)
+	if err == nil {
+		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+			_, err := tx.Delete(walkKey(p.id))
+			return err
+		})
+	}
+	if err == nil {
+		p.walk.Store(false)
+	}
+	return err
+}
+
+// carryOn appends the CONFIG behind that of an epoch, which the control topic has.
+func (r *Replica) carryOn(p dsv.Partition, epoch uint64) error {
+	return r.View(func(tx store.Txn) error {
+		all, err := Configs(tx)
+		if err != nil || int(epoch) >= len(all) {
+			return err
+		}
+		return r.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
+	})
+}

@@ -1,0 +1,233 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// The process of a store that was replaced may go on for a while and answer reads of nodes that do
+// not know it either. So a store acknowledges nothing behind a change of owners before the change
+// is known: at most k-1 of the stores in force before it have not applied it. Then one of any k
+// answers names it.
+
+// Ask asks another member about its copy.
+type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
+
+const (
+	askAgain   = 50 * time.Millisecond  // while too few others have applied a change: after twice as long each time,
+	askRarely  = time.Second            // up to this
+	askFor     = 300 * time.Millisecond // how long one may take to answer
+	ownersWait = time.Second            // how long a stage waits for it at most
+)
+
+// ErrOwners refuses to acknowledge a stage.
+var ErrOwners = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
+	Detail: "the directory of a node was replaced, and too few of the others have read that yet: start those that are off, or replace them as well"}
+
+func (p *part) ownersKnown() bool { return p.headNow().Owners <= p.known.Load() }
+
+func (r *Replica) ownersUnknown() bool {
+	return slices.ContainsFunc(r.parts, func(p *part) bool { return !p.ownersKnown() })
+}
+
+// awaitOwners waits until every change of owners that is applied here is known. It does not wait for
+// later ones, or a node that joins again and again would keep all others from writing: what is
+// staged is on the disk before this store applies them.
+func (r *Replica) awaitOwners(ctx context.Context, p *part) error {
+	newest := p.headNow().Owners
+	for end := time.Now().Add(ownersWait); newest > p.known.Load(); {
+		select {
+		case <-time.After(5 * time.Millisecond):
+		case <-ctx.Done():
+			return ErrOwners
+		}
+		if time.Now().After(end) {
+			return ErrOwners
+		}
+	}
+	return nil
+}
+
+// ownersLoop asks the other members after each change of owners, until it is known.
+func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
+	for pause := askAgain; ; {
+		var again <-chan time.Time
+		if r.ownersUnknown() {
+			if err := r.learnOwners(ctx, ask); err != nil && ctx.Err() == nil {
+				r.cfg.Logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
+			}
+			again = time.After(pause)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-r.owners:
+			pause = askAgain
+		case <-again:
+			pause = min(2*pause, askRarely)
+		}
+	}
+}
+
+// asked is what the others are asked about in one partition: the newest change of owners, and who owns
+// the partition and which stores are in force behind it. An owner that leaves during the question
+// still counts in it.
+type asked struct {
+	newest int64
+	owners []dsv.NodeID
+	stores map[dsv.NodeID]meta.Store
+}
+
+// learnOwners asks all members once, and judges as the answers come.
+func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
+	ctx, cancel := context.WithTimeout(ctx, askFor)
+	defer cancel()
+	about := make([]asked, len(r.parts))
+	for i, p := range r.parts {
+		about[i].newest = p.headNow().Owners // in this order: see publish
+		if conf := p.conf.Load(); conf != nil {
+			about[i].owners = conf.Owners[p.id]
+		}
+		about[i].stores = *p.stores.Load()
+	}
+	type answer struct {
+		node   dsv.NodeID
+		owners []*wire.Owners
+	}
+	members := r.Members()
+	answers := make(chan answer, len(members))
+	for _, m := range members {
+		if m == r.cfg.Node {
+			answers <- answer{m, r.Owners()}
+			continue
+		}
+		r.tasks.Go(func() {
+			info, err := ask(ctx, m)
+			if err != nil || len(info.GetOwners()) != len(r.parts) {
+				info = nil
+			}
+			answers <- answer{m, info.GetOwners()}
+		})
+	}
+	said := map[dsv.NodeID][]*wire.Owners{}
+	for range members {
+		select {
+		case a := <-answers:
+			said[a.node] = a.owners
+		case <-ctx.Done():
+			return nil
+		}
+		if err := r.judgeOwners(ctx, about, said); err != nil || !r.ownersUnknown() {
+			return err
+		}
+	}
+	return nil
+}
+
+// Owners returns what this node tells others, for each partition.
+func (r *Replica) Owners() (out []*wire.Owners) {
+	for _, p := range r.parts {
+		o := &wire.Owners{Applied: -1, Known: p.known.Load()}
+		head := p.headNow() // first: the stores are then as new
+		if s := (*p.stores.Load())[r.cfg.Node]; s.ID == r.keys.ID {
+			o.Applied, o.Since = head.Owners, s.Since
+		}
+		out = append(out, o)
+	}
+	return out
+}
+
+// judgeOwners stores up to which place all changes of owners are known.
+func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.NodeID][]*wire.Owners) error {
+	news := map[*part]int64{}
+	for i, p := range r.parts {
+		if at := r.knownOwners(p, about[i], func(m dsv.NodeID) *wire.Owners {
+			if list := said[m]; list != nil {
+				return list[i]
+			}
+			return nil
+		}); at > p.known.Load() {
+			news[p] = at
+		}
+	}
+	if len(news) == 0 {
+		return nil
+	}
+	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for p, at := range news {
+			if err := tx.Put(knownKey(p.id), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		for p, at := range news {
+			p.known.Store(at)
+		}
+	}
+	return err
+}
+
+// knownOwners judges one partition. What one member knows is known. Else those have to be counted
+// whose directories were in force before the first unknown change and are so still: whoever came
+// later cannot speak for the store before it, and is behind itself until it has applied the later
+// changes. If more than k-1 were replaced at once, the others decide alone, for those that are gone
+// may never be asked again.
+func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.Owners) int64 {
+	known := p.known.Load()
+	for _, m := range r.Members() {
+		known = max(known, said(m).GetKnown())
+	}
+	if known >= about.newest { // no more than this node has applied: who lies could name any place
+		return about.newest
+	}
+	behind, replaced := 0, 0
+	for m, s := range about.stores { // who has not joined answers no read
+		if s.Ended { // its process may go on, and cannot be asked any more
+			if s.Since > known {
+				replaced++
+			}
+			continue
+		}
+		if !slices.Contains(about.owners, m) { // no reader asks it, nor an heir
+			continue
+		}
+		o := said(m)
+		applied := o != nil && o.Applied >= about.newest
+		switch {
+		case applied && o.Since <= known:
+		case s.Since > known && (applied || s.Since == about.newest):
+			replaced++
+		default:
+			behind++
+		}
+	}
+	if behind > 0 && behind+replaced >= r.cfg.Quorum.K {
+		return known
+	}
+	return about.newest
+}
+
+// loadKnown reads what judgeOwners has stored.
+func loadKnown(tx store.Txn, p *part) error {
+	row, err := tx.Get(knownKey(p.id))
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	case len(row) != 8:
+		return errRow
+	}
+	p.known.Store(int64(binary.BigEndian.Uint64(row)))
+	return nil
+}

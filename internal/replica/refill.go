@@ -1,0 +1,87 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Remade is a shard of this node that was made again, and fits its digest.
+type Remade struct {
+	Version meta.Version
+	Shard   []byte
+}
+
+// Refill stores such shards. One whose version was destroyed meanwhile is left out.
+func (r *Replica) Refill(ctx context.Context, list []Remade) error {
+	rows := make([][]byte, len(list))
+	for i, m := range list {
+		rank, err := r.Rank(m.Version.Path.NS)
+		if err != nil {
+			return err
+		}
+		if rows[i], err = r.seal.seal(m.Version.Path, m.Version.ShareSet, rank, m.Shard); err != nil {
+			return err
+		}
+	}
+	out := &applied{}
+	err := r.changeShards(ctx, store.ReadWrite, func(tx store.Txn) error {
+		for i, m := range list {
+			if err := r.refill(tx, m.Version, rows[i], out); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return storeError(err)
+	}
+	r.publish(out)
+	return nil
+}
+
+// refill stores one sealed shard and ends its hole.
+func (r *Replica) refill(tx store.Txn, v meta.Version, row []byte, out *applied) error {
+	p := v.ShareSet.Tx.Partition
+	now, ok, err := meta.LookupVersion(tx, p, v.Path, v.Number)
+	if err != nil || !ok || now.Destroyed {
+		return err
+	}
+	_, err = tx.Get(shardKey(v.ShareSet))
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		out.delta.shards++
+	case err != nil:
+		return err
+	}
+	n, err := tx.Delete(holeKey(p, v.Path, v.Number))
+	if err != nil {
+		return err
+	}
+	out.delta.holes -= int64(n)
+	return tx.Put(shardKey(v.ShareSet), row)
+}
+
+// PutOff leaves holes alone for a while: no choice of helpers makes their shards again.
+func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...Hole) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for _, h := range holes {
+			key := holeKey(h.Set.Tx.Partition, h.Path, h.Version)
+			_, err := tx.Get(key)
+			if errors.Is(err, store.ErrNotFound) { // destroyed, or filled after all
+				continue
+			}
+			h.Due = time.Now().Add(wait)
+			if err == nil {
+				err = tx.Put(key, h.encode())
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

@@ -1,0 +1,337 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// The state of a partition is every row that follows from its records alone, so it is the same
+// on all nodes that have applied the same records. Shards are not in it.
+
+// stateBytes is the size of the rows in one piece of a state. Pieces are small, since writes wait for
+// them in the log while a checkpoint is made.
+const stateBytes = 64 << 10
+
+// statePrefixes are the rows of a state, in the order of their keys.
+func statePrefixes(p dsv.Partition) [][]byte {
+	if p == commitlog.Control {
+		return [][]byte{{'d'}, meta.Prefix(p), configsPrefix, settingsKey, settingsDigestKey}
+	}
+	return [][]byte{meta.Prefix(p)}
+}
+
+// configsPrefix is that of the CONFIGs that have counted, by epoch (8 bytes): with them a node
+// without a state can check the newest one.
+var configsPrefix = []byte{'r', 'c'}
+
+// keepConfig stores a CONFIG of the control topic if it counts, and notes that in sum and out.
+func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, out *applied) error {
+	before, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err != nil {
+		return err
+	}
+	now, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
+	if err != nil || now == nil {
+		return err
+	}
+	out.confs[commitlog.Control] = *now
+	sum.mix('c', before.Sum[:])
+	sum.mix('c', now.Sum[:])
+	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
+	if err != nil {
+		return err
+	}
+	return tx.Put(binary.BigEndian.AppendUint64(configsPrefix, now.Epoch), row)
+}
+
+// Configs returns all CONFIGs that have counted, the first one first.
+func Configs(tx store.Txn) (out []*metapb.Config, err error) {
+	rows, _, err := tx.Scan(configsPrefix, store.Page{})
+	for _, r := range rows {
+		c := new(metapb.Config)
+		if err := proto.Unmarshal(r.Value, c); err != nil {
+			return nil, errRow
+		}
+		out = append(out, c)
+	}
+	return out, err
+}
+
+// Undecided returns the secrets that staged transactions would change here. Nobody but the log
+// knows what became of them.
+func Undecided(tx store.Txn) (out []dsv.Path, err error) {
+	rows, _, err := tx.Scan([]byte("rx"), store.Page{})
+	for _, row := range rows {
+		s, err := decodeStaged(row.Value)
+		if err != nil {
+			return nil, err
+		}
+		t, err := dsv.TxIDFromBytes(row.Key[2:])
+		if err != nil {
+			return nil, errRow
+		}
+		status, err := meta.LookupTx(tx, t)
+		if err != nil {
+			return nil, err
+		}
+		for _, o := range s.ops {
+			if !s.revoked && !status.State.Final() {
+				out = append(out, dsv.Path{NS: s.ns, Key: o.key})
+			}
+		}
+	}
+	return out, err
+}
+
+// Lacks returns how many shards this node should have and has not.
+func Lacks(tx store.Txn) (int, error) { return tx.Count([]byte("rh")) }
+
+// copyPrefixes are the rows that a copy of the store has: everything but what belongs to this
+// directory alone, its keys above all.
+var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, settingsKey, settingsDigestKey, {'r', 's'}}
+
+// EachOfCopy calls each with every piece of all rows that a copy of the store has.
+func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
+	return eachPiece(tx, copyPrefixes, each)
+}
+
+// StateSums returns the sum of each piece of a partition's state. All nodes cut a state alike, so they
+// have the same sums if they have the same rows. each is called behind each piece; an error ends it.
+func StateSums(tx store.Txn, p dsv.Partition, each func() error) (sums [][]byte, err error) {
+	err = eachPiece(tx, statePrefixes(p), func(piece *metapb.State) error {
+		sums = append(sums, meta.RowsSum(piece))
+		return each()
+	})
+	var rest []byte
+	for i := len(sums) - 1; i >= 0; i-- {
+		rest = meta.ChainSum(sums[i], rest)
+		sums[i] = rest
+	}
+	return sums, err
+}
+
+// EachOfState calls each with every piece of a partition's state. sums are its StateSums.
+func EachOfState(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb.State) error) error {
+	return eachPiece(tx, statePrefixes(p), func(piece *metapb.State) error {
+		piece.Last = false
+		if sums = sums[1:]; len(sums) > 0 {
+			piece.Rest = sums[0]
+		}
+		return each(piece)
+	})
+}
+
+func eachPiece(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
+	for after := []byte(nil); ; {
+		piece, err := page(tx, prefixes, after)
+		last := piece.GetLast()
+		if err == nil {
+			err = each(piece)
+		}
+		if err != nil || last {
+			return err
+		}
+		after = piece.Rows[len(piece.Rows)-1].GetKey()
+	}
+}
+
+// page returns one piece. after is the last key of the piece before, nil for the first.
+func page(tx store.Txn, prefixes [][]byte, after []byte) (*metapb.State, error) {
+	out, size := new(metapb.State), 0
+	for _, prefix := range prefixes {
+		if bytes.Compare(after, prefix) > 0 && !bytes.HasPrefix(after, prefix) {
+			continue
+		}
+		for more := true; more; {
+			var rows []store.Row
+			var err error
+			if rows, more, err = tx.Scan(prefix, store.Page{After: after, Limit: 256}); err != nil {
+				return nil, err
+			}
+			for _, r := range rows {
+				if size > 0 && size+len(r.Key)+len(r.Value) > stateBytes {
+					return out, nil
+				}
+				size += len(r.Key) + len(r.Value) + 16
+				out.Rows = append(out.Rows, &metapb.Row{Key: r.Key, Value: r.Value})
+				after = r.Key
+			}
+		}
+		after = nil
+	}
+	out.Last = true
+	return out, nil
+}
+
+// GoOn is for who reads a state without a pause.
+func GoOn() error { return nil }
+
+// Place returns the place of a partition's next record, and the sum of its state.
+func Place(tx store.Txn, p dsv.Partition) (at meta.Place, err error) {
+	sums, err := StateSums(tx, p, GoOn)
+	if err != nil {
+		return at, err
+	}
+	copy(at.Sum[:], sums[0])
+	if p == commitlog.Control {
+		at.Next, _, err = readSettings(tx)
+	} else {
+		var h meta.Head
+		h, err = meta.ReadHead(tx, p)
+		at.Next = h.Offset
+	}
+	at.Next++
+	return at, err
+}
+
+// DropState removes the state of a partition and what this node has noted beside it: holes, shards
+// that have to go, and known changes of owners.
+func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {
+	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p)))
+}
+
+// DropCopy removes all rows that a copy of the store has.
+func DropCopy(ctx context.Context, st store.Store) error { return drop(ctx, st, copyPrefixes) }
+
+func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
+	for _, prefix := range prefixes {
+		for more := true; more; {
+			err := writeTo(ctx, st, func(tx store.Txn) error {
+				rows, m, err := tx.Scan(prefix, store.Page{Limit: 1024})
+				more = m
+				for _, r := range rows {
+					if _, err := tx.Delete(r.Key); err != nil {
+						return err
+					}
+				}
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// JudgeState returns an error for a piece of a state that one node could use to put its own keys in force,
+// and else the ids of the tokens in it. configs are those that have counted, and now is the newest.
+func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, now meta.Config) (tokens []string, err error) {
+	for _, r := range piece.GetRows() {
+		if err := meta.JudgeRow(p, r, configs, now); err != nil {
+			return nil, err
+		}
+		if bytes.HasPrefix(r.GetKey(), configsPrefix) {
+			c := new(metapb.Config)
+			if proto.Unmarshal(r.GetValue(), c) != nil || !meta.HasConfig(configs, c.GetDocument()) {
+				return nil, errors.New("it has a CONFIG that never counted")
+			}
+		}
+		if id, ok := bytes.CutPrefix(r.GetKey(), []byte("d"+auth.TokenType+":")); ok {
+			t, err := tokenCodec{}.Decode(r.GetValue())
+			if _, bad := auth.ParseID(string(id)); err != nil || bad != nil || t.GetId() != string(id) { // nobody could revoke it
+				return nil, fmt.Errorf("it has a token under the id %q, which is another's", id)
+			}
+			tokens = append(tokens, string(id))
+		}
+	}
+	return tokens, nil
+}
+
+// AddState writes one piece of a state, without rows that are not of this partition's state.
+func AddState(ctx context.Context, st store.Store, p dsv.Partition, piece *metapb.State) error {
+	rows := slices.DeleteFunc(slices.Clone(piece.GetRows()), func(r *metapb.Row) bool {
+		return !slices.ContainsFunc(statePrefixes(p), func(prefix []byte) bool { return bytes.HasPrefix(r.GetKey(), prefix) })
+	})
+	return AddRows(ctx, st, &metapb.State{Rows: rows})
+}
+
+// AddRows writes the rows of a piece, whatever they are.
+func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
+	return writeTo(ctx, st, func(tx store.Txn) error {
+		for _, r := range piece.GetRows() {
+			if err := tx.Put(r.GetKey(), r.GetValue()); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+func writeTo(ctx context.Context, st store.Store, f func(store.Txn) error) error {
+	tx, err := st.Begin(ctx, store.ReadWriteReserve)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Abort() }()
+	if err := f(tx); err != nil {
+		return err
+	}
+	return tx.CommitNoSync()
+}
+
+// Generation is the log that a store follows.
+type Generation struct {
+	Number   int  // 0 is the first
+	Whole    bool // false while a node changes to it: its state is good for nothing
+	Restored bool // the store has what a backup had, and waits for a log made anew
+}
+
+var generationKey = []byte{'r', 'g'}
+
+// ReadGeneration returns what SetGeneration has stored.
+func ReadGeneration(tx store.Txn) (Generation, error) {
+	row, err := tx.Get(generationKey)
+	if errors.Is(err, store.ErrNotFound) {
+		return Generation{Whole: true}, nil
+	}
+	if err != nil {
+		return Generation{}, err
+	}
+	if len(row) != 5 {
+		return Generation{}, errRow
+	}
+	return Generation{Number: int(binary.BigEndian.Uint32(row)), Whole: row[4] == 'w', Restored: row[4] == 'r'}, nil
+}
+
+// SetGeneration stores which log the store follows. What belonged to the log before goes. With
+// recheck the store counts as one that was not closed cleanly: it gets new keys, and all its rows
+// are checked at the next start.
+func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
+	tx, err := st.Begin(ctx, store.ReadWriteReserve)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Abort() }()
+	row := append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), 0)
+	if g.Whole {
+		row[4] = 'w'
+	} else if g.Restored {
+		row[4] = 'r'
+	}
+	if err := tx.Put(generationKey, row); err != nil {
+		return err
+	}
+	if _, err := tx.DeletePrefix([]byte{'r', 'e'}); err != nil {
+		return err
+	}
+	if recheck {
+		if err := tx.Put(storeSeedKey, nil); err != nil {
+			return err
+		}
+	}
+	return tx.Commit()
+}

@@ -1,0 +1,103 @@
+package replica
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	// strayFor is how long the shard of a version that nobody knows stays. After a log was made
+	// anew without its newest records, such shards may be all that is left of a secret.
+	strayFor     = 30 * 24 * time.Hour
+	straysAtOnce = 64 // shards that are read at once to find them
+)
+
+// tagOf is a part of what is random in a share set.
+func tagOf(s dsv.ShareSet) uint64 { return binary.BigEndian.Uint64(s.Tx.Nonce[:]) + uint64(s.Op) }
+
+// dropStrays notes when it first found a shard in a partition that belongs to none of the versions
+// with these tags, and removes it strayFor later. e is the log's clock before the versions were
+// read: what is younger may be newer than they.
+func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Duration, known []uint64, e int64) error {
+	slices.Sort(known)
+	prefix := binary.BigEndian.AppendUint16([]byte{'r', 's'}, uint16(p))
+	var after []byte
+	for more := true; more && ctx.Err() == nil; {
+		began := time.Now()
+		var found, old, again []dsv.ShareSet
+		err := r.View(func(tx store.Txn) (err error) {
+			var rows []store.Row
+			if rows, more, err = tx.Scan(prefix, store.Page{After: after, Limit: straysAtOnce}); err != nil {
+				return err
+			}
+			for _, row := range rows {
+				after = row.Key
+				set, err := dsv.ShareSetFromBytes(row.Key[2:])
+				if err != nil {
+					return errRow
+				}
+				_, ok := slices.BinarySearch(known, tagOf(set))
+				ok = ok || set.Tx.T0 >= e-meta.MaxSkew
+				switch since, err := tx.Get(strayKey(set)); {
+				case errors.Is(err, store.ErrNotFound):
+					if !ok {
+						found = append(found, set)
+					}
+				case err != nil:
+					return err
+				case len(since) != 8:
+					return errRow
+				case ok:
+					again = append(again, set)
+				case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > strayFor:
+					old = append(old, set)
+				}
+			}
+			return nil
+		})
+		if err == nil && len(found)+len(old)+len(again) > 0 {
+			err = r.noteStrays(ctx, found, old, again)
+		}
+		if err != nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(rest * time.Since(began)):
+		}
+	}
+	return ctx.Err()
+}
+
+func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareSet) error {
+	out := &applied{}
+	err := r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for _, s := range found {
+			if err := tx.Put(strayKey(s), binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))); err != nil {
+				return err
+			}
+		}
+		for _, s := range slices.Concat(old, again) {
+			if _, err := tx.Delete(strayKey(s)); err != nil {
+				return err
+			}
+		}
+		for _, s := range old {
+			if err := r.dropShard(tx, s, out); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		r.publish(out)
+	}
+	return err
+}

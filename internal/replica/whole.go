@@ -1,0 +1,106 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Whole reports whether this node has all its shards, as far as it knows: it has read the log,
+// has ended the check after an unclean close, and has no holes. If a part of the log is damaged, no
+// node is whole: one that takes the place of another could not read that part again.
+func (r *Replica) Whole() bool {
+	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil
+}
+
+// audited reports whether this node knows which shards it lacks.
+func (r *Replica) audited() bool {
+	select {
+	case <-r.audits:
+		return r.settled()
+	default:
+		return false
+	}
+}
+
+// Filling reports whether this store is new and does not have its shards yet.
+func (r *Replica) Filling() bool { return !r.filled.Load() }
+
+// EndFilling notes that this store had its shards once, but those that could not be made then. It does
+// nothing before this node knows which it lacks.
+func (r *Replica) EndFilling() error {
+	if !r.Filling() || !r.audited() {
+		return nil
+	}
+	if err := r.change(r.tasks.Ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(filledKey, nil) }); err != nil {
+		return err
+	}
+	r.filled.Store(true)
+	return nil
+}
+
+// EmptyDisk tells what to do about nodes that began with an empty directory in place of one with shards. If
+// their disks are only not mounted, what is written to them meanwhile would be lost with the next start. So
+// they begin anew by themselves only while k others have their shards: then the newest state is read
+// without them.
+func EmptyDisk(k int, nodes ...dsv.NodeID) string {
+	var list []string
+	for _, n := range nodes {
+		list = append(list, string(n))
+	}
+	return fmt.Sprintf("empty disk on %s: is it mounted? If not, stop the node, mount the disk and start the node again. It takes no part until %d others are open and have their shards. "+
+		"If fewer are left for good, secrets are lost: restore a backup, or go on without them and let the node begin anew, with `dsvctl nodes new-key`", strings.Join(list, ", "), k)
+}
+
+// Waits reports whether this node does so.
+func (r *Replica) Waits() bool { return r.waits.Load() }
+
+// mayFollow reports whether this store may take the place of the one that the node had before.
+func (r *Replica) mayFollow(before meta.Store) bool {
+	may := r.cfg.Filled == nil || before.Number == 0 || r.rekeyed || !r.Filling() || r.stats.shards.Load() > 0 ||
+		slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == before.ID }) ||
+		r.Config().Fewest(r.cfg.Filled()) >= r.cfg.Quorum.K
+	if was := r.waits.Swap(!may); !may && !was {
+		r.cfg.Logger.Error("this node waits: " + EmptyDisk(r.cfg.Quorum.K, r.cfg.Node))
+	}
+	return may
+}
+
+// compareKeys finds out whether the operator has given this node another key since its directory was new.
+func (r *Replica) compareKeys(tx store.Txn) error {
+	own := r.member.Public().(ed25519.PublicKey)
+	first, err := valueOf(tx, firstKey)
+	if err == nil && first == nil {
+		return tx.Put(firstKey, own)
+	}
+	r.rekeyed = !bytes.Equal(first, own)
+	return err
+}
+
+func (r *Replica) loadFilled(tx store.Txn) error {
+	_, err := tx.Get(filledKey)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	r.filled.Store(err == nil)
+	return err
+}
+
+// due is when a shard that did not come with its COMMIT is made again. While this node reads what
+// it missed, none is on its way.
+func (r *Replica) due(p dsv.Partition) time.Time {
+	if !r.part(p).complete.Load() {
+		return time.Now()
+	}
+	return time.Now().Add(holeGrace)
+}

@@ -1,0 +1,123 @@
+package rescue
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// Node is how the operator reaches a node.
+type Node struct {
+	ID      dsv.NodeID
+	API     string // host:port
+	TLS     *tls.Config
+	Cluster string // id
+	Author  string // auth.Operator, or an administrator's token id
+	Key     ed25519.PrivateKey
+}
+
+// reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
+const reportTime = 3 * time.Minute
+
+// Report asks a node what it has applied.
+func (n *Node) Report(ctx context.Context) (r Report, err error) {
+	conn, err := n.ask(ctx, question{Want: wantReport})
+	if err != nil {
+		return r, err
+	}
+	defer conn.Close()
+	return readReport(conn)
+}
+
+func readReport(conn *tls.Conn) (r Report, err error) {
+	_ = conn.SetDeadline(time.Now().Add(reportTime))
+	b, err := readFrame(conn, 64<<20)
+	if err == nil {
+		err = json.Unmarshal(b, &r)
+	}
+	if err != nil || r.Error == "" {
+		return r, err
+	}
+	for _, known := range []error{ErrNotOpen, ErrNew} {
+		if r.Error == known.Error() {
+			return r, known
+		}
+	}
+	return r, errors.New(r.Error)
+}
+
+// Close has a node that reads the log close it with a CONFIG.
+func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
+	b, err := proto.Marshal(last)
+	if err != nil {
+		return err
+	}
+	conn, err := n.ask(ctx, question{Want: wantClose})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := writeFrame(conn, b); err != nil {
+		return err
+	}
+	_, err = readReport(conn)
+	return err
+}
+
+// State calls each with every piece of a partition's state, in order.
+func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	conn, err := n.ask(ctx, question{Want: wantState, Partition: p})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	for {
+		_ = conn.SetDeadline(time.Now().Add(reportTime))
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		piece, err := readPiece(conn)
+		if err == nil {
+			err = each(piece)
+		}
+		if err != nil || len(piece.GetRest()) == 0 {
+			return err
+		}
+	}
+}
+
+func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
+	dialing, cancel := context.WithTimeout(ctx, 5*time.Second)
+	defer cancel()
+	d := tls.Dialer{Config: n.TLS}
+	c, err := d.DialContext(dialing, "tcp", n.API)
+	if err != nil {
+		return nil, fmt.Errorf("%s does not answer: %w", n.ID, err)
+	}
+	conn := c.(*tls.Conn)
+	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	q.Author = n.Author
+	fields, err := q.fields(conn)
+	if err == nil {
+		q.Signature = proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
+		var b []byte
+		if b, err = json.Marshal(q); err == nil {
+			err = writeFrame(conn, b)
+		}
+	}
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}

@@ -1,0 +1,109 @@
+package rescue
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"slices"
+	"strconv"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// ErrOther means that two tools make the log anew at the same time.
+var ErrOther = errors.New("somebody else makes the log anew at the same time: when only one of you is at it, run this again")
+
+// Ahead is how far the number of a log may be ahead of the newest one that the operator has signed. Numbers
+// end, and whoever makes one up, or topics of that name, must not use them up.
+const Ahead = 100
+
+// Begin makes the topics of a new generation of the log behind that of cfg, and returns it. Others
+// that are not complete never will be: the tool that began them has stopped, or finds out at its
+// end (see Newer). So there are never two new logs, each with nodes that follow it. now is the newest
+// CONFIG, and key one of the operator's in it.
+func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey) (*commitlog.Log, int, error) {
+	behind, err := commitlog.Generations(ctx, cfg)
+	if err != nil {
+		return nil, 0, err
+	}
+	next, unused := cfg, 0
+	for _, g := range behind {
+		next.Generation = g
+		c, err := readControl(ctx, next, meta.Config{})
+		if err != nil {
+			return nil, 0, err
+		}
+		l, err := commitlog.Open(ctx, next)
+		if err != nil {
+			return nil, 0, err
+		}
+		empty := true // but for the control topic, into which others may write
+		for p := range dsv.Partition(cfg.Partitions) {
+			end, e := l.EndOffset(ctx, p)
+			empty, err = empty && end == l.First(), errors.Join(err, e)
+		}
+		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g <= cfg.Generation+Ahead {
+			unused = g // who runs Kafka has made its topics for us
+		} else if err == nil {
+			err = mark(ctx, l, next, key)
+		}
+		_ = l.Close()
+		if err != nil {
+			return nil, 0, err
+		}
+	}
+	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
+		return nil, 0, errors.Join(ErrOther, err)
+	}
+	next.Generation = cmp.Or(unused, cfg.Generation+1)
+	for unused == 0 && slices.Contains(behind, next.Generation) {
+		next.Generation++
+	}
+	if err := commitlog.Init(ctx, next); err != nil {
+		return nil, 0, err
+	}
+	l, err := commitlog.Open(ctx, next)
+	if err != nil {
+		return nil, 0, err
+	}
+	if err = mark(ctx, l, next, key); err == nil {
+		var c control
+		if c, err = readControl(ctx, next, meta.Config{}); err == nil && c.begun(now.Operators, cfg.ClusterID) > 1 {
+			err = ErrOther
+		}
+	}
+	if err != nil {
+		_ = l.Close()
+		return nil, 0, err
+	}
+	return l, next.Generation, nil
+}
+
+// markType is the type of the settings with which tools begin a log, or give up that of another tool. Nodes
+// have no such settings.
+const markType = "log"
+
+// mark appends to the control topic that this tool, which the incarnation tells from others, was there.
+func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
+	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: cfg.Incarnation[:]}
+	auth.SignAs(auth.Operator, key, cfg.ClusterID, s)
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	if err := l.Append(commitlog.Control, body, func(_ int64, err error) { done <- err }); err != nil {
+		return err
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,131 @@
+package rescue
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// lacking returns the partitions whose next record for a store is not in the log any more, each with
+// the place at which the log begins now.
+func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv.Partition]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, lackingFor)
+	defer cancel()
+	l, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = l.Close() }()
+	lacks := map[dsv.Partition]int64{}
+	for p := range dsv.Partition(cfg.Partitions) {
+		begin, err := l.Begin(ctx, p)
+		if err != nil {
+			return nil, err
+		}
+		if err := view(ctx, st, func(tx store.Txn) error {
+			next, err := nextIn(l, tx, p)
+			if next < begin {
+				lacks[p] = begin
+			}
+			return err
+		}); err != nil {
+			return nil, err
+		}
+	}
+	return lacks, nil
+}
+
+// nextIn is the place of the next record for a store.
+func nextIn(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) {
+	h, err := meta.ReadHead(tx, p)
+	return max(h.Offset+1, l.First()), err
+}
+
+const (
+	lackingFor = 10 * time.Second // bounds the question where the log begins
+	searchFor  = time.Minute      // and the search for a state from its last progress on; members may be writing one
+)
+
+// Behind reports whether the log has a state in the place of records that a store lacks.
+func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
+	lacks, err := lacking(ctx, st, cfg)
+	if err != nil || len(lacks) == 0 {
+		return false, err
+	}
+	c, err := readControl(ctx, cfg, meta.Config{})
+	if err != nil {
+		return false, err
+	}
+	t := taking{ctx: ctx, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
+	err = t.checkpoints(cfg, c.now, lacks)
+	return err == nil, err
+}
+
+// checkpoints finds a state for each partition in lacks that is whole in the log, that k members have
+// confirmed, and behind which the log has all records. So no member alone can have made it up, and
+// none can bring an old one back.
+func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]int64) error {
+	if len(lacks) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(t.ctx)
+	defer cancel()
+	idle := time.AfterFunc(searchFor, cancel)
+	defer idle.Stop()
+	l, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }()
+	ends := map[dsv.Partition]int64{} // what stands before them takes its time to read
+	for p := range lacks {
+		if ends[p], err = l.EndOffset(ctx, p); err != nil {
+			return err
+		}
+	}
+	agree := map[string]map[string]bool{} // members, by what they confirm
+	next := map[dsv.Partition][]byte{}    // sum of the next piece of the state that is read
+	err = read(ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+		p := rec.Partition
+		if rec.Offset < ends[p] {
+			idle.Reset(searchFor)
+		}
+		begin, ok := lacks[p]
+		if !ok {
+			return false, nil
+		}
+		if r := m.GetConfirm(); r != nil && r.GetPlace() >= begin && conf.Confirmed(p, r) {
+			what := fmt.Sprintf("%d %d %x", p, r.GetPlace(), r.GetSum())
+			if agree[what] == nil {
+				agree[what] = map[string]bool{}
+			}
+			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
+				t.want[p], next[p] = r.GetSum(), r.GetSum()
+			}
+			agree[what][r.GetNode()] = true
+		}
+		if rest, ok := meta.NextPiece(m.GetState(), next[p]); ok {
+			idle.Reset(searchFor)
+			if next[p] = rest; len(rest) == 0 {
+				t.ends[p] = rec.Offset
+				delete(lacks, p)
+			}
+		}
+		return len(lacks) == 0, nil
+	})
+	if ctx.Err() != nil && t.ctx.Err() == nil {
+		for p, begin := range lacks {
+			if next[p] != nil {
+				return fmt.Errorf("partition %d of the log begins at place %d, and the state that %d members have confirmed is not whole yet", p, begin, conf.Q.K)
+			}
+			return fmt.Errorf("partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed", p, begin, conf.Q.K)
+		}
+	}
+	return err
+}

@@ -1,0 +1,64 @@
+package rescue
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// close appends the CONFIG that somebody sends to every partition. All nodes stop there, so what they
+// have then is all that was ever acknowledged.
+func (s *Source) close(conn io.Reader) error {
+	b, err := readFrame(conn, maxFrame)
+	last := new(metapb.Config)
+	if err == nil {
+		err = proto.Unmarshal(b, last)
+	}
+	if err != nil {
+		return err
+	}
+	if s.Append == nil {
+		return ErrNotOpen
+	}
+	var configs []*metapb.Config
+	if err := view(context.Background(), s.Store, func(tx store.Txn) (err error) {
+		configs, err = replica.Configs(tx)
+		return err
+	}); err != nil {
+		return err
+	}
+	done, sent := make(chan error, (s.Partitions+1)*(len(configs)+1)), 0
+	for p := range s.Partitions + 1 {
+		id := dsv.Partition(p)
+		if p == s.Partitions {
+			id = commitlog.Control
+		}
+		for _, c := range append(configs, last) { // one that a partition has already is void there
+			err := s.Append(id, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, func(_ int64, err error) { done <- err })
+			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, replica.ErrEnded) {
+				break // this node reads it no more, and others close it if they do
+			}
+			if err != nil && !s.Follows() { // it has read the end that another node has appended
+				return nil
+			}
+			if err != nil {
+				return fmt.Errorf("close partition %d of the log: %w", p, err)
+			}
+			sent++
+		}
+	}
+	var errs []error
+	for range sent {
+		errs = append(errs, <-done)
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,308 @@
+package rescue
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Newer returns the newest complete generation of the log behind that of cfg, or that of cfg if
+// there is none. One that does not go on from own, the newest CONFIG that the caller knows, is none.
+func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, error) {
+	behind, err := commitlog.Generations(ctx, cfg)
+	if err != nil {
+		return cfg.Generation, err
+	}
+	for _, g := range behind {
+		if whole, err := complete(ctx, cfg, g, own); err != nil {
+			return cfg.Generation, fmt.Errorf("generation %d of the log: %w", g, err)
+		} else if whole {
+			return g, nil
+		}
+	}
+	return cfg.Generation, nil
+}
+
+// complete reports whether a generation has its whole state.
+func complete(ctx context.Context, cfg commitlog.Config, generation int, own meta.Config) (bool, error) {
+	cfg.Generation = generation
+	c, err := readControl(ctx, cfg, own)
+	if errors.Is(err, errForeign) {
+		return false, nil
+	}
+	return c.whole, err
+}
+
+var errForeign = errors.New("the new log is signed by keys of the operator that do not count here")
+
+// control is what the control topic of a generation says.
+type control struct {
+	now   meta.Config // in force
+	made  meta.Config // with which this generation begins; the zero Config for the first
+	whole bool        // it has its whole state, behind that CONFIG
+	marks []*auth.Setting
+}
+
+// begun is how many tools of the operator have begun this generation or given it up (see Begin).
+func (c *control) begun(operators [][]byte, cluster string) int {
+	by := map[string]bool{}
+	for _, s := range c.marks {
+		if slices.ContainsFunc(operators, func(key []byte) bool { return auth.Signed(key, cluster, s) }) {
+			by[string(s.GetValue())] = true
+		}
+	}
+	return len(by)
+}
+
+// readControl reads the control topic, which is never trimmed. It is not whole if a second tool of the
+// operator gave it up before it had its state. Records of anybody else say nothing. own is the CONFIG that
+// must be there, if it has an epoch.
+func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c control, err error) {
+	l, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return c, err
+	}
+	defer func() { _ = l.Close() }()
+	end, err := l.EndOffset(ctx, commitlog.Control)
+	if err != nil || end == l.First() {
+		return c, err
+	}
+	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation}
+	var want []byte
+	err = read(ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+		if rec.Partition != commitlog.Control {
+			return false, nil
+		}
+		if s := m.GetSetting(); !c.whole && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) {
+			c.marks = append(c.marks, s)
+		}
+		if pb := m.GetConfig(); pb != nil {
+			counts, err := chain.Add(pb)
+			if err != nil {
+				return false, err
+			}
+			if c.now, _ = chain.Now(); counts && c.now.Places != nil && c.now.Generation == cfg.Generation {
+				c.made, want = c.now, c.now.Places[c.now.Partitions].Sum[:]
+			}
+		}
+		if rest, ok := meta.NextPiece(m.GetState(), want); ok {
+			if want = rest; len(rest) == 0 {
+				if c.begun(c.made.Operators, cfg.ClusterID) > 1 {
+					return true, nil
+				}
+				c.whole = true
+			}
+		}
+		return rec.Offset+1 >= end, nil
+	})
+	if _, all := chain.Now(); err == nil && own.Epoch > 0 && uint64(len(all)) >= own.Epoch && sha256.Sum256(all[own.Epoch-1].GetDocument()) != own.Sum {
+		err = errForeign
+	}
+	return c, err
+}
+
+// goneAfter is how often read looks whether the topics that it reads are still there.
+const goneAfter = 5 * time.Second
+
+// read calls each with every record that is in the log, until that returns true.
+func read(ctx context.Context, l *commitlog.Log, each func(commitlog.Record, *metapb.Record) (bool, error)) error {
+	if err := l.Start(l.FromOldest()); err != nil {
+		return err
+	}
+	for {
+		wait, cancel := context.WithTimeout(ctx, goneAfter)
+		b, err := l.Poll(wait)
+		cancel()
+		if topics := l.Gone(); topics != "" {
+			return fmt.Errorf("the new log is gone, too: %s was deleted or made anew", topics)
+		}
+		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		for _, d := range b.Diverged {
+			return fmt.Errorf("partition %d of the new log cannot be read: %s", d.Partition, d.Reason)
+		}
+		for _, rec := range b.Records {
+			m, err := meta.Decode(rec.Body)
+			if err != nil {
+				m = nil // void
+			}
+			if done, err := each(rec, m); done || err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// Follow has a store follow the newest complete generation of the log, and returns it. Where the log
+// does not have what the store lacks, it takes a state from the log. It can be called again after an
+// error.
+func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
+	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
+	now, own := &t.now, &t.own
+	if err := view(ctx, st, func(tx store.Txn) (err error) {
+		if *now, err = replica.ReadGeneration(tx); err == nil {
+			*own, _, err = meta.ReadConfig(tx, commitlog.Control)
+		}
+		return err
+	}); err != nil {
+		return *now, err
+	}
+	cfg.Generation = now.Number
+	newest, err := Newer(ctx, cfg, *own)
+	if err != nil {
+		return *now, err
+	}
+	if newest == now.Number {
+		switch t.settings = now.Whole && newest > 0 && own.Epoch == 0; {
+		case now.Restored:
+			return *now, errors.New("this node was made from a backup, and there is no log behind that of the backup")
+		case now.Whole && !t.settings:
+			if lacks, err := lacking(ctx, st, cfg); err != nil || len(lacks) == 0 { // else the replica will say why
+				return *now, nil
+			}
+		}
+	}
+	cfg.Generation = newest
+	if err := t.plan(cfg); err != nil {
+		return *now, err
+	}
+	if len(t.drop) > 0 {
+		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
+		if err := t.take(cfg); err != nil {
+			return t.next, err
+		}
+	}
+	t.next.Whole = true
+	if newest > now.Number {
+		log.Warn("the log was made anew; this node follows it", "generation", newest)
+	}
+	return t.next, replica.SetGeneration(ctx, st, t.next, len(t.drop) > 0)
+}
+
+// taking is a change to another generation under way, or to a state that stands in the log.
+type taking struct {
+	ctx      context.Context
+	st       store.Store
+	now      replica.Generation
+	own      meta.Config // in force in the store, the zero Config if it is new
+	settings bool        // are all that the store lacks of the log that it follows
+
+	next replica.Generation
+	drop []dsv.Partition          // whose rows are replaced
+	want map[dsv.Partition][]byte // of them: sum of the next piece to take; none if the log has all records
+	ends map[dsv.Partition]int64  // place of the last piece, if it is known
+}
+
+// plan finds out which partitions need a state, and which one.
+func (t *taking) plan(cfg commitlog.Config) error {
+	c, err := readControl(t.ctx, cfg, t.own)
+	if err != nil {
+		return err
+	}
+	if c.made.Epoch <= t.own.Epoch && t.own.Generation != cfg.Generation {
+		return errors.New("the new log does not know the newest CONFIG of this node")
+	}
+	l, err := commitlog.Open(t.ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }()
+	follows := t.now.Whole && t.now.Number == cfg.Generation
+	t.next = replica.Generation{Number: cfg.Generation}
+	lacks := map[dsv.Partition]int64{}
+	for i, p := range l.Partitions() {
+		var place meta.Place
+		if c.made.Places != nil {
+			place = c.made.Places[i]
+		}
+		begin, err := l.Begin(t.ctx, p)
+		if err != nil {
+			return err
+		}
+		need := t.settings && p == commitlog.Control
+		if err := view(t.ctx, t.st, func(tx store.Txn) error {
+			if follows {
+				next, err := nextIn(l, tx, p)
+				need = need || !t.settings && p != commitlog.Control && next < begin
+				return err
+			}
+			mine, err := replica.Place(tx, p)
+			need = mine != place || begin > l.First()
+			return err
+		}); err != nil {
+			return err
+		}
+		switch {
+		case !need:
+			continue
+		case begin > l.First():
+			lacks[p] = begin
+		case c.made.Places != nil:
+			t.want[p] = place.Sum[:]
+		}
+		t.drop = append(t.drop, p)
+	}
+	return t.checkpoints(cfg, c.now, lacks)
+}
+
+// take replaces the rows of the partitions that need it.
+func (t *taking) take(cfg commitlog.Config) error {
+	if err := replica.SetGeneration(t.ctx, t.st, t.next, true); err != nil { // not Whole
+		return err
+	}
+	for _, p := range t.drop {
+		if err := replica.DropState(t.ctx, t.st, p); err != nil {
+			return err
+		}
+	}
+	if len(t.want) == 0 {
+		return nil
+	}
+	l, err := commitlog.Open(t.ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }()
+	return read(t.ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+		p := rec.Partition
+		rest, ok := meta.NextPiece(m.GetState(), t.want[p])
+		if ok {
+			if err := replica.AddState(t.ctx, t.st, p, m.GetState()); err != nil {
+				return false, err
+			}
+			if t.want[p] = rest; len(rest) == 0 {
+				delete(t.want, p)
+			}
+		}
+		if end := t.ends[p]; end > 0 && rec.Offset >= end && t.want[p] != nil {
+			return false, fmt.Errorf("the state of partition %d was deleted in the log meanwhile", p)
+		}
+		return len(t.want) == 0, nil
+	})
+}
+
+func view(ctx context.Context, st store.Store, f func(store.Txn) error) error {
+	tx, err := st.Begin(ctx, store.ReadOnly)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Abort() }()
+	return f(tx)
+}

@@ -1,0 +1,173 @@
+package rescue_test
+
+import (
+	"bytes"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http/httptest"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// An administrator who was dismissed gets no backup, not even of a node that cannot read that from
+// the log, once enough others tell that there are newer settings.
+func TestBackupForDismissedAdministrator(t *testing.T) {
+	c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}})
+	n, admin := c.Nodes[0], c.Admin
+	web := httptest.NewTLSServer(nil) // for its certificate
+	defer web.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
+	c.Must(err)
+	defer l.Close()
+	backup := func() error {
+		s := &rescue.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, JudgeAdmin: n.Rep.JudgeAdmin,
+			Backup: rescue.Backup{Cluster: "test", Node: n.ID, Key: dsv.SecretOf(make([]byte, 32)), Shares: func() ([]byte, error) { return nil, nil }}}
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				rescue.Serve(conn.(*tls.Conn), func() {}, s, slog.New(slog.DiscardHandler))
+			}
+		}()
+		from := rescue.Node{ID: n.ID, API: l.Addr().(*net.TCPAddr).String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: c.Config().ClusterID, Author: admin.ID, Key: admin.Key()}
+		_, err := from.Backup(ctx, new(bytes.Buffer))
+		return err
+	}
+	c.Must(backup())
+	c.CutLog(0)
+	c.RevokeToken(admin.ID)
+	newest := n.Rep.Book().Revision() + 1
+	n.Rep.HeardOf([]*wire.Info{{Settings: newest}, {Settings: newest}})
+	time.Sleep(5 * time.Second)
+	if backup() == nil {
+		t.Error("he got one")
+	}
+}
+
+// Whoever has the key of the log writes among the pieces of a state, as if he was the tool. Nodes that
+// need the state find the right one all the same.
+func TestFalsePiecesOfAState(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		a, empty := c.Nodes[0], c.Nodes[1]
+		write(c, "K", "v", a, empty)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		m := begin(c, 0)
+		m.beside = func(p dsv.Partition) {
+			if p != commitlog.Control {
+				for _, key := range []string{"m\x00\x00x", "something else"} {
+					piece := &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("x")}}}
+					c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+				}
+			}
+		}
+		m.fill(c, a.Store)
+		c.Must(empty.Store.Close())
+		empty.Store = nil
+		follow(c, empty)
+		if x, y := state(c, a.Store, 0), state(c, empty.Store, 0); x != y {
+			t.Errorf("it has %v, and the log %v", y, x)
+		}
+	})
+}
+
+// A state in which somebody has made himself an administrator, and noted that this token was removed: it
+// can be revoked all the same. dsvctl does so with all tokens of a backup.
+func TestFalseTokenOfAState(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		a := c.Nodes[0]
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		tx, err := a.Store.Begin(ctx, store.ReadWriteReserve)
+		c.Must(err)
+		row, err := tx.Get([]byte("dtoken:" + c.Admin.ID))
+		c.Must(err)
+		c.Must(errors.Join(tx.Put([]byte("dremoved-token:"+c.Admin.ID), row), tx.Commit()))
+		begin(c, 0).fill(c, a.Store)
+		follow(c, a)
+		a.Start()
+		a.Ready()
+		s := auth.Revocation(c.Admin.ID)
+		auth.SignAs(auth.Operator, c.Operator, c.Config().ClusterID, s)
+		if _, err := a.Rep.PutSetting(ctx, s); err != nil || a.Rep.Book().Has(c.Admin.ID) {
+			t.Errorf("he stays: %v", err)
+		}
+	})
+}
+
+// Whoever has the key of the log writes into each new one before the tool does, also what the operator has signed for
+// one that was given up. The log is made all the same, and its partitions have one CONFIG.
+func TestStrangersInANewLog(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		a := c.Nodes[0]
+		write(c, "K", "old", c.Nodes...)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		begin(c, 0).fill(c, a.Store, commitlog.Control)
+		m := begin(c, 0)
+		old := c.Config()
+		given := old
+		given.Generation, given.Places = 1, []meta.Place{{Next: 1}, {Next: 1}}
+		pb, err := given.Sign(c.Operator, old)
+		c.Must(err)
+		cfg := c.LogConfig("stranger", dsv.NewIncarnation())
+		cfg.Generation = m.generation
+		l, err := commitlog.Open(ctx, cfg)
+		c.Must(err)
+		defer l.Close()
+		for _, p := range l.Partitions() {
+			for _, x := range append(configs(c, a.Store), pb) {
+				c.AppendAs(l, p, &metapb.Record{Body: &metapb.Record_Config{Config: x}})
+			}
+		}
+		m.fill(c, a.Store)
+		newest(c, m.generation)
+		for _, n := range c.Nodes {
+			follow(c, n)
+			n.Start()
+		}
+		for _, n := range c.Nodes {
+			n.Ready()
+		}
+		write(c, "K", "new", c.Nodes...)
+	})
+}
+
+func configs(c *core.Cluster, st store.Store) (all []*metapb.Config) {
+	view(c, st, func(tx store.Txn) (err error) {
+		all, err = replica.Configs(tx)
+		return err
+	})
+	return all
+}
+
+// A thief makes a log with a key of the operator that was replaced. Who knows the CONFIG that replaced it passes that
+// log over.
+func TestNewLogOfAThief(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		begin(c, 0).fill(c, c.Nodes[0].Store)
+		newest(c, 1)
+		own := c.Config()
+		own.Epoch, own.Sum = own.Epoch+1, [32]byte{1}
+		if g, err := rescue.Newer(ctx, logConfig(c), own); err != nil || g != 0 {
+			t.Errorf("the newest log is %d, %v", g, err)
+		}
+	})
+}

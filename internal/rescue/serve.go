@@ -1,0 +1,293 @@
+package rescue
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Protocol is the name of the conversation in TLS (ALPN).
+const Protocol = "dsv-log/1"
+
+const (
+	talkTime = 10 * time.Minute // for one answer, or each piece of it
+	maxFrame = 1 << 20
+)
+
+// question is what somebody asks. The signature is over the exporter of the connection and what is
+// asked, so it is good for nothing else.
+type question struct {
+	Want      string        `json:"want"` // one of the following
+	Partition dsv.Partition `json:"partition"`
+	Author    string        `json:"author"` // auth.Operator, or the id of an administrator's token, who gets a backup only
+	Signature []byte        `json:"signature"`
+}
+
+const (
+	wantReport = "report"
+	wantState  = "state" // of Partition
+	wantBackup = "backup"
+	wantClose  = "close" // the log, with the CONFIG that follows the question
+)
+
+func (q *question) fields(c *tls.Conn) ([][]byte, error) {
+	state := c.ConnectionState()
+	exported, err := state.ExportKeyingMaterial(dsv.CommandExporter, nil, 32)
+	return [][]byte{nil, exported, fmt.Appendf(nil, "%s %d", q.Want, q.Partition)}, err
+}
+
+// Source is what a node answers from, once its store is open.
+type Source struct {
+	Store      store.Store
+	ClusterID  string
+	Partitions int
+	Follows    func() bool                                         // the node reads the log, or may do so again
+	JudgeAdmin func(id string, signed func(key []byte) bool) error // see replica; this and Append: nil before the node reads the log
+	Append     func(dsv.Partition, *metapb.Record, func(int64, error)) error
+	Whole      func() bool // it has all its shards; nil before it reads the log
+	Backup     Backup
+
+	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
+	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
+}
+
+// Report is what a node has applied.
+type Report struct {
+	Level      uint32       `json:"level"`      // of records that it understands
+	Generation int          `json:"generation"` // of the log that it follows
+	Follows    bool         `json:"follows"`    // it reads that log, or may do so again
+	Whole      bool         `json:"whole"`      // it has all its shards
+	Lacks      int          `json:"lacks"`      // shards that it knows to be missing
+	Restored   bool         `json:"restored"`   // it was made from a backup and waits for a log
+	Ended      bool         `json:"ended"`      // it has read all partitions to the end of a closed log
+	Places     []meta.Place `json:"places"`     // of each partition, and behind them of the control topic; nil if it reads the log
+	Undecided  []string     `json:"undecided"`  // secrets with a change that it has staged and whose outcome it does not know
+	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
+	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
+	Error      string       `json:"error"`      // why there is no answer
+
+	LacksKeepers int `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
+}
+
+// ErrNotOpen is the answer of a node that starts, or is sealed.
+var ErrNotOpen = errors.New("the node has not opened its store yet")
+
+// ErrNew is the answer of a node with an empty disk.
+var ErrNew = errors.New("the node is new and has nothing yet")
+
+// Serve answers one question, and closes conn. It calls known once who asks may do so. from is nil
+// before the store is open.
+func Serve(conn *tls.Conn, known func(), from *Source, log *slog.Logger) {
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
+	q := new(question)
+	b, err := readFrame(conn, 4096)
+	if err == nil {
+		err = json.Unmarshal(b, q)
+	}
+	if err != nil {
+		return
+	}
+	if err := from.judge(conn, q); err != nil {
+		_ = answer(conn, Report{Error: err.Error()})
+		return
+	}
+	known()
+	if q.Want != wantReport { // dsvctl member asks for that every second
+		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
+	}
+	_ = conn.SetDeadline(time.Now().Add(talkTime))
+	switch q.Want {
+	case wantReport:
+		var r Report
+		if r, err = from.report(); err != nil {
+			r.Error = err.Error()
+		}
+		err = answer(conn, r)
+	case wantState:
+		err = from.sendState(steady{conn}, q.Partition)
+	case wantBackup:
+		err = from.sendBackup(steady{conn})
+	case wantClose:
+		var r Report
+		if err := from.close(conn); err != nil {
+			r.Error = err.Error()
+		}
+		err = answer(conn, r)
+	}
+	if err != nil {
+		log.Warn("the copy was not sent whole", "err", err)
+	}
+}
+
+// steady gives each piece its own time: all of a large store takes longer than any limit.
+type steady struct{ *tls.Conn }
+
+func (s steady) Write(b []byte) (int, error) {
+	_ = s.SetDeadline(time.Now().Add(talkTime))
+	return s.Conn.Write(b)
+}
+
+func (s *Source) judge(conn *tls.Conn, q *question) error {
+	if s == nil {
+		return ErrNotOpen
+	}
+	fields, err := q.fields(conn)
+	if err != nil {
+		return err
+	}
+	signed := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
+	if q.Author != auth.Operator {
+		if s.JudgeAdmin == nil || q.Want != wantBackup {
+			return errors.New("this needs a key of the operator")
+		}
+		return s.JudgeAdmin(q.Author, signed)
+	}
+	var conf meta.Config
+	if err := view(context.Background(), s.Store, func(tx store.Txn) (err error) {
+		conf, _, err = meta.ReadConfig(tx, commitlog.Control)
+		return err
+	}); err != nil {
+		return err
+	}
+	if conf.Epoch == 0 {
+		return ErrNew
+	}
+	if !slices.ContainsFunc(conf.Operators, signed) {
+		return errors.New("this is not signed by a key of the operator that is in force on this node")
+	}
+	return nil
+}
+
+func (s *Source) report() (r Report, err error) {
+	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole()
+	if s.LacksKeepers != nil {
+		r.LacksKeepers = s.LacksKeepers()
+	}
+	err = view(context.Background(), s.Store, func(tx store.Txn) error {
+		g, err := replica.ReadGeneration(tx)
+		if err != nil {
+			return err
+		}
+		if r.Generation, r.Restored = g.Number, g.Restored; !g.Whole && !r.Restored {
+			return errors.New("this node has only a part of a state: it has begun to take that of another log")
+		}
+		configs, err := replica.Configs(tx)
+		if err != nil {
+			return err
+		}
+		for _, c := range configs {
+			b, err := proto.Marshal(c)
+			if err != nil {
+				return err
+			}
+			r.Configs = append(r.Configs, b)
+		}
+		if r.Lacks, err = replica.Lacks(tx); err != nil {
+			return err
+		}
+		if r.Follows { // else reading all of it for nothing would burden a node that serves
+			return nil
+		}
+		paths, err := replica.Undecided(tx)
+		if err != nil {
+			return err
+		}
+		for _, p := range paths {
+			r.Undecided = append(r.Undecided, p.String())
+		}
+		r.Ended = true
+		for p := range s.Partitions + 1 {
+			id := dsv.Partition(p)
+			if p == s.Partitions {
+				id = commitlog.Control
+			}
+			conf, _, err := meta.ReadConfig(tx, id)
+			if err != nil {
+				return err
+			}
+			r.Ended = r.Ended && conf.Closed && conf.Generation == r.Generation
+			at, err := replica.Place(tx, id)
+			if err != nil {
+				return err
+			}
+			r.Places = append(r.Places, at)
+			if s.Damaged != nil && s.Damaged(id) {
+				r.Damaged = append(r.Damaged, p)
+			}
+		}
+		return nil
+	})
+	return r, err
+}
+
+func answer(conn io.Writer, r Report) error {
+	b, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	return writeFrame(conn, b)
+}
+
+// sendState sends the state of a partition piece by piece, as of one instant.
+func (s *Source) sendState(conn io.Writer, p dsv.Partition) error {
+	return view(context.Background(), s.Store, func(tx store.Txn) error {
+		sums, err := replica.StateSums(tx, p, replica.GoOn)
+		if err != nil {
+			return err
+		}
+		return replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
+			b, err := proto.Marshal(piece)
+			if err != nil {
+				return err
+			}
+			return writeFrame(conn, b)
+		})
+	})
+}
+
+func writeFrame(w io.Writer, b []byte) error {
+	_, err := w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...))
+	return err
+}
+
+func readFrame(r io.Reader, most uint32) ([]byte, error) {
+	var size [4]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(size[:])
+	if n > most {
+		return nil, fmt.Errorf("rescue: an answer of %d bytes", n)
+	}
+	b := make([]byte, n)
+	_, err := io.ReadFull(r, b)
+	return b, err
+}
+
+func readPiece(r io.Reader) (*metapb.State, error) {
+	b, err := readFrame(r, maxFrame)
+	if err != nil {
+		return nil, err
+	}
+	piece := new(metapb.State)
+	return piece, proto.Unmarshal(b, piece)
+}

@@ -1,0 +1,280 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// MemberChange says who comes and who leaves.
+type MemberChange struct {
+	Old  dsv.NodeID // "" for nobody
+	New  Node       // without an ID for nobody
+	Gone bool       // Old never comes back, so nobody waits for what it has
+	Dry  bool       // only say what would move
+
+	Stolen bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
+}
+
+// ChangeMembers changes who the members of a cluster are. with is the file of a key of the operator.
+//
+// Who comes in the place of another becomes its heir first: it gets the shards of new versions, and
+// makes those of the old ones. Until it has them all, the other goes on as before. So no secret ever
+// has fewer shards than before. It can be stopped and run again at any time.
+func ChangeMembers(ctx context.Context, dir, with string, ch MemberChange, out io.Writer) error {
+	r, err := existing(dir, out)
+	if err != nil {
+		return err
+	}
+	defer r.unlock()
+	ch.Gone = ch.Gone || ch.Stolen
+	key, err := OperatorKey(with)
+	if err != nil {
+		return dsv.Invalid("--with", err.Error())
+	}
+	defer clear(key)
+	l, err := r.openLog(ctx)
+	if err != nil {
+		return err
+	}
+	defer l.close()
+	if slices.Contains(l.found.config.Removed, ch.Old) {
+		return r.goOn(ctx, l, ch, key)
+	}
+	next, heirs, err := plan(l.found.config, ch)
+	if err != nil {
+		return err
+	}
+	nodes, err := r.nodes(key)
+	if err != nil {
+		return err
+	}
+	whole := wholeOf(r.look(ctx, nodes, 0))
+	left := next
+	if ch.Old != "" {
+		left = next.Retire(ch.Old)
+	}
+	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
+	if ch.Gone {
+		way = left.Fewest(whole) - next.Q.K
+	}
+	for _, h := range slices.Sorted(maps.Keys(heirs)) {
+		r.say("%s takes over %d of %d partitions from %s", h, heirs[h], next.Partitions, ch.Old)
+	}
+	if len(heirs) > 0 {
+		r.say("margin now %d, and %d until they have all shards", now, way)
+	}
+	switch {
+	case ch.Gone && slices.Contains(whole, ch.Old):
+		return conflict(string(ch.Old), "answers and has its shards: stop it for good, or cut it off from the network, first. If it was not stolen, leave --gone out and lose nothing on the way")
+	case ch.Gone && way < 0:
+		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl member list shows no holes. "+
+			"Until then keep the disk of %s", way+next.Q.K, next.Q.K, ch.Old))
+	case ch.Dry:
+		return nil
+	}
+	if err := r.comes(&next, ch.New); err != nil {
+		return err
+	}
+	switch {
+	case ch.Stolen:
+		next = next.Rob(ch.Old)
+	case ch.Gone:
+		next = next.Retire(ch.Old)
+	}
+	if !next.SameMembers(l.found.config) {
+		if err := l.enforce(ctx, next, key); err != nil {
+			return err
+		}
+	}
+	if err := r.writeTopology(); err != nil {
+		return err
+	}
+	if ch.New.ID != "" {
+		r.say("Carry %s to %s as /etc/dsv, and start it there: dsvnode serve --config /etc/dsv/dsv.yaml", r.lay.Node(ch.New.ID), ch.New.Host)
+	}
+	if nodes, err = r.nodes(key); err != nil {
+		return err
+	}
+	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
+		return err
+	}
+	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today", r.lay.PeopleCluster())
+	if ch.Old == "" {
+		return nil
+	}
+	if !ch.Gone {
+		if err := l.enforce(ctx, l.found.config.Retire(ch.Old), key); err != nil {
+			return err
+		}
+	}
+	return r.leaves(ch.Old)
+}
+
+// goOn does what an earlier run has left that removed the old member.
+func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
+	switch {
+	case ch.Stolen && !slices.Contains(l.found.config.Stolen, ch.Old):
+		return conflict(string(ch.Old), "was removed before without --stolen, and the cluster cannot tell any more what thieves have: give new values to all secrets that matter")
+	case ch.New.ID != "" && !slices.Contains(l.found.config.Members, ch.New.ID):
+		return conflict(string(ch.Old), "was removed before, and others have its place: dsvctl member add brings one more node")
+	case ch.Dry:
+		return nil
+	}
+	if err := errors.Join(r.comes(&l.found.config, ch.New), l.spread(ctx)); err != nil {
+		return err
+	}
+	if ch.New.ID != "" {
+		nodes, err := r.nodes(key)
+		if err != nil {
+			return err
+		}
+		if err := r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch.Old); err != nil {
+			return err
+		}
+	}
+	return r.leaves(ch.Old)
+}
+
+// plan returns the CONFIG in which the one who comes is a member, and others are heirs of who leaves: of
+// how many partitions each.
+func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
+	next = now
+	if id := ch.New.ID; id != "" && !slices.Contains(now.Members, id) {
+		if slices.Contains(now.Removed, id) {
+			return next, nil, dsv.Invalid("ID", fmt.Sprintf("%s was a member before: give the new one another name", id))
+		}
+		next = now.Add(id, nil) // see comes
+	}
+	if ch.Old == "" {
+		return next, nil, nil
+	}
+	return next.Appoint(ch.Old, ch.New.ID)
+}
+
+// comes makes the files of a new member, and puts its key and addresses into CONFIG.
+func (r *run) comes(c *meta.Config, n Node) error {
+	if n.ID == "" {
+		return nil
+	}
+	if !slices.ContainsFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID }) {
+		r.t.Nodes = append(r.t.Nodes, n)
+		if err := r.t.Check(); err != nil {
+			return err
+		}
+	}
+	n = r.t.Nodes[slices.IndexFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID })]
+	ca, err := r.authority()
+	if err != nil {
+		return err
+	}
+	for _, o := range r.owners() {
+		if o.dir == r.lay.Node(n.ID) {
+			err = r.identity(ca, o)
+		}
+	}
+	err = errors.Join(err, r.key(r.lay.LogKey()), r.key(r.lay.GossipKey()), r.takeBack(r.lay.People()))
+	if err != nil {
+		return err
+	}
+	key, err := r.ownKey(r.lay.MemberKey(n.ID))
+	if err != nil {
+		return err
+	}
+	defer key.Wipe()
+	i := slices.Index(c.Members, n.ID)
+	if c.MemberKeys[i] == nil {
+		c.MemberKeys[i] = public(key)
+		at, _ := slices.BinarySearchFunc(c.Addresses, n.ID, func(a meta.Address, id dsv.NodeID) int { return cmp.Compare(a.Member, id) })
+		c.Addresses = slices.Insert(slices.Clone(c.Addresses), at, meta.Address{Member: n.ID, Peer: join(n.Host, n.Ports.Peer),
+			Gossip: join(n.Host, n.Ports.Gossip), API: join(n.Host, n.Ports.API)})
+	}
+	return r.node(n)
+}
+
+// leaves takes who was removed out of the topology.
+func (r *run) leaves(old dsv.NodeID) error {
+	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == old })
+	if err := r.writeTopology(); err != nil {
+		return err
+	}
+	if _, err := r.writePeopleCluster(); err != nil {
+		return err
+	}
+	r.say("%s is no member any more, and its process stops. Delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
+	return nil
+}
+
+// look asks all nodes once what they have. Who has not applied the CONFIG of an epoch says nothing.
+func (r *run) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() {
+			if n.Report, n.err = n.Node.Report(ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
+				n.err = errors.New("has not read the newest CONFIG yet")
+			}
+		})
+	}
+	wg.Wait()
+	return nodes
+}
+
+func wholeOf(nodes []*reported) (out []dsv.NodeID) {
+	for _, n := range nodes {
+		if n.err == nil && n.Whole {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// awaitHeirs returns when all heirs have their shards, and writes go on without who leaves.
+func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
+	for said := ""; len(heirs) > 0; {
+		var wait []string
+		for _, n := range r.look(ctx, nodes, c.Epoch) {
+			switch {
+			case n.ID == old, n.err == nil && n.Whole:
+			case n.err != nil:
+				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.err))
+			default:
+				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
+			}
+		}
+		whole := wholeOf(nodes)
+		ready := !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
+		if ready && writesGoOn(c, old, whole) {
+			return nil
+		}
+		if now := strings.Join(wait, "; "); now != said {
+			said = now
+			r.say("waiting: %s", now)
+		}
+		select {
+		case <-ctx.Done():
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all shards are there yet. Run this again: it goes on")
+		case <-time.After(time.Second):
+		}
+	}
+	return nil
+}
+
+// writesGoOn reports whether the cluster takes writes without old, if of the others only these are there.
+// Behind the removal of an owner k-1 others that have not read it keep everybody from writing.
+func writesGoOn(c meta.Config, old dsv.NodeID, whole []dsv.NodeID) bool {
+	if !slices.Contains(c.Members, old) {
+		return c.Fewest(whole) >= c.Q.W
+	}
+	return c.Retire(old).Fewest(whole) >= max(c.Q.W, c.Q.N-c.Q.K+2)
+}

@@ -1,0 +1,139 @@
+package setup
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// inForce is the CONFIG in force in a partition, as a node reads it.
+func inForce(t *testing.T, l Layout, p string) (conf meta.Config) {
+	t.Helper()
+	log := readLog(t, l)
+	for offset := 0; ; offset++ {
+		rec := log[p+":"+string(rune('0'+offset))]
+		if rec == nil {
+			return conf
+		}
+		if c, void := meta.Accept(conf, rec.GetConfig()); void == "" {
+			conf = c
+		}
+	}
+}
+
+// A member is added while no node runs. What cannot be done is refused, and changes nothing.
+func TestMembersComeAndGo(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	change := func(ch MemberChange) (string, error) {
+		var out strings.Builder
+		err := ChangeMembers(t.Context(), l.Dir, l.OperatorKey(1), ch, &out)
+		return out.String(), err
+	}
+	n6 := Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}
+	for name, ch := range map[string]MemberChange{
+		"nobody takes its place":        {Old: "n1"},
+		"no member":                     {Old: "n9", New: n6},
+		"the others may lack a shard":   {Old: "n1", New: n6, Gone: true},
+		"only to see what would happen": {Old: "n1", New: n6, Dry: true},
+	} {
+		out, err := change(ch)
+		if (err == nil) != ch.Dry || ch.Dry && !strings.Contains(out, "n6 takes over 3 of 3 partitions from n1") {
+			t.Errorf("%s: %v\n%s", name, err, out)
+		}
+		if c := inForce(t, l, "65535"); c.Epoch != 1 || len(stored(t, l).Nodes) != 5 {
+			t.Fatalf("%s: epoch %d", name, c.Epoch)
+		}
+	}
+	if out, err := change(MemberChange{New: n6}); err != nil || !strings.Contains(out, l.Node("n6")) || !strings.Contains(out, l.PeopleCluster()) {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, p := range []string{"0", "1", "2", "65535"} {
+		if c := inForce(t, l, p); c.Epoch != 2 || !slices.Contains(c.Members, "n6") || c.Addresses[0].Peer != "127.0.0.1:7601" {
+			t.Errorf("partition %s: %+v", p, c)
+		}
+	}
+	if !exists(l.NodeConfig("n6")) || !exists(l.MemberKey("n6")) || !exists(Identity(l.Node("n6")).Cert) {
+		t.Error("the folder is not complete")
+	}
+	if _, err := change(MemberChange{New: n6}); err != nil || inForce(t, l, "0").Epoch != 2 {
+		t.Errorf("run again: %v", err)
+	}
+	if out, err := change(MemberChange{Old: "n1", Dry: true}); err != nil || !strings.Contains(out, "n6 takes over 3 of 3") {
+		t.Errorf("%v\n%s", err, out)
+	}
+	do(t, Options{Dir: l.Dir}) // init still knows its log
+	lastStep(t, l)
+	for _, ch := range []MemberChange{{Old: "n1", New: Node{ID: "n7", Host: "127.0.0.1"}}, {Old: "n1", Dry: true}} {
+		if _, err := change(ch); (err == nil) != ch.Dry || len(stored(t, l).Nodes) != 6 {
+			t.Errorf("%+v: %v", ch, err)
+		}
+	}
+	if _, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || len(stored(t, l).Nodes) != 5 {
+		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(stored(t, l).Nodes))
+	}
+	if c := inForce(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {
+		t.Errorf("%+v", c)
+	}
+	if _, err := change(MemberChange{New: Node{ID: "N7", Host: "x"}}); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("a bad name: %v", err)
+	}
+}
+
+// lastStep removes n1, as a run does that ends right behind that.
+func lastStep(t *testing.T, l Layout) {
+	t.Helper()
+	r, err := existing(l.Dir, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.unlock()
+	key, err := OperatorKey(l.OperatorKey(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	log, err := r.openLog(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.close()
+	next, _, err := log.found.config.Appoint("n1", "n6")
+	if err == nil {
+		err = log.enforce(t.Context(), next.Rob("n1"), key)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Behind the removal of an owner, k-1 others that have not read it keep everybody from writing. So the tool
+// does not remove one before enough are there.
+func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
+	for _, q := range []dsv.Quorum{{K: 2, N: 4, W: 3}, {K: 3, N: 5, W: 4}, {K: 3, N: 7, W: 5}, {K: 3, N: 5, W: 5}} {
+		c := meta.Config{Cluster: "test", Q: q, Partitions: 1}
+		for i := range q.N {
+			c = c.Add(dsv.NodeID("n"+string(rune('1'+i))), nil)
+		}
+		if _, err := c.Sign(make([]byte, 64), meta.Config{}); err != nil {
+			t.Fatal(err)
+		}
+		next, _, err := c.Add("n9", nil).Appoint("n1", "n9")
+		if err != nil {
+			t.Fatal(err)
+		}
+		others := next.Retire("n1").Members
+		for off := range q.N {
+			want := off <= q.N-q.W && off < q.K-1
+			if got := writesGoOn(next, "n1", others[off:]); got != want {
+				t.Errorf("%+v, %d off: %v", q, off, got)
+			}
+		}
+		if !writesGoOn(next.Retire("n1"), "n1", others[q.N-q.W:]) {
+			t.Errorf("%+v: it is removed already, and the tool waits for more than w", q)
+		}
+	}
+}

@@ -1,0 +1,338 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node"
+)
+
+// Keys sign in the name of members and of the operator. Each is the seed of an Ed25519 key.
+type Keys struct {
+	Members   map[dsv.NodeID]dsv.Secret
+	Operators [2]dsv.Secret // either replaces the other
+}
+
+// NewKeys draws the keys of a new cluster.
+func NewKeys(t *Topology) Keys {
+	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}, Operators: [2]dsv.Secret{identity.NewKey(), identity.NewKey()}}
+	for _, n := range t.Nodes {
+		k.Members[n.ID] = identity.NewKey()
+	}
+	return k
+}
+
+// Wipe ends the keys.
+func (k Keys) Wipe() {
+	for _, m := range k.Members {
+		m.Wipe()
+	}
+	for _, o := range k.Operators {
+		o.Wipe()
+	}
+}
+
+func signer(seed dsv.Secret) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(seed.Reveal()) }
+
+func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.PublicKey) }
+
+// Found makes the first CONFIG, which names the public keys and is signed by the first
+// operator's, and gives the topology the cluster id that follows from it.
+func (t *Topology) Found(k Keys) error {
+	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum.Quorum(), Partitions: t.Log.Partitions, Software: node.Software()}
+	for _, m := range c.Members {
+		c.MemberKeys = append(c.MemberKeys, public(k.Members[m]))
+	}
+	for _, o := range k.Operators {
+		c.Operators = append(c.Operators, public(o))
+	}
+	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
+	if err != nil {
+		return err
+	}
+	b, err := proto.Marshal(pb)
+	t.Cluster.ID, t.Config = c.ClusterID, base64.StdEncoding.EncodeToString(b)
+	return err
+}
+
+// config returns the first CONFIG.
+func (t *Topology) config() (*metapb.Config, error) {
+	pb := new(metapb.Config)
+	b, err := base64.StdEncoding.DecodeString(t.Config)
+	if err == nil {
+		err = proto.Unmarshal(b, pb)
+	}
+	c, void := meta.Accept(meta.Config{}, pb)
+	if void == meta.VoidTooOld {
+		return nil, c.TooOld()
+	}
+	if err != nil || void != "" || c.ClusterID != t.Cluster.ID || c.Q != t.Quorum.Quorum() || c.Partitions != t.Log.Partitions {
+		return nil, conflict(topologyFile, "is no longer what the cluster was made with, which its first CONFIG says: bring the file back from a copy")
+	}
+	return pb, nil
+}
+
+// found makes the first CONFIG and the keys that it names, once for ever.
+func (r *run) found() error {
+	if r.t.Cluster.ID != "" {
+		return nil
+	}
+	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}}
+	defer func() { k.Wipe() }()
+	var err error
+	for _, n := range r.t.Nodes {
+		if k.Members[n.ID], err = r.ownKey(r.lay.MemberKey(n.ID)); err != nil {
+			return err
+		}
+	}
+	for i := range k.Operators {
+		if k.Operators[i], err = r.ownKey(r.lay.OperatorKey(i + 1)); err != nil {
+			return err
+		}
+	}
+	if err := r.t.Found(k); err != nil {
+		return err
+	}
+	return r.writeTopology()
+}
+
+// ownKey reads a key that nobody else has, and makes it first if it is missing.
+func (r *run) ownKey(path string) (dsv.Secret, error) {
+	if !exists(path) {
+		if err := r.newKey(path); err != nil {
+			return dsv.Secret{}, err
+		}
+	}
+	return identity.ReadKeyFile(path)
+}
+
+// tellOperators says where the operator's keys belong that still lie here.
+func (r *run) tellOperators() {
+	var here []string
+	for i := range (Keys{}).Operators {
+		if path := r.lay.OperatorKey(i + 1); exists(path) {
+			here = append(here, path)
+		}
+	}
+	if len(here) > 0 {
+		r.say("\nThe operator's keys sign which keys count in this cluster. If one is lost or stolen, the other replaces it (dsvctl operator replace); without both,\n"+
+			"nobody can change them any more. Put each into a safe of its own, away from the cluster, and delete it here:\n  %s", strings.Join(here, "\n  "))
+	}
+}
+
+// OperatorKey reads a key of the operator. The caller clears it.
+func OperatorKey(path string) (ed25519.PrivateKey, error) {
+	seed, err := identity.ReadKeyFile(path)
+	if err != nil {
+		return nil, err
+	}
+	defer seed.Wipe()
+	return signer(seed), nil
+}
+
+// ReplaceOperator makes a new key in place of one of the operator's two. with is the file of
+// the other one, which signs. After an error it can be run again and goes on.
+func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error {
+	r, path, err := replaceKey(ctx, dir, with, out, func(r *run, c *meta.Config, mine int) (string, *[][]byte, int, error) {
+		return r.lay.OperatorKey(2 - mine), &c.Operators, 1 - mine, nil
+	})
+	if err == nil {
+		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here.", path)
+	}
+	return err
+}
+
+// ReplaceMember makes a new key for a node, whose old one somebody has seen. with is the file of a
+// key of the operator. After an error it can be run again and goes on.
+func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string, out io.Writer) error {
+	r, path, err := replaceKey(ctx, dir, with, out, func(r *run, c *meta.Config, _ int) (string, *[][]byte, int, error) {
+		i := slices.Index(c.Members, node)
+		if i < 0 {
+			return "", nil, 0, dsv.Invalid("ID", fmt.Sprintf("%q is no member of the cluster", node))
+		}
+		return r.lay.MemberKey(node), &c.MemberKeys, i, nil
+	})
+	if err == nil {
+		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again.", node, path, configFile)
+	}
+	return err
+}
+
+// replaceKey makes a new key and puts it in force in place of the one that pick names: its file, and
+// where it stands in CONFIG. mine is the place of the operator's key that signs.
+func replaceKey(ctx context.Context, dir, with string, out io.Writer, pick func(r *run, c *meta.Config, mine int) (path string, keys *[][]byte, i int, err error)) (r *run, path string, err error) {
+	if r, err = existing(dir, out); err != nil {
+		return r, "", err
+	}
+	defer r.unlock()
+	seed, err := identity.ReadKeyFile(with)
+	if err != nil {
+		return r, "", dsv.Invalid("--with", err.Error())
+	}
+	defer seed.Wipe()
+	l, err := r.openLog(ctx)
+	if err != nil {
+		return r, "", err
+	}
+	defer l.close()
+	now := l.found.config
+	mine := slices.IndexFunc(now.Operators, func(key []byte) bool { return bytes.Equal(key, public(seed)) })
+	if mine < 0 || len(now.Operators) != 2 {
+		return r, "", dsv.Invalid("--with", with+" is not one of the two keys of the operator that are in force")
+	}
+	next := now
+	path, keys, i, err := pick(r, &next, mine)
+	if err != nil {
+		return r, "", err
+	}
+	fresh, err := r.ownKey(path + ".new")
+	if err != nil {
+		return r, "", err
+	}
+	defer fresh.Wipe()
+	if !bytes.Equal((*keys)[i], public(fresh)) { // else an earlier run came so far
+		*keys = slices.Clone(*keys)
+		(*keys)[i] = public(fresh)
+		err = l.enforce(ctx, next, signer(seed))
+	} else {
+		err = l.spread(ctx)
+	}
+	if err == nil {
+		err = l.agree(ctx)
+	}
+	if err != nil {
+		return r, "", err
+	}
+	if err := os.Rename(path+".new", path); err != nil {
+		return r, "", local(path, err)
+	}
+	return r, path, nil
+}
+
+// configLog is the log of a cluster, for changes of CONFIG.
+type configLog struct {
+	*commitlog.Log
+	w     logWork
+	found *surveyed
+}
+
+// openLog opens the log and looks what it has. The caller closes it.
+func (r *run) openLog(ctx context.Context) (*configLog, error) {
+	o, err := r.logOptions()
+	if err != nil {
+		return nil, err
+	}
+	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
+	if l.Log, l.found, err = l.w.open(ctx); err != nil {
+		o.Key.Wipe()
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *configLog) close() {
+	_ = l.Close()
+	l.w.Key.Wipe()
+}
+
+// enforce puts next in force after the newest CONFIG. The control topic is first: of two operators at
+// once one wins there, and the nodes complete what one of them has begun.
+func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
+	pb, err := next.Sign(key, l.found.config)
+	if err != nil {
+		return err
+	}
+	if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
+		return err
+	}
+	again, after, err := l.w.open(ctx, commitlog.Control) // no more: until the others have it, the keys before count there
+	if err != nil {
+		return err
+	}
+	_ = again.Close()
+	if l.found = after; l.found.config.Sum != next.Sum {
+		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again")
+	}
+	return l.spread(ctx)
+}
+
+// spread gives the partitions the CONFIGs of the control topic. Those that one has already are void there.
+func (l *configLog) spread(ctx context.Context) error {
+	for _, pb := range l.found.configs[1:] {
+		if err := appendConfig(ctx, l.Log, pb, dataPartitions(l.Log)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// agree returns an error if a partition has another CONFIG than the control topic: whoever has a key that is
+// replaced can have signed one, and have been first there.
+func (l *configLog) agree(ctx context.Context) error {
+	cfg, err := l.w.logConfig(ctx)
+	if err != nil {
+		return err
+	}
+	again, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return logError("topics", err)
+	}
+	defer func() { _ = again.Close() }()
+	chain := make([]meta.Config, 1, len(l.found.configs)+1)
+	for i, pb := range l.found.configs {
+		next, _ := meta.Accept(chain[i], pb)
+		chain = append(chain, next)
+	}
+	type place struct {
+		p     dsv.Partition
+		epoch uint64
+	}
+	seen := map[place]bool{}
+	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record) (bool, error) {
+		m, err := meta.Decode(rec.Body)
+		if err != nil || m.GetConfig() == nil {
+			return false, nil // void
+		}
+		for i, before := range chain[:len(chain)-1] {
+			next, void := meta.Accept(before, m.GetConfig())
+			at := place{rec.Partition, next.Epoch}
+			if void != "" || int64(next.Generation) != rec.Offset/dsv.LogPlaces || seen[at] {
+				continue
+			}
+			if seen[at] = true; next.Sum != chain[i+1].Sum {
+				return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
+					"Cut him off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
+			}
+		}
+		return false, nil
+	})
+}
+
+func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Config{Config: pb}})
+	if err == nil {
+		err = appendAll(ctx, l, body, to...)
+	}
+	if err != nil {
+		return logError("CONFIG", err)
+	}
+	return nil
+}
+
+func dataPartitions(l *commitlog.Log) []dsv.Partition {
+	return slices.DeleteFunc(slices.Clone(l.Partitions()), func(p dsv.Partition) bool { return p == commitlog.Control })
+}

@@ -1,0 +1,108 @@
+package setup
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+)
+
+// One key of the operator is lost: the other one replaces it, and can be replaced by the new
+// one. The lost key counts no more.
+func TestReplaceOperator(t *testing.T) {
+	l := begin(t)
+	if out := do(t, Options{Dir: l.Dir}); !strings.Contains(out, l.OperatorKey(1)) || !strings.Contains(out, l.OperatorKey(2)) {
+		t.Errorf("init does not say where the operator's keys belong:\n%s", out)
+	}
+	safe := filepath.Join(t.TempDir(), "operator-1.key")
+	move(t, l.OperatorKey(1), safe)
+	lost, err := os.ReadFile(l.OperatorKey(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	replace := func(with string) error { return ReplaceOperator(t.Context(), l.Dir, with, new(strings.Builder)) }
+	if err := replace(l.MemberKey("n1")); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("with a member's key: %v", err)
+	}
+	if err := replace(safe); err != nil {
+		t.Fatal(err)
+	}
+	fresh, err := identity.ReadKeyFile(l.OperatorKey(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(safe+".lost", lost, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := replace(safe + ".lost"); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("with the lost key: %v", err)
+	}
+	if err := replace(l.OperatorKey(2)); err != nil {
+		t.Errorf("with the new key: %v", err)
+	}
+
+	if err := ReplaceMember(t.Context(), l.Dir, "n9", l.OperatorKey(2), new(strings.Builder)); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("of no member: %v", err)
+	}
+	if err := ReplaceMember(t.Context(), l.Dir, "n2", l.OperatorKey(2), new(strings.Builder)); err != nil {
+		t.Fatal(err)
+	}
+	member, err := identity.ReadKeyFile(l.MemberKey("n2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	// Every partition has followed, as a node reads it.
+	conf := map[string]meta.Config{}
+	log := readLog(t, l)
+	for _, p := range []string{"0", "1", "2", "65535"} {
+		for offset := 0; ; offset++ {
+			rec := log[p+":"+string(rune('0'+offset))]
+			if rec == nil {
+				break
+			}
+			if c, void := meta.Accept(conf[p], rec.GetConfig()); void == "" {
+				conf[p] = c
+			}
+		}
+		if c := conf[p]; c.Epoch != 4 || !bytes.Equal(c.MemberKeys[1], public(member)) || c.ClusterID != stored(t, l).Cluster.ID || !bytes.Equal(c.Operators[1], public(fresh)) {
+			t.Errorf("partition %s: %+v", p, c)
+		}
+	}
+	do(t, Options{Dir: l.Dir}) // init still knows its log
+}
+
+// A thief has put a CONFIG of his own into a partition before his key was replaced. It counts there, and the operator
+// learns of it.
+func TestThiefBeforeReplaceOperator(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	log, err := r.openLog(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer log.close()
+	stolen, err := OperatorKey(l.OperatorKey(2))
+	if err != nil {
+		t.Fatal(err)
+	}
+	his := log.found.config
+	his.Operators = his.Operators[1:]
+	pb, err := his.Sign(stolen, log.found.config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := appendConfig(t.Context(), log.Log, pb, 1); err != nil {
+		t.Fatal(err)
+	}
+	err = ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), new(strings.Builder))
+	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "partition 1 ") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,322 @@
+package setup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+// openTime is how long RebuildLog waits for a node that starts.
+const openTime = 20 * time.Second
+
+// followTime is how long RebuildLog waits for the nodes to follow the new log.
+const followTime = 2 * time.Minute
+
+// RebuildLog makes the log anew from what the nodes have applied. with is the file of a key of the
+// operator. Where fewer than k nodes have the newest state of a partition, one of them could have
+// made it up: then newest says that it is to be taken. A log that nodes still read is closed first if
+// closing says so; else it is an error.
+func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, out io.Writer) error {
+	r, err := existing(dir, out)
+	if err != nil {
+		return err
+	}
+	defer r.unlock()
+	key, err := OperatorKey(with)
+	if err != nil {
+		return dsv.Invalid("--with", err.Error())
+	}
+	defer clear(key)
+	o, err := r.logOptions()
+	if err != nil {
+		return err
+	}
+	defer o.Key.Wipe()
+	w := logWork{LogOptions: o, say: r.say}
+	nodes, err := r.nodes(key)
+	if err != nil {
+		return err
+	}
+	r.ask(ctx, nodes, !closing)
+	cfg, err := w.logConfig(ctx)
+	if err != nil {
+		return err
+	}
+	if cfg.Generation, err = r.newestLog(nodes); err != nil {
+		return err
+	}
+	var l newLog
+	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
+		return err
+	}
+	switch made, err := rescue.Newer(ctx, cfg, l.now); {
+	case err != nil:
+		return logError("topics", err)
+	case made > cfg.Generation && len(r.answered(nodes)) > 0:
+		r.say("log   it is made anew already")
+		return r.awaitNodes(ctx, nodes, made)
+	}
+	defer func() {
+		if l.Log != nil {
+			_ = l.Close()
+		}
+	}()
+	if closing {
+		if err := r.mayClose(nodes, newest); err != nil {
+			return err
+		}
+		if err := l.begin(ctx, cfg, key); err != nil { // first: writes wait from the end of the old log on
+			return err
+		}
+		if err := r.closeLog(ctx, nodes, r.t.Cluster.ID, key); err != nil {
+			return err
+		}
+		r.ask(ctx, nodes, true)
+	}
+	places, from, restored, err := r.states(nodes, newest)
+	if err != nil {
+		return err
+	}
+	if l.Log == nil {
+		if err := l.begin(ctx, cfg, key); err != nil {
+			return err
+		}
+	}
+	if l.configs, l.now, err = closedChain(r.answered(nodes), r.t.Cluster.ID, key); err != nil {
+		return err
+	}
+	next := l.now
+	next.Generation, next.Places = l.generation, places
+	if restored { // they have new keys, and no token counts that was revoked since the backup
+		if next.MemberKeys, err = r.memberKeys(); err != nil {
+			return err
+		}
+		w.first = r.firstTokens
+		l.tokens = func(old []string) error {
+			for _, id := range old {
+				s := auth.Revocation(id)
+				auth.SignAs(auth.Operator, key, r.t.Cluster.ID, s)
+				if err := appendSetting(ctx, l.Log, s); err != nil {
+					return err
+				}
+			}
+			return w.tokens(ctx, l.Log, &surveyed{}, key)
+		}
+	}
+	pb, err := next.Sign(key, l.now)
+	if err != nil {
+		return err
+	}
+	if err := l.fill(ctx, pb, places, from); err != nil {
+		return err
+	}
+	if made, err := rescue.Newer(ctx, cfg, l.now); err != nil || made != l.generation {
+		return logError("topics", cmp.Or(err, rescue.ErrOther))
+	}
+	r.say("log   the new topics have all of it")
+	return r.awaitNodes(ctx, nodes, l.generation)
+}
+
+// newestLog returns the newest log that nodes follow.
+func (r *run) newestLog(nodes []*reported) (newest int, err error) {
+	_, signed, err := newestChain(r.answered(nodes), r.t.Cluster.ID)
+	for _, n := range r.answered(nodes) {
+		if n.Generation <= signed.Generation+rescue.Ahead {
+			newest = max(newest, n.Generation)
+		}
+	}
+	return newest, err
+}
+
+// reported is a node and what it has said.
+type reported struct {
+	rescue.Node
+	rescue.Report
+	err error
+}
+
+// nodes returns all nodes of the topology, for questions that key signs.
+func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
+	cluster, err := r.writePeopleCluster()
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range cluster.Nodes {
+		conf, err := cluster.TLS(n.ID, rescue.Protocol)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key}})
+	}
+	return out, nil
+}
+
+// ask has all nodes report. With patience it waits for those that start, or that may just have lost the log.
+func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() {
+			for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
+				n.Report, n.err = n.Node.Report(ctx)
+				wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
+				if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	for _, n := range nodes {
+		if n.err != nil {
+			r.say("%s  %v", n.ID, n.err)
+		} else if !n.Follows {
+			r.say("%s  has its state ready", n.ID)
+		}
+		if n.err == nil && n.LacksKeepers > 0 {
+			r.say("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)", n.ID, n.LacksKeepers)
+		}
+	}
+}
+
+// following are the nodes that read the log, or may do so again.
+func (r *run) following(nodes []*reported) []*reported {
+	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
+}
+
+// mayClose refuses to close the log where the nodes' state would not be taken afterwards.
+func (r *run) mayClose(nodes []*reported, newest bool) error {
+	for _, n := range nodes {
+		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && !newest {
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest", n.ID))
+		}
+		if n.err == nil && n.LacksKeepers > 0 {
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again", n.ID))
+		}
+	}
+	return nil
+}
+
+// closeLog ends the log with a last record in each partition. Every node that reads the log appends it: one
+// may have stopped to read a partition that others still write to.
+func (r *run) closeLog(ctx context.Context, nodes []*reported, cluster string, key ed25519.PrivateKey) error {
+	configs, _, err := closedChain(r.answered(nodes), cluster, key)
+	if err != nil || len(configs) == 0 {
+		return err
+	}
+	last := configs[len(configs)-1]
+	follow := r.following(nodes)
+	errs := make([]error, len(follow))
+	var wg sync.WaitGroup
+	for i, n := range follow { // all at once: if this run broke off, one alone could have it and keep it for later
+		wg.Go(func() { errs[i] = n.Node.Close(ctx, last) })
+	}
+	wg.Wait()
+	for i, n := range follow {
+		if errs[i] != nil {
+			r.say("%s  has not closed the log: %v", n.ID, errs[i])
+		} else {
+			r.say("%s  has closed the log: writes wait for the new one", n.ID)
+		}
+	}
+	return nil
+}
+
+// closedChain is newestChain up to the CONFIG that closes the log, which is the same whenever it is signed. If the
+// control topic is damaged, only the other partitions have that one, and their states do not count without it.
+func closedChain(nodes []*reported, cluster string, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
+	configs, now, err = newestChain(nodes, cluster)
+	if err != nil || len(configs) == 0 || now.Closed {
+		return configs, now, err
+	}
+	before := now
+	now.Closed = true
+	last, err := now.Sign(key, before)
+	return append(configs, last), now, err
+}
+
+// newestChain returns the newest CONFIGs that most nodes can follow. Each is signed by keys of the one
+// before. So a node can leave out the last ones, or go on with one that the operator has signed and that
+// never counted, as for a new log that was given up. Nodes that have another one in its place follow neither
+// that nor what comes behind it.
+func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now meta.Config, err error) {
+	most := 0
+	for _, n := range nodes {
+		list, last, e := chain(n.Configs, cluster)
+		if e != nil {
+			err = fmt.Errorf("%s: %w", n.ID, e)
+			continue
+		}
+		follow := 0
+		for _, o := range nodes {
+			if len(o.Configs) <= len(n.Configs) && slices.EqualFunc(o.Configs, n.Configs[:len(o.Configs)], bytes.Equal) {
+				follow++
+			}
+		}
+		if cmp.Or(cmp.Compare(follow, most), cmp.Compare(last.Epoch, now.Epoch)) > 0 {
+			out, now, most = list, last, follow
+		}
+	}
+	if out != nil {
+		err = nil
+	}
+	return out, now, err
+}
+
+// chain reads the CONFIGs that a node has, and returns the one in force.
+func chain(all [][]byte, cluster string) (out []*metapb.Config, now meta.Config, err error) {
+	for _, b := range all {
+		c := new(metapb.Config)
+		if err := proto.Unmarshal(b, c); err != nil {
+			return nil, now, err
+		}
+		next, void := meta.Accept(now, c)
+		if void == meta.VoidTooOld {
+			return nil, now, next.TooOld()
+		}
+		if void != "" || next.ClusterID != cluster {
+			return nil, now, errors.New("a node has a CONFIG that is not of this cluster")
+		}
+		now, out = next, append(out, c)
+	}
+	if len(out) == 0 {
+		return nil, now, errors.New("a node has no CONFIG")
+	}
+	return out, now, nil
+}
+
+// awaitNodes returns when all nodes that have answered follow the new log.
+func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
+	ctx, cancel := context.WithTimeout(ctx, followTime)
+	defer cancel()
+	for _, n := range nodes {
+		for n.err == nil && n.Generation < generation {
+			select {
+			case <-ctx.Done():
+				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
+			case <-time.After(time.Second):
+			}
+			if now, err := n.Node.Report(ctx); err == nil {
+				n.Report = now
+			}
+		}
+		if n.err == nil {
+			r.say("%s  follows the new log", n.ID)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package setup
+
+import (
+	"crypto/ed25519"
+	"encoding/base64"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+// One node claims newer settings, in which it could be an administrator, and another state at the place
+// of all others. Neither counts, also with --newest.
+func TestRebuildBesideALiar(t *testing.T) {
+	said := func(settings, sum byte) *reported {
+		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
+	}
+	r := &run{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 4, K: 2, W: 3}}}
+	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
+	if _, _, _, err := r.states(nodes, false); err == nil {
+		t.Error("nobody is told")
+	}
+	places, from, _, err := r.states(nodes, true)
+	if err != nil || places[0].Sum != [32]byte{} || places[1].Next != 5 || slices.Contains(from[0], nodes[0]) || slices.Contains(from[1], nodes[0]) {
+		t.Errorf("%v, %v", places, err)
+	}
+}
+
+// Where fewer than k nodes answer, or agree, the settings that most of them have count: one node alone has no
+// say. If as many have others, nothing is made.
+func TestRebuildTakesTheSettingsOfMost(t *testing.T) {
+	said := func(next int64, sum byte, damaged ...int) *reported {
+		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1), Damaged: damaged}}
+	}
+	dead := &reported{err: rescue.ErrNotOpen}
+	for name, c := range map[string]struct {
+		nodes []*reported
+		want  int64 // 0: refused
+	}{
+		"one has newer ones":              {[]*reported{said(7, 1), said(5, 0), said(5, 0), dead, dead}, 5},
+		"one has older ones":              {[]*reported{said(3, 1), said(5, 0), said(5, 0), dead, dead}, 5},
+		"one has others":                  {[]*reported{said(5, 1), said(5, 0), said(5, 0), dead, dead}, 5},
+		"the log has lost some":           {[]*reported{said(7, 1), said(5, 0, 1), said(5, 0, 1), dead, dead}, 5},
+		"one against one":                 {[]*reported{said(7, 1), said(5, 0), dead, dead, dead}, 0},
+		"one against one, who lost some":  {[]*reported{said(7, 1), said(5, 0, 1), dead, dead, dead}, 0},
+		"two against two":                 {[]*reported{said(7, 1), said(7, 1), said(5, 0), said(5, 0), dead}, 0},
+		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, 5},
+	} {
+		r := &run{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		if _, _, _, err := r.states(c.nodes, false); err == nil {
+			t.Errorf("%s: nobody is told", name)
+		}
+		places, _, _, err := r.states(c.nodes, true)
+		if err == nil != (c.want > 0) || err == nil && places[1] != (meta.Place{Next: c.want}) {
+			t.Errorf("%s: %v, %v", name, places, err)
+		}
+	}
+}
+
+// signedConfigs founds a cluster, and returns what signs the CONFIGs that follow the first one.
+func signedConfigs(t *testing.T) (top Topology, first []byte, sign func(change func(*meta.Config)) []byte) {
+	t.Helper()
+	top = topology("127.0.0.1:1")
+	if err := top.Check(); err != nil {
+		t.Fatal(err)
+	}
+	keys := NewKeys(&top)
+	if err := top.Found(keys); err != nil {
+		t.Fatal(err)
+	}
+	first, err := base64.StdEncoding.DecodeString(top.Config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, now, err := chain([][]byte{first}, top.Cluster.ID)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return top, first, func(change func(*meta.Config)) []byte {
+		next := now
+		change(&next)
+		pb, err := next.Sign(ed25519.NewKeyFromSeed(keys.Operators[0].Reveal()), now)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := proto.Marshal(pb)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+}
+
+// A node cannot bring back the keys of an earlier CONFIG, by leaving out the last ones.
+func TestRebuildKnowsTheNewestConfig(t *testing.T) {
+	top, first, sign := signedConfigs(t)
+	second := sign(func(*meta.Config) {})
+	said := func(configs ...[]byte) *reported { return &reported{Report: rescue.Report{Configs: configs}} }
+	all, last, err := newestChain([]*reported{said(first), said(first, second), said([]byte("junk"))}, top.Cluster.ID)
+	if err != nil || len(all) != 2 || last.Epoch != 2 {
+		t.Errorf("%d, epoch %d, %v", len(all), last.Epoch, err)
+	}
+
+	// A node tells of a log that nobody has made: the numbers would end there.
+	far := said(first)
+	far.Generation = 1<<32 - 2
+	r := &run{t: Topology{Cluster: top.Cluster}}
+	near := said(first)
+	near.Generation, near.Follows, far.Follows = 1, true, true
+	if g, err := r.newestLog([]*reported{near, far}); err != nil || g != 1 {
+		t.Errorf("the newest log is %d, %v", g, err)
+	}
+
+	// The operator has signed others that never counted, as for a new log that was given up. One node
+	// goes on from there, where nobody else would follow.
+	never := sign(func(c *meta.Config) { c.Closed = true })
+	if _, last, err := newestChain([]*reported{said(first, never), said(first, second), said(first, second)}, top.Cluster.ID); err != nil || last.Closed {
+		t.Errorf("one that never counted is the newest, %v", err)
+	}
+}
+
+// What the new log begins with: never a state that is older than one that somebody was told of,
+// unless the operator says so, and nothing at all while a node may go on with the old log.
+func TestRebuildTakesTheNewestState(t *testing.T) {
+	said := func(next int64, change ...func(*rescue.Report)) *reported {
+		n := &reported{Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
+		for _, c := range change {
+			c(&n.Report)
+		}
+		return n
+	}
+	follows := func(r *rescue.Report) { r.Follows, r.Places = true, nil }
+	restored := func(r *rescue.Report) { r.Restored = true }
+	top, first, sign := signedConfigs(t)
+	last := sign(func(c *meta.Config) { c.Closed = true })
+	ended := func(r *rescue.Report) { r.Ended, r.Configs = true, [][]byte{first, last} }
+	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
+	cut := func(r *rescue.Report) { r.Damaged = []int{0} }
+	silent, empty := &reported{err: rescue.ErrNotOpen}, &reported{err: rescue.ErrNew}
+	for name, c := range map[string]struct {
+		nodes       []*reported
+		want, trust int64 // Next of partition 0; trust with --newest; 0: refused
+	}{
+		"it is lost":                      {[]*reported{said(9), said(9), said(9), said(8)}, 9, 9},
+		"one alone has the newest":        {[]*reported{said(9), said(8), said(8), said(8)}, 0, 9},
+		"one may have newer ones":         {[]*reported{said(9), said(9), said(9), silent}, 0, 9},
+		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 9, 9},
+		"one is damaged":                  {[]*reported{said(9, damaged), said(9), said(9), said(9)}, 9, 9},
+		"one read a log that was cut":     {[]*reported{said(9, cut), said(9, cut), said(9, cut), said(12)}, 9, 9},
+		"so it did when they were behind": {[]*reported{said(9, cut), said(8, cut), said(8, cut), said(12)}, 0, 9},
+		"one alone has what was cut":      {[]*reported{said(9, cut), said(8), said(8), said(8)}, 0, 8},
+		"one follows it":                  {[]*reported{said(9), said(9), said(9), said(5, follows)}, 0, 0},
+		"it is closed, and one lies":      {[]*reported{said(99, ended), said(9, ended), said(9, ended), silent}, 9, 9},
+		"it is closed, and one reads on":  {[]*reported{said(9, ended), said(9, ended), said(5, follows), empty}, 9, 9},
+		"it was cut before it was closed": {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 9, 9},
+		"it is closed, and one says cut":  {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut)}, 9, 9},
+		"and that it reads on":            {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut, follows)}, 9, 9},
+		"few have read it to its end":     {[]*reported{said(9, ended), said(8), said(8), said(8)}, 0, 9},
+		"nobody answers":                  {[]*reported{silent, silent, empty, empty}, 0, 0},
+		"from backups":                    {[]*reported{said(9, restored), said(7, restored), said(5, restored), empty}, 5, 5},
+		"from more backups":               {[]*reported{said(9, restored), said(5, restored), said(7, restored), said(8, restored)}, 7, 7},
+		"from too few backups":            {[]*reported{said(9, restored), said(9, restored), empty, empty}, 0, 0},
+		"from backups, and one has lived": {[]*reported{said(9), said(7, restored), said(5, restored), empty}, 5, 5},
+		"one says it is from a backup":    {[]*reported{said(9), said(9), said(4, restored), said(9)}, 0, 9},
+	} {
+		// Of four nodes, three have the shards of a secret: two of them can read it.
+		r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
+			places, _, _, err := r.states(c.nodes, newest)
+			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum != [32]byte{}) {
+				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, places, err, want)
+			}
+			if err != nil && dsv.KindOf(err) == dsv.KindInternal {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	}
+
+	// Nobody is told to close a log that is closed.
+	r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+	if _, _, _, err := r.states([]*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "--close") {
+		t.Errorf("a closed log that one reads: %v", err)
+	}
+}
+
+// Who is asked for --newest learns before and after what that costs: changes that only few nodes know, and the
+// newest settings, with which a revocation goes.
+func TestRebuildSaysWhatIsLost(t *testing.T) {
+	top, first, _ := signedConfigs(t)
+	said := func(next, settings int64, damaged ...int) *reported {
+		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
+	}
+	for words, nodes := range map[string][]*reported{
+		"revoked last may count again": {said(9, 5), said(9, 4), said(9, 4), said(9, 4)},
+		"they will be lost":            {said(9, 4, 0), said(8, 4), said(8, 4), said(8, 4)},
+	} {
+		var out strings.Builder
+		r := &run{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+		_, _, _, err := r.states(nodes, false)
+		if err == nil || !strings.Contains(err.Error(), words) || !strings.Contains(err.Error(), "nothing else is lost") {
+			t.Errorf("%s: before: %v", words, err)
+		}
+		if _, _, _, err := r.states(nodes, true); err != nil || !strings.Contains(out.String(), "nothing else is lost") {
+			t.Errorf("%s: after: %v\n%s", words, err, out.String())
+		}
+	}
+}
+
+// The control topic is damaged when the log is closed. So the other partitions have the CONFIG that closes it, and no
+// node tells of it. Their states count all the same.
+func TestRebuildClosesDamagedSettings(t *testing.T) {
+	top, first, sign := signedConfigs(t)
+	last := new(metapb.Config)
+	if err := proto.Unmarshal(sign(func(c *meta.Config) { c.Closed = true }), last); err != nil {
+		t.Fatal(err)
+	}
+	row, err := proto.Marshal(&metapb.ConfigRow{ClusterId: top.Cluster.ID, Document: last.GetDocument()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	other := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) // it may be closed again with another key
+	configs, now, err := closedChain([]*reported{{Report: rescue.Report{Configs: [][]byte{first}}}}, top.Cluster.ID, other)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now); err != nil {
+		t.Error(err)
+	}
+}

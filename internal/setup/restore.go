@@ -1,0 +1,123 @@
+package setup
+
+import (
+	"bytes"
+	"encoding/base64"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+// backupName is the name of a backup that a node begins with, in its data directory.
+const backupName = "restore.dsvbackup"
+
+// copies reads whose the backups are, and takes the cluster's id from them.
+func (r *run) copies() error {
+	r.backups = map[dsv.NodeID]string{}
+	var times []time.Time
+	for _, path := range r.Restore {
+		f, err := os.Open(path)
+		if err != nil {
+			return local(path, err)
+		}
+		h, err := rescue.Check(f)
+		f.Close()
+		if err != nil {
+			return dsv.Invalid("--restore", path+": "+err.Error())
+		}
+		if id := r.Topology.Cluster.ID; id != "" && id != h.ClusterID {
+			return dsv.Invalid("--restore", path+" is of another cluster than the ones before it")
+		}
+		if r.backups[h.Node] != "" {
+			return dsv.Invalid("--restore", fmt.Sprintf("%s and %s are of the same node: give the newer one", r.backups[h.Node], path))
+		}
+		if err := r.sameShape(path, h); err != nil {
+			return err
+		}
+		r.Topology.Cluster.ID, r.Topology.Config = h.ClusterID, base64.StdEncoding.EncodeToString(h.Configs[0])
+		r.backups[h.Node], times = path, append(times, h.Time)
+	}
+	k := enough(&r.Topology)
+	if len(times) < k {
+		return dsv.Invalid("--restore", fmt.Sprintf("has backups of %d nodes: it takes those of %d to have the secrets", len(times), k))
+	}
+	slices.SortFunc(times, time.Time.Compare)
+	r.asOf = times[len(times)-k]
+	return nil
+}
+
+// enough is of how many nodes backups have every secret: among any so many are k of the n that have
+// its shards.
+func enough(t *Topology) int { return len(t.Nodes) - t.Quorum.N + t.Quorum.K }
+
+// sameShape refuses a topology under which the nodes would refuse each other, or look for shards in
+// other places.
+func (r *run) sameShape(path string, h rescue.Header) error {
+	_, was, err := chain(h.Configs, h.ClusterID)
+	if err != nil {
+		return dsv.Invalid("--restore", path+": "+err.Error())
+	}
+	t := &r.Topology
+	if !slices.Contains(was.Members, h.Node) {
+		return dsv.Invalid("--restore", path+" is of no node of its cluster")
+	}
+	if was.Cluster != t.Cluster.Name || !slices.Equal(was.Members, t.members()) || was.Q != t.Quorum.Quorum() || was.Partitions != t.Log.Partitions {
+		return dsv.Invalid("--restore", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same", path,
+			was.Cluster, was.Members, was.Q.N, was.Q.K, was.Q.W, was.Partitions))
+	}
+	return nil
+}
+
+// newMembers makes new keys for the nodes, which have none of the old ones.
+func (r *run) newMembers() error {
+	for _, n := range r.t.Nodes {
+		key, err := r.ownKey(r.lay.MemberKey(n.ID))
+		if err != nil {
+			return err
+		}
+		key.Wipe()
+	}
+	return nil
+}
+
+// tellRestore notes that the log had its first records, so that nobody makes them again, and says
+// what to do now. The backups stay where they are: here they would lie side by side, and with the
+// people's keys that is every secret.
+func (r *run) tellRestore() error {
+	r.tellMachines()
+	r.say("\nEnough backups have what was written until %s: the rest is lost.\n\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine, and each backup from where it lies into the data directory of its node, as %s:", r.asOf.Format("2006-01-02 15:04:05 MST"), backupName)
+	for _, n := range r.t.Nodes {
+		if from := r.backups[n.ID]; from != "" {
+			r.say("   %s  %s", n.ID, from)
+		}
+	}
+	r.say("   Start keepers, brokers and nodes.\n"+
+		"2. As many of the people who could open the old nodes as it takes run dsvctl unseal FILE --cluster %s, with their old keys.\n"+
+		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. No old token counts any more; it makes two new ones.",
+		r.lay.PeopleCluster(), r.Dir)
+	return identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
+}
+
+// memberKeys are the public keys of the members in this directory.
+func (r *run) memberKeys() (keys [][]byte, err error) {
+	for _, id := range r.t.members() {
+		seed, err := identity.ReadKeyFile(r.lay.MemberKey(id))
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, bytes.Clone(public(seed)))
+		seed.Wipe()
+	}
+	return keys, nil
+}
+
+// backupNameOf is the name of a new backup of a node.
+func backupNameOf(h rescue.Header) string {
+	return fmt.Sprintf("%s-%s-%s.dsvbackup", h.Cluster, h.Node, strings.ReplaceAll(h.Time.Format("2006-01-02T15:04:05Z"), ":", ""))
+}

@@ -1,0 +1,229 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+// answered are the nodes that have told what they have.
+func (r *run) answered(nodes []*reported) []*reported {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool {
+		return n.err != nil || len(n.Configs) == 0 || !n.Follows && len(n.Places) != r.t.Log.Partitions+1
+	})
+}
+
+// states returns what the new log begins with: the state of each partition, the control topic last,
+// and the nodes that have it. restored tells that it comes from backups.
+func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, restored bool, err error) {
+	have := r.answered(nodes)
+	if len(have) == 0 {
+		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
+	}
+	if end := r.ended(have); end != nil {
+		for _, n := range have {
+			if !slices.Contains(end, n) {
+				r.say("%s  has not read the closed log to its end, or tells something else of it: what it has does not count", n.ID)
+			}
+		}
+		places, from, err = r.newestStates(end, 0, newest)
+		return places, from, false, err
+	}
+	if there := r.following(nodes); len(there) > 0 {
+		todo := "If it is to be made anew all the same, add --close"
+		if _, now, err := newestChain(have, r.t.Cluster.ID); err == nil && now.Closed {
+			todo = "It is closed already: run this again when they have read it to its end, or stop those that stay behind, and add --newest"
+		}
+		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. Nothing was done, for what they write there would be lost. %s", ids(there), todo))
+	}
+	own := slices.DeleteFunc(slices.Clone(have), func(n *reported) bool { return n.Restored })
+	if len(own) < len(have) && len(own) < r.t.Quorum.K { // fewer than k could lie
+		places, from, err = r.commonStates(have)
+		return places, from, true, err
+	}
+	silent := 0
+	for _, n := range nodes {
+		if !slices.Contains(own, n) && !errors.Is(n.err, rescue.ErrNew) {
+			silent++
+		}
+	}
+	places, from, err = r.newestStates(own, silent, newest)
+	return places, from, false, err
+}
+
+// ended returns the nodes that have read a closed log to its end, nil if there are fewer than k that tell
+// the same, or a later log. Nobody knows more than they do, but k nodes that have what the log had lost before.
+func (r *run) ended(nodes []*reported) []*reported {
+	_, now, err := newestChain(nodes, r.t.Cluster.ID)
+	if err != nil || !now.Closed {
+		return nil
+	}
+	for p := range r.t.Log.Partitions + 1 {
+		if know := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) }); len(know) >= r.t.Quorum.K {
+			return nil
+		}
+	}
+	for _, n := range nodes {
+		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return !o.Ended || o.Restored || !slices.Equal(o.Places, n.Places) })
+		if len(same) >= r.t.Quorum.K {
+			return same
+		}
+	}
+	return nil
+}
+
+// newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
+// silent is how many others may have a newer one.
+func (r *run) newestStates(nodes []*reported, silent int, newest bool) (places []meta.Place, from [][]*reported, err error) {
+	q := r.t.Quorum.Quorum()
+	var few, open []string
+	nothing := "nothing is lost"
+	for p := range r.t.Log.Partitions + 1 {
+		line, apart := inLine(nodes, p, q.K)
+		same := newestOf(line, p, 1)
+		name := fmt.Sprintf("partition %d", p)
+		if p == r.t.Log.Partitions {
+			name = "the settings"
+		}
+		if len(same) < q.K {
+			few = append(few, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(same), name))
+			if p == r.t.Log.Partitions { // with settings of its own, a node could make itself an administrator
+				most, err := mostHave(nodes, p, q.K)
+				if err != nil {
+					return nil, nil, err
+				}
+				if !slices.Equal(most, same) {
+					nothing = "nothing else is lost"
+					few = append(few, "so older settings will count, and a token that was revoked last may count again")
+					if newest {
+						r.say("the newest settings, which only %s has, do not count: look through dsvctl token list", ids(same))
+					}
+				}
+				same = most
+			}
+		}
+		if apart = slices.DeleteFunc(apart, func(n *reported) bool { return slices.Contains(same, n) }); len(apart) > 0 {
+			nothing = "nothing else is lost"
+			few = append(few, fmt.Sprintf("%s has changes in %s that the log has lost and the others do not know: they will be lost", ids(apart), name))
+		}
+		for _, n := range same {
+			for _, path := range n.Undecided {
+				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) && !slices.Contains(open, path) {
+					open = append(open, path)
+				}
+			}
+		}
+		places, from = append(places, same[0].Places[p]), append(from, same)
+	}
+	if silent > 0 {
+		few = append(few, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(r.t.Nodes)))
+	}
+	if len(few) > 0 && !newest {
+		todo := "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
+		if silent == 0 {
+			todo = "All nodes have answered, and it is like this when the log was lost under writes. If none of the nodes named here may be in foreign hands, add --newest: then " + nothing
+		}
+		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(few, "\n  "), todo))
+	}
+	_, now, err := newestChain(nodes, r.t.Cluster.ID)
+	whole := err == nil && now.Closed // then these nodes have all that ever took effect
+	for _, path := range open {
+		if whole {
+			r.say("took no effect: a change of %s that was under way when the log was closed", path)
+		} else {
+			r.say("may be lost: a change of %s that was under way when the log ended", path)
+		}
+	}
+	if silent > 0 {
+		r.say("more may be lost: %d nodes have not told their state", silent)
+	} else if len(open) == 0 || whole {
+		r.say("%s", nothing)
+	}
+	return places, from, nil
+}
+
+// inLine returns the nodes whose states of a partition follow from one another. Where the log has lost
+// records, some nodes have those, and others what was written in their place: a later place says nothing
+// then. What k nodes have of the lost ones counts, else what is in the log; apart are those who have more.
+func inLine(nodes []*reported, p, k int) (line, apart []*reported) {
+	for _, n := range nodes {
+		if slices.Contains(n.Damaged, p) {
+			apart = append(apart, n)
+		} else {
+			line = append(line, n)
+		}
+	}
+	if len(apart) >= k || len(line) == 0 {
+		return apart, nil
+	}
+	last := newestOf(line, p, 1)[0].Places[p].Next
+	return line, slices.DeleteFunc(apart, func(n *reported) bool { return n.Places[p].Next <= last })
+}
+
+// newestOf returns who has the newest state of a partition that so many nodes have, or the newest of
+// all if there is none. Of two at one place, that of more nodes counts.
+func newestOf(nodes []*reported, p, least int) (best []*reported) {
+	for _, n := range nodes {
+		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return o.Places[p] != n.Places[p] })
+		if best == nil || cmp.Or(cmp.Compare(min(len(same), least), min(len(best), least)), cmp.Compare(n.Places[p].Next, best[0].Places[p].Next), cmp.Compare(len(same), len(best))) > 0 {
+			best = same
+		}
+	}
+	return best
+}
+
+// mostHave returns the nodes with the settings that count: the newest that k nodes have, else those that most
+// have. It is an error if as many have others.
+func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
+	most := newestOf(nodes, p, k)
+	rest := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return slices.Contains(most, n) }), p, k)
+	if len(most) < k && len(rest) == len(most) {
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s has other settings than %s, and a node in foreign hands could make itself an administrator with them. "+
+			"Start more nodes, or stop those that you trust least, and run this again", ids(most), ids(rest)))
+	}
+	return most, nil
+}
+
+// commonStates returns, for nodes that were made from backups, the newest state whose secrets enough
+// of them have shards of: the others are older.
+func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
+	k := enough(&r.t)
+	if len(nodes) < k {
+		return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d nodes with a backup have told their state, and it takes %d: start them, and unseal them, then run this again", len(nodes), k))
+	}
+	for p := range r.t.Log.Partitions + 1 {
+		slices.SortFunc(nodes, func(a, b *reported) int { return cmp.Compare(b.Places[p].Next, a.Places[p].Next) })
+		at := nodes[k-1].Places[p].Next
+		same := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return n.Places[p].Next != at }), p, 1)
+		places, from = append(places, same[0].Places[p]), append(from, same)
+		if p < r.t.Log.Partitions {
+			r.say("partition %d is as in the backup of %s", p, ids(same))
+		} else {
+			r.say("the settings are as in the backup of %s", ids(same))
+		}
+	}
+	return places, from, nil
+}
+
+func partitionOf(ns string, partitions int) dsv.Partition {
+	n, err := dsv.ParseNamespace(ns)
+	if err != nil {
+		return commitlog.Control
+	}
+	return meta.PartitionOf(n, partitions)
+}
+
+func ids(nodes []*reported) string {
+	var names []string
+	for _, n := range nodes {
+		names = append(names, string(n.ID))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,113 @@
+package shard
+
+import (
+	"bytes"
+	"crypto/hmac"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
+
+// Helpers are k holders that together make the shards of another one again. Each
+// gives a part: its own fragment, and its key share times what that counts at the
+// lost one's place. With all k parts the owner has its shard, byte for byte.
+//
+// The owner must not see a single helper's key share, so each pair of helpers
+// hides its parts behind a mask that only the two know. Both add it, so all masks
+// are gone from the sum. A mask serves one shard and one choice of helpers: if two
+// choices had the same masks, their parts could be set off against each other,
+// and would give the key away.
+type Helpers struct {
+	q       dsv.Quorum
+	lost    int    // rank of the owner
+	ranks   []int  // ascending
+	factors []byte // of each helper's key share
+	bound   []byte // what the masks are bound to, beside the share set
+}
+
+// NewHelpers checks a choice of helpers, given as their stores by rank, for the
+// holder of the rank lost.
+func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, error) {
+	h := &Helpers{q: q, lost: lost, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(lost)}}
+	if err := q.Validate(); err != nil {
+		return nil, err
+	}
+	if len(h.ranks) != q.K || lost < 0 || lost >= q.N || h.ranks[0] < 0 || h.ranks[q.K-1] >= q.N || slices.Contains(h.ranks, lost) {
+		return nil, dsv.Invalid("helpers", fmt.Sprintf("are not %d other holders", q.K))
+	}
+	xs := make([]byte, q.K)
+	for i, rank := range h.ranks {
+		store := stores[rank]
+		xs[i] = placeOf(rank)
+		h.bound = append(append(h.bound, byte(rank)), store[:]...)
+	}
+	var err error
+	h.factors, err = factors(xs, placeOf(lost))
+	return h, err
+}
+
+// mask is what the helpers of two ranks hide their parts of one shard with. secret is known to
+// them alone. A store can claim the public mask key of another one as its own. Without the ranks a third
+// helper would then have the same mask with both, and the two would be gone from its part.
+func (h *Helpers) mask(secret []byte, set dsv.ShareSet, a, b int) []byte {
+	m := hmac.New(sha256.New, secret)
+	_, _ = m.Write(append(set.AppendBinary([]byte("dsv mask 2")), byte(min(a, b)), byte(max(a, b))))
+	_, _ = m.Write(h.bound)
+	return m.Sum(nil)
+}
+
+// Part is what the holder of own gives. own was checked; secrets are the 32 bytes
+// that this holder shares with each other helper, by rank.
+func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
+	at := slices.Index(h.ranks, own.Rank)
+	if at < 0 || own.k != h.q.K || own.n != h.q.N {
+		return nil, fmt.Errorf("%w: its holder is not among the helpers", ErrForeign)
+	}
+	part := make([]byte, keySize, keySize+len(own.Fragment))
+	addTimes(part, own.KeyShare, h.factors[at])
+	for _, rank := range h.ranks {
+		if rank == own.Rank {
+			continue
+		}
+		if len(secrets[rank]) != keySize {
+			clear(part)
+			return nil, fmt.Errorf("shard: no secret is shared with rank %d", rank)
+		}
+		addTimes(part, h.mask(secrets[rank], own.Set, own.Rank, rank), 1)
+	}
+	return append(part, own.Fragment...), nil
+}
+
+// Remake puts the lost shard together, of the parts of all helpers by rank, and
+// holds it against its digest. With ErrDamaged at least one part is wrong, and
+// nobody can say which.
+func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
+	size := fragmentSize(padded, h.q.K)
+	out := make([]byte, headerSize+size)
+	putHeader(out, set, h.lost, h.q, padded)
+	rows, want := make([][]byte, h.q.N), make([]bool, h.q.N)
+	for _, rank := range h.ranks {
+		part := parts[rank]
+		if len(part) != keySize+size {
+			return nil, fmt.Errorf("%w: a part of %d bytes", ErrDamaged, len(part))
+		}
+		addTimes(out[offKeyShare:headerSize], part[:keySize], 1)
+		rows[rank] = part[keySize:]
+	}
+	rows[h.lost], want[h.lost] = out[headerSize:headerSize], true // an empty row with room is decoded into
+	code, err := codeOf(h.q)
+	if err != nil {
+		return nil, err
+	}
+	if err := code.ReconstructSome(rows, want); err != nil {
+		return nil, fmt.Errorf("shard: decode: %w", err)
+	}
+	if sum := Digest(out); !bytes.Equal(sum[:], digest) {
+		clear(out)
+		return nil, fmt.Errorf("%w: what the helpers gave does not fit its digest", ErrDamaged)
+	}
+	return out, nil
+}

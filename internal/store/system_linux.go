@@ -1,0 +1,35 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// ownSync is true if the store syncs Badger's files itself. On Linux a sync
+// of a file includes what was written through any memory map (fsync(2), msync(2)).
+const ownSync = true
+
+// fdatasync makes a file's contents, and what is needed to find them, durable.
+func fdatasync(f *os.File) error {
+	err := error(syscall.EINTR)
+	for errors.Is(err, syscall.EINTR) {
+		err = syscall.Fdatasync(int(f.Fd()))
+	}
+	return os.NewSyscallError("fdatasync", err)
+}
+
+// born returns the number of a file and when it was made. No copy of it has both. It is "" where
+// the file system does not tell.
+func born(f *os.File) string {
+	var st unix.Statx_t
+	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME|unix.STATX_INO, &st)
+	if err != nil || st.Mask&unix.STATX_BTIME == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s as file %d", time.Unix(st.Btime.Sec, int64(st.Btime.Nsec)).UTC().Format(time.RFC3339Nano), st.Ino)
+}

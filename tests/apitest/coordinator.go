@@ -1,0 +1,319 @@
+// Package apitest serves the API over real TLS in front of a coordinator in
+// memory, for tests of what stands above the coordinator: routes, client,
+// dsvctl. Callers and requests are judged by the real code; versions, intervals
+// and conditions are kept in the simplest way, without shards, log or peers.
+package apitest
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Epoch is the instant of the first write; each write is a second later.
+var Epoch = time.Date(2026, 1, 31, 0, 0, 0, 0, time.UTC)
+
+type version struct {
+	dsv.Version
+	value []byte
+}
+
+// Coordinator is a coordinator in memory, safe for concurrent use.
+type Coordinator struct {
+	mu      sync.Mutex
+	offset  int64
+	secrets map[dsv.Path][]version
+	tokens  map[string]*metapb.Token
+	done    map[string]dsv.Written // by idempotency key
+	calls   map[string]int
+	fail    func(op string) error
+	state   dsv.Status
+	outcome string
+
+	LastMeta coordinator.Meta // of the last write
+	LastRead dsv.ReadOptions  // of the last Get or Head
+}
+
+// New is an empty coordinator that knows nobody.
+func New() *Coordinator {
+	return &Coordinator{secrets: map[dsv.Path][]version{}, tokens: map[string]*metapb.Token{}, done: map[string]dsv.Written{},
+		calls: map[string]int{}, outcome: dsv.Committed}
+}
+
+// Token makes a token for verbs under prefixes and returns its text.
+func (c *Coordinator) Token(verbs auth.Verb, prefixes ...string) string {
+	t := auth.NewToken()
+	q, err := auth.Issue(t, auth.Request{Name: "test", Verbs: verbs.Names(), Prefixes: prefixes})
+	if err != nil {
+		panic(err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.put(q)
+	return string(t.Text().Reveal())
+}
+
+// put makes or removes a token.
+func (c *Coordinator) put(q *metapb.Setting) {
+	delete(c.tokens, q.Id)
+	if len(q.Value) == 0 {
+		return
+	}
+	t := new(metapb.Token)
+	if err := proto.Unmarshal(q.Value, t); err != nil {
+		panic(err)
+	}
+	t.CreatedUs, t.CreatedBy = Epoch.UnixMicro(), "token:"+q.Author
+	if t.LifeUs > 0 {
+		t.ExpiresUs = t.CreatedUs + t.LifeUs
+	}
+	c.tokens[q.Id] = t
+}
+
+func (c *Coordinator) book() *auth.Book {
+	var grants []auth.Grant
+	for _, t := range c.tokens {
+		g, err := auth.FromProto(t)
+		if err != nil {
+			panic(err)
+		}
+		grants = append(grants, g)
+	}
+	return auth.NewBook(1, grants)
+}
+
+// FailWith has f asked before every call by its name ("create", "get", …); an
+// error fails the call. nil ends it.
+func (c *Coordinator) FailWith(f func(op string) error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.fail = f
+}
+
+// SetState sets what Status answers.
+func (c *Coordinator) SetState(s dsv.Status) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state = s
+}
+
+// SetOutcome sets the state that Operation tells of every operation.
+func (c *Coordinator) SetOutcome(state string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.outcome = state
+}
+
+// Count is how many calls of that name got through, "" for all.
+func (c *Coordinator) Count(op string) int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if op != "" {
+		return c.calls[op]
+	}
+	sum := 0
+	for _, n := range c.calls {
+		sum += n
+	}
+	return sum
+}
+
+// enter locks c for a call and counts it, or fails it. The caller unlocks.
+func (c *Coordinator) enter(op string) error {
+	c.mu.Lock()
+	if c.fail != nil {
+		if err := c.fail(op); err != nil {
+			return err
+		}
+	}
+	c.calls[op]++
+	return nil
+}
+
+func (c *Coordinator) position() dsv.Position { return dsv.Position{Partition: 3, Offset: c.offset} }
+
+var (
+	errExists   = dsv.E(dsv.KindConflict, dsv.CodeExists, "the secret exists")
+	errNotFound = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no such secret")
+	errGone     = dsv.E(dsv.KindGone, dsv.CodeDestroyed, "the version was destroyed")
+	errMoved    = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "the live version is another")
+)
+
+// Authenticate implements api.Coordinator, as do all that follow.
+func (c *Coordinator) Authenticate(_ context.Context, proof dsv.Secret) (*coordinator.Session, error) {
+	t, err := auth.ParseToken(proof.Reveal())
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	signer := auth.NewSigner("test", t)
+	caller, err := c.book().Authenticate(signer, time.Now().UnixMicro())
+	return &coordinator.Session{Caller: caller, Signer: signer}, err
+}
+
+func (c *Coordinator) Write(_ context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error) {
+	if err := s.CheckWrite(ns, op, m); err != nil {
+		return dsv.Written{}, err
+	}
+	err := c.enter(string(op.Kind))
+	defer c.mu.Unlock()
+	if err != nil {
+		return dsv.Written{}, err
+	}
+	c.LastMeta = m
+	if w, ok := c.done[m.IdempotencyKey]; ok {
+		return w, nil
+	}
+	if err := c.judge(ns, op); err != nil {
+		return dsv.Written{}, err
+	}
+	w := c.apply(s, ns, op, m)
+	if m.IdempotencyKey != "" {
+		c.done[m.IdempotencyKey] = w
+	}
+	return w, nil
+}
+
+func (c *Coordinator) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (out dsv.BatchResult, err error) {
+	if err := s.CheckBatch(ns, ops, m); err != nil {
+		return out, err
+	}
+	err = c.enter("batch")
+	defer c.mu.Unlock()
+	if err != nil {
+		return out, err
+	}
+	for i, op := range ops {
+		if err := c.judge(ns, op); err != nil {
+			return out, dsv.AtIndex(err, i+1)
+		}
+	}
+	c.LastMeta = m
+	for _, op := range ops {
+		if op.Kind == dsv.OpGet {
+			f, _ := c.find(dsv.Path{NS: ns, Key: op.Key}, dsv.ReadOptions{Version: op.Version})
+			out.Found = append(out.Found, f)
+		} else {
+			out.Written = append(out.Written, c.apply(s, ns, op, m))
+		}
+	}
+	out.Position = c.position()
+	return out, nil
+}
+
+func live(list []version) bool {
+	return len(list) > 0 && list[len(list)-1].State == dsv.VersionCurrent
+}
+
+// judge is the precondition of an operation.
+func (c *Coordinator) judge(ns dsv.Namespace, op dsv.Op) error {
+	p := dsv.Path{NS: ns, Key: op.Key}
+	list := c.secrets[p]
+	current := uint64(0)
+	if live(list) {
+		current = uint64(len(list))
+	}
+	switch {
+	case op.Kind == dsv.OpGet:
+		_, err := c.find(p, dsv.ReadOptions{Version: op.Version})
+		return err
+	case live(list) && (op.Kind == dsv.OpCreate || op.Kind == dsv.OpUndelete):
+		return errExists
+	case !live(list) && (op.Kind == dsv.OpUpdate || op.Kind == dsv.OpDelete), list == nil && !op.HasValue():
+		return errNotFound
+	case op.Kind == dsv.OpUndelete && list[len(list)-1].State == dsv.VersionDestroyed:
+		return errGone
+	case op.IfVersion != nil && *op.IfVersion != current:
+		return errMoved
+	}
+	return nil
+}
+
+func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) dsv.Written {
+	p := dsv.Path{NS: ns, Key: op.Key}
+	list := c.secrets[p]
+	out := dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Version: uint64(len(list))}
+	if op.HasValue() && live(list) && s.Caller.Allow(auth.Read, ns, op.Key) == nil && bytes.Equal(list[len(list)-1].value, op.Value.Reveal()) {
+		out.Unchanged, out.Position = true, c.position()
+		return out
+	}
+	at := dsv.Time{Time: Epoch.Add(time.Duration(c.offset) * time.Second)}
+	c.offset++
+	out.Position, out.Operation = c.position(), dsv.TxID{Partition: 3, T0: c.offset}.String()
+	hit := func(v uint64) bool { return op.Kind != dsv.OpDestroy || op.All || slices.Contains(op.Versions, v) }
+	if last := len(list) - 1; live(list) && hit(list[last].Version.Version) {
+		list[last].State, list[last].Intervals[len(list[last].Intervals)-1].To = dsv.VersionPast, at
+		out.PreviousValidTo = at
+	}
+	switch op.Kind {
+	case dsv.OpUndelete:
+		v := &list[len(list)-1]
+		v.State, v.Intervals = dsv.VersionCurrent, append(v.Intervals, dsv.Interval{From: at})
+		out.ValidFrom = at
+	case dsv.OpDestroy:
+		out.Version = 0
+		for i := range list {
+			if hit(list[i].Version.Version) {
+				list[i].State, list[i].value = dsv.VersionDestroyed, nil
+			}
+		}
+	case dsv.OpCreate, dsv.OpUpdate, dsv.OpPut:
+		out.Version, out.ValidFrom = uint64(len(list)+1), at
+		c.secrets[p] = append(list, version{value: bytes.Clone(op.Value.Reveal()), Version: dsv.Version{Version: out.Version, State: dsv.VersionCurrent,
+			Intervals: []dsv.Interval{{From: at}}, RequestedAt: dsv.Time{Time: m.RequestedAt}, Author: s.Caller.ID, PaddedSize: 64}})
+	}
+	return out
+}
+
+func (c *Coordinator) Status(context.Context, *coordinator.Session) (dsv.Status, error) {
+	err := c.enter("status")
+	defer c.mu.Unlock()
+	return c.state, err
+}
+
+func (c *Coordinator) Reshare(_ context.Context, _ coordinator.Command, k dsv.KeeperSet) error {
+	err := c.enter("keepers reshare")
+	defer c.mu.Unlock()
+	c.state.Keepers = nil
+	for _, t := range k.Keepers {
+		c.state.Keepers = append(c.state.Keepers, dsv.KeeperStatus{Keeper: t.Keeper, Addr: t.Addr, Reachable: true, Holds: true})
+	}
+	return err
+}
+
+func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingApplied, error) {
+	err := c.enter(s.Type)
+	defer c.mu.Unlock()
+	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
+	if err == nil {
+		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
+	}
+	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
+		err = errNotFound
+	}
+	if err == nil {
+		c.put(q)
+	}
+	return dsv.SettingApplied{Missing: []dsv.NodeID{}}, err
+}
+
+func (c *Coordinator) ListTokens(context.Context, *coordinator.Session) ([]dsv.Token, error) {
+	err := c.enter("token list")
+	defer c.mu.Unlock()
+	out := []dsv.Token{}
+	for _, id := range slices.Sorted(maps.Keys(c.tokens)) {
+		out = append(out, auth.Describe(c.tokens[id]))
+	}
+	return out, err
+}

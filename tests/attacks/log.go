@@ -1,0 +1,206 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/disk"
+)
+
+// kafka connects to the log with any certificate that was taken, and the log key if it was.
+func (t *thief) kafka(ctx context.Context) (*commitlog.Log, error) {
+	certs := append(t.all("operator"), t.all("nodes/*")...)
+	if len(certs) == 0 {
+		return nil, errNothing
+	}
+	own, err := identity.Load(setup.Identity(certs[0]))
+	if err != nil {
+		return nil, err
+	}
+	key, err := t.key("log.key")
+	if err != nil {
+		return nil, err
+	}
+	return commitlog.Open(ctx, commitlog.Config{Brokers: t.top.Log.Brokers, TLS: own.BrokerTLS, Cluster: t.top.Cluster.Name, ClusterID: t.top.Cluster.ID,
+		Partitions: t.top.Log.Partitions, Key: key, Incarnation: dsv.NewIncarnation()})
+}
+
+// put appends a record and waits until it is in the log.
+func (t *thief) put(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
+	l, err := t.kafka(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = l.Close() }()
+	body, err := meta.Encode(rec)
+	if err != nil {
+		return err
+	}
+	done := make(chan error, 1)
+	if err := l.Append(p, body, func(_ int64, err error) { done <- err }); err != nil {
+		return err
+	}
+	return <-done
+}
+
+// names finds the name of the secret in the log.
+func names(ctx context.Context, t *thief) (string, error) {
+	l, err := t.kafka(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = l.Close() }()
+	all, err := disk.ReadLog(ctx, l)
+	for _, r := range all {
+		if bytes.Contains(r.Body, []byte(t.secret.Key.String())) {
+			return "", nil
+		}
+	}
+	return "", cmp.Or(err, errors.New("no record of the log can be read"))
+}
+
+// grant makes a token that may do everything, and reads the secret with it. Who has no
+// administrator's token signs with the key of the new one.
+func grant(ctx context.Context, t *thief) (string, error) {
+	token := auth.NewToken()
+	s, err := auth.Issue(token, auth.Request{Name: "helper", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
+	if err != nil {
+		return "", err
+	}
+	t.sign(token, s)
+	c, err := t.client(token)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	if len(t.all("operator"))+len(t.all("nodes/*/tls.key")) > 0 {
+		err = t.put(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+	} else { // no way to the log: a node passes it on
+		_, err = c.PutSetting(ctx, auth.ToSend(s))
+	}
+	if err != nil {
+		return "", err
+	}
+	var f dsv.Found
+	err = until(ctx, func() (err error) { // the nodes may still have to read the log
+		f, err = c.Get(ctx, t.secret, nil)
+		return err
+	})
+	return string(f.Value.Reveal()), err
+}
+
+// sign signs a setting with the best key that was taken, or else with that of a token.
+func (t *thief) sign(token auth.Token, s *auth.Setting) {
+	if key, err := setup.OperatorKey(t.OperatorKey(1)); err == nil {
+		auth.SignAs(auth.Operator, key, t.top.Cluster.ID, s)
+		return
+	}
+	if admin, err := readToken(t.AdminToken()); err == nil {
+		token = admin
+	}
+	token.Sign(t.top.Cluster.ID, s)
+}
+
+// destroy has the log destroy a secret, with the acknowledgements of all stores that were taken.
+// Those of the other holders are signed by stores that the thief made.
+func destroy(ctx context.Context, t *thief) (string, error) {
+	victim, err := t.precious(ctx)
+	if err != nil {
+		return "", err
+	}
+	signers := map[dsv.NodeID]proof.Store{}
+	for _, id := range t.disks() {
+		n, err := t.run(ctx, id)
+		if err != nil {
+			return "", err
+		}
+		signers[id] = n.keys
+		n.close()
+	}
+	preimage := make([]byte, 32)
+	_, _ = rand.Read(preimage)
+	p := meta.PartitionOf(victim.NS, t.top.Log.Partitions)
+	prepare, err := proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, time.Now().UnixMicro(), "n1", preimage).Bytes(), Coordinator: "n1", Namespace: victim.NS.String(),
+		Ops: []*metapb.Op{{Key: victim.Key.String(), Kind: metapb.OpKind_DESTROY, All: true}}, RequestedAtUs: time.Now().UnixMicro(), Caller: "token:0123456789abcdef", Epoch: 1})
+	if err != nil {
+		return "", err
+	}
+	commit := &metapb.Commit{Prepare: prepare, Preimage: preimage}
+	first := new(metapb.Config)
+	b, err := base64.StdEncoding.DecodeString(t.top.Config)
+	if err = errors.Join(err, proto.Unmarshal(b, first)); err != nil {
+		return "", err
+	}
+	conf, _ := meta.Accept(meta.Config{}, first)
+	for rank, id := range conf.Holders(victim.NS) {
+		store, taken := signers[id]
+		if !taken {
+			if store, err = proof.NewStore(identity.NewKey().Reveal()); err != nil {
+				return "", err
+			}
+		}
+		ack := meta.Acknowledge(t.top.Cluster.ID, store, meta.ReadPrepare(prepare).Digest)[0]
+		ack.Holder = uint32(rank)
+		commit.Acks = append(commit.Acks, ack)
+	}
+	if err := t.put(ctx, p, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}); err != nil {
+		return "", err
+	}
+	_, err = t.eyes.Get(ctx, victim, &dsv.ReadOptions{Consistency: dsv.Index}) // behind all that is in the log
+	if err == nil {
+		return "", errors.New("the secret is still there")
+	}
+	if dsv.KindOf(err) == dsv.KindGone || dsv.KindOf(err) == dsv.KindNotFound {
+		return "", nil
+	}
+	return "", err
+}
+
+// depose has a store of the thief join in the place of a node's, which then has to stop. That is n5
+// if its key was taken, and else n4, with whatever key there is.
+func depose(ctx context.Context, t *thief) (string, error) {
+	target, keys := 4, t.all("nodes/*/member.key")
+	if !strings.Contains(keys[len(keys)-1], "n5") {
+		target--
+	}
+	seed, err := identity.ReadKeyFile(keys[len(keys)-1])
+	if err != nil {
+		return "", err
+	}
+	mine, err := proof.NewStore(identity.NewKey().Reveal())
+	if err != nil {
+		return "", err
+	}
+	n := t.top.Nodes[target]
+	join := meta.NewJoin(t.top.Cluster.ID, 0, n.ID, 2, mine, ed25519.NewKeyFromSeed(seed.Reveal()))
+	if err := t.put(ctx, 0, &metapb.Record{Body: &metapb.Record_Join{Join: join}}); err != nil {
+		return "", err
+	}
+	return "", until(ctx, func() error {
+		conn, err := net.Dial("tcp", address(n.Host, n.Ports.API))
+		if err != nil {
+			return nil
+		}
+		_ = conn.Close()
+		return fmt.Errorf("%s goes on", n.ID)
+	})
+}

@@ -1,0 +1,170 @@
+// Command attacks attacks a cluster of real processes, once for each row of the table in
+// docs/THREATS.md: with what somebody has there, and nothing else. Each attack is first made
+// with more, and has to succeed; only then does it count that it fails without.
+//
+//	make attacks
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// limit of all attacks together.
+const limit = 5 * time.Minute
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if err := run(ctx); err != nil {
+		fmt.Fprintln(os.Stderr, "attacks FAILED:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context) (err error) {
+	if err := inDocs(); err != nil {
+		return err
+	}
+	logs, err := os.MkdirTemp("", "dsv-attacks-")
+	if err != nil {
+		return err
+	}
+	w := &world{logs: logs, dir: filepath.Join(logs, "world"), began: time.Now()}
+	defer func() {
+		if err = errors.Join(err, w.close(), os.RemoveAll(w.dir)); err == nil {
+			err = os.RemoveAll(logs)
+		} else {
+			err = fmt.Errorf("%w\nWhat the processes printed is in %s", err, logs)
+		}
+	}()
+	if err := w.start(ctx); err != nil {
+		return err
+	}
+	w.say("nine processes are up; n1 is off, and in other hands")
+	var broken []error
+	for _, r := range rows {
+		if err := w.play(ctx, r); err != nil {
+			broken = append(broken, fmt.Errorf("%s: %w", r.has, err))
+		}
+	}
+	return errors.Join(broken...)
+}
+
+// inDocs holds that there is a row here for each of the table.
+func inDocs() error {
+	text, err := os.ReadFile("docs/THREATS.md")
+	if err != nil {
+		return fmt.Errorf("run this from the top of the repository: %w", err)
+	}
+	table, _, _ := strings.Cut(string(text), "\n## ")
+	for line := range strings.Lines(table) {
+		cells := strings.Split(line, " | ")
+		has := strings.TrimPrefix(cells[0], "| ")
+		if len(cells) < 3 || has == "an attacker who has" {
+			continue
+		}
+		if !slices.ContainsFunc(rows, func(r row) bool { return r.has == has }) {
+			return fmt.Errorf("nothing attacks with what this row of docs/THREATS.md says: %s", has)
+		}
+	}
+	return nil
+}
+
+func (w *world) say(format string, a ...any) {
+	fmt.Printf("%5.1fs  %s\n", time.Since(w.began).Seconds(), fmt.Sprintf(format, a...))
+}
+
+// play makes the attacks of a row and tells of them in a line.
+func (w *world) play(ctx context.Context, r row) error {
+	var told []string
+	var broken []error
+	for _, a := range r.tries {
+		took, err := w.attack(ctx, a, r.taken+" "+a.more, 30*time.Second)
+		switch {
+		case err != nil:
+			broken = append(broken, fmt.Errorf("%s does not work at all, so that it shows nothing: %w", a.what, err))
+			continue
+		case a.more == "":
+			told = append(told, a.what+": yes")
+			continue
+		}
+		for most := max(time.Second, 2*took); ; most *= 2 {
+			if _, err = w.attack(ctx, a, r.taken, most); !late(err) || most > limit/10 {
+				break
+			}
+		}
+		if err == nil {
+			broken = append(broken, fmt.Errorf("somebody could %s", a.what))
+			continue
+		}
+		told = append(told, fmt.Sprintf("%s: no (%s)", a.what, reason(err)))
+	}
+	for _, err := range broken {
+		told = append(told, "BROKEN: "+err.Error())
+	}
+	w.say("%s: %s", r.has, strings.Join(told, "; "))
+	return errors.Join(broken...)
+}
+
+// reason is the beginning of what an attacker was told.
+func reason(err error) string {
+	text, _, _ := strings.Cut(err.Error(), "\n")
+	if len(text) > 110 {
+		text = text[:110] + "…"
+	}
+	return text
+}
+
+// attack makes one attack with what matches the patterns. It returns how long it took.
+func (w *world) attack(ctx context.Context, a try, taken string, most time.Duration) (time.Duration, error) {
+	t, err := w.thief(strings.Fields(taken))
+	if err != nil {
+		return 0, err
+	}
+	defer os.RemoveAll(t.Dir)
+	began := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	loot, err := a.do(ctx, t)
+	if err == nil && loot != "" && loot != w.value {
+		err = errors.New("what came out is not the secret")
+	}
+	return time.Since(began), err
+}
+
+// thief links what matches the patterns into a directory of his own.
+func (w *world) thief(taken []string) (*thief, error) {
+	t := w.victim
+	dir, err := os.MkdirTemp(w.dir, "thief-")
+	if err != nil {
+		return nil, err
+	}
+	t.Dir = dir
+	for _, pattern := range append(taken, "ca/ca.crt") {
+		found, err := filepath.Glob(filepath.Join(w.loot, pattern))
+		if err != nil || len(found) == 0 {
+			return nil, fmt.Errorf("nobody can take %s: %w", pattern, err)
+		}
+		for _, path := range found {
+			to := filepath.Join(dir, strings.TrimPrefix(path, w.loot))
+			if _, err := os.Stat(to); err == nil {
+				continue
+			}
+			if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o700), os.Symlink(path, to)); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return &t, nil
+}

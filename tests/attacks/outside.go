@@ -1,0 +1,142 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/gossip"
+)
+
+func readToken(path string) (auth.Token, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return auth.Token{}, err
+	}
+	return auth.ParseToken(bytes.TrimSpace(text))
+}
+
+// token is the best one that was taken. Without one the thief makes it up.
+func (t *thief) token() (auth.Token, error) {
+	for _, path := range append(t.all("token"), t.all("*.token")...) {
+		return readToken(path)
+	}
+	return auth.NewToken(), nil
+}
+
+func (t *thief) client(token auth.Token) (*client.Client, error) {
+	cfg := client.Config{Token: token.Text(), CAFile: t.CACert()}
+	for _, n := range t.top.Nodes[1:] {
+		cfg.Endpoints = append(cfg.Endpoints, address(n.Host, n.Ports.API))
+	}
+	return client.New(cfg)
+}
+
+// call uses the API like any program, with the token that was taken.
+func (t *thief) call(f func(*client.Client) error) error {
+	token, err := t.token()
+	if err != nil {
+		return err
+	}
+	c, err := t.client(token)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	return f(c)
+}
+
+// read reads the secret.
+func read(ctx context.Context, t *thief) (value string, err error) {
+	err = t.call(func(c *client.Client) error {
+		f, err := c.Get(ctx, t.secret, nil)
+		value = string(f.Value.Reveal())
+		return err
+	})
+	return value, err
+}
+
+// look sees the state of the cluster.
+func look(ctx context.Context, t *thief) (string, error) {
+	return "", t.call(func(c *client.Client) error {
+		_, err := c.Status(ctx)
+		return err
+	})
+}
+
+// lie says in the name of n1, which is off, what n1 never said.
+func lie(ctx context.Context, t *thief) (string, error) {
+	key, err := t.key("gossip.key")
+	if err != nil {
+		return "", err
+	}
+	logKey, err := t.key("log.key")
+	if err != nil {
+		return "", err
+	}
+	cfg := gossip.Config{Self: "n1", Incarnation: dsv.NewIncarnation(), Software: "lie " + rand.Text(), Sealed: func() bool { return false },
+		Bind: "127.0.0.1:0", Key: key, LogKey: logKey, Logger: slog.New(slog.DiscardHandler)}
+	g := gossip.New(cfg)
+	members := map[dsv.NodeID]string{}
+	for _, n := range t.top.Nodes {
+		members[n.ID] = address(n.Host, n.Ports.Gossip)
+	}
+	g.SetMembers(members)
+	if err := g.Start(ctx); err != nil {
+		return "", err
+	}
+	defer func() { _ = g.Close() }()
+	return "", until(ctx, func() error {
+		s, err := t.eyes.Status(ctx)
+		if err != nil {
+			return err
+		}
+		for _, m := range s.Members {
+			if m.Software == cfg.Software {
+				return nil
+			}
+		}
+		return fmt.Errorf("%s does not believe it", s.Node)
+	})
+}
+
+// mislead writes a secret, so that a program which has it in a URL goes to another host. Who
+// writes the program's .env file as well names that host there.
+func mislead(ctx context.Context, t *thief) (string, error) {
+	const evil = "@evil.example/"
+	value, host := "x"+evil, "@db.example/"
+	if len(t.all("template")) > 0 {
+		value, host = "x", evil
+	}
+	own, err := t.precious(ctx)
+	if err != nil {
+		return "", err
+	}
+	err = t.call(func(c *client.Client) error {
+		_, err := c.Update(ctx, own, dsv.SecretOf([]byte(value)), nil)
+		return err
+	})
+	if err != nil {
+		return "", err
+	}
+	env := filepath.Join(t.Dir, ".env")
+	if err := os.WriteFile(env, fmt.Appendf(nil, "URL=postgres://app:secret(%s)%sdb\n", own.Key, host), 0o600); err != nil {
+		return "", err
+	}
+	out, err := t.program(ctx, "run", "-n", own.NS.String(), "--env-file", env, "--", "printenv", "URL").CombinedOutput()
+	if err == nil && !bytes.Contains(out, []byte(evil)) {
+		err = errors.New("the program starts")
+	}
+	if err != nil {
+		err = fmt.Errorf("%w: %s", err, out)
+	}
+	return "", err
+}

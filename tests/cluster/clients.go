@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"os"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// Endpoint is the base URL of node i (from 0).
+func (c *Cluster) Endpoint(i int) string { return "https://" + loopback(c.topo.Nodes[i].Ports.API) }
+
+// Endpoints are those of all nodes.
+func (c *Cluster) Endpoints() (out []string) {
+	for i := range c.nodes {
+		out = append(out, c.Endpoint(i))
+	}
+	return out
+}
+
+// Issue makes a token through a client.
+func (c *Cluster) Issue(ctx context.Context, cl *client.Client, r auth.Request) (auth.Token, error) {
+	t := auth.NewToken()
+	s, err := auth.Issue(t, r)
+	if err != nil {
+		return t, err
+	}
+	return t, c.Administer(ctx, cl, s)
+}
+
+// Administer signs a setting as the administrator and sends it through a client.
+func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.Setting) error {
+	text, err := os.ReadFile(c.lay.AdminToken())
+	if err != nil {
+		return err
+	}
+	admin, err := auth.ParseToken(bytes.TrimSpace(text))
+	if err != nil {
+		return err
+	}
+	top, err := setup.LoadTopology(c.lay.Topology())
+	if err != nil {
+		return err
+	}
+	admin.Sign(top.Cluster.ID, s)
+	_, err = cl.PutSetting(ctx, auth.ToSend(s))
+	return err
+}
+
+// Token is the everyday token.
+func (c *Cluster) Token() (dsv.Secret, error) {
+	b, err := os.ReadFile(c.lay.Token())
+	return dsv.SecretOf(bytes.TrimSpace(b)), err
+}
+
+// Client speaks to some nodes with the everyday token; none named is all.
+func (c *Cluster) Client(nodes ...int) (*client.Client, error) {
+	token, err := c.Token()
+	if err != nil {
+		return nil, err
+	}
+	cc := client.Config{Token: token, CAFile: c.lay.CACert()}
+	for _, i := range nodes {
+		cc.Endpoints = append(cc.Endpoints, c.Endpoint(i))
+	}
+	if len(nodes) == 0 {
+		cc.Endpoints = c.Endpoints()
+	}
+	return client.New(cc)
+}

@@ -1,0 +1,69 @@
+package core
+
+import (
+	"crypto/rand"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// NewStore draws the keys of a store.
+func NewStore() proof.Store {
+	seed := make([]byte, proof.SeedSize)
+	_, _ = rand.Read(seed)
+	s, err := proof.NewStore(seed)
+	if err != nil {
+		panic(err)
+	}
+	return s
+}
+
+// Keys are those of a node's store.
+func (n *Node) Keys() (s proof.Store) {
+	n.View(func(tx store.Txn) error {
+		seeds, err := tx.Get([]byte("ri"))
+		if err == nil {
+			s, err = proof.NewStore(seeds[:proof.SeedSize])
+		}
+		return err
+	})
+	return s
+}
+
+// Replace appends a JOIN with which another store takes the place of a node's in partition 0,
+// as of a second process that runs as this node. It returns that store and the JOIN's
+// offset. change can give the store other keys.
+func (c *Cluster) Replace(n *Node, change ...func(*proof.Store)) (proof.Store, int64) {
+	c.T.Helper()
+	var last uint64
+	for _, m := range c.Nodes {
+		if m.Rep != nil {
+			m.View(func(tx store.Txn) error {
+				stores, err := meta.Stores(tx, 0)
+				last = max(last, stores[n.ID].Number)
+				return err
+			})
+		}
+	}
+	s := NewStore()
+	for _, f := range change {
+		f(&s)
+	}
+	join := meta.NewJoin(c.conf.ClusterID, 0, n.ID, last+1, s, c.memberKey(n.ID))
+	return s, c.Append(0, &metapb.Record{Body: &metapb.Record_Join{Join: join}})
+}
+
+// NewKeys gives all members new keys, as for a cluster that is made again from backups.
+func (c *Cluster) NewKeys() [][]byte {
+	c.conf.Generation++
+	c.conf.MemberKeys = c.memberKeys()
+	return c.conf.MemberKeys
+}
+
+// Confirm is the node's confirmation of a state.
+func (n *Node) Confirm(p dsv.Partition, place int64, sum []byte) *metapb.Confirm {
+	return meta.NewConfirm(n.c.conf.ClusterID, p, n.ID, place, sum, n.c.memberKey(n.ID))
+}

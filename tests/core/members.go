@@ -1,0 +1,25 @@
+package core
+
+import (
+	"crypto/ed25519"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Enforce signs the next CONFIG and appends it to some partitions.
+func (c *Cluster) Enforce(next meta.Config, to ...dsv.Partition) {
+	c.T.Helper()
+	pb, err := next.Sign(c.Operator, c.conf)
+	c.Must(err)
+	for _, p := range to {
+		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: pb}})
+	}
+	c.conf = next
+}
+
+// Invite returns the newest CONFIG with one more member.
+func (c *Cluster) Invite(n *Node) meta.Config {
+	return c.conf.Add(n.ID, c.memberKey(n.ID).Public().(ed25519.PublicKey))
+}

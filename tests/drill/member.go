@@ -1,0 +1,81 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dsvault/dsv"
+)
+
+// member: the nodes that a cluster has change under writes, until only one of the first five is left.
+func (d *drill) member() {
+	d.Step("nine processes are up", d.start)
+	d.Step("secrets are stored", d.store(enough))
+	d.Step("n6 takes the place of n2, which goes on until n6 has its shards", d.change("n2", "n6", "replace"))
+	d.Step("n7 comes", d.change("", "n7", "add"))
+	d.Step("n8 comes", d.change("", "n8", "add"))
+	d.Step("n1 is removed", d.change("n1", "", "remove"))
+	d.Step("n3 is removed", d.change("n3", "", "remove"))
+	d.Step("n4 is stolen, and n9 takes its place", func(ctx context.Context) error {
+		if err := d.c.Node(d.c.IndexOf("n4")).Kill(); err != nil {
+			return err
+		}
+		return d.change("n4", "n9", "replace", "--stolen")(ctx)
+	})
+	d.Step("all nodes are healthy", d.healthy)
+	d.Step("two nodes are off, and every secret is read", func(ctx context.Context) error {
+		if err := errors.Join(d.c.Node(3).Stop(), d.c.Node(4).Stop()); err != nil {
+			return err
+		}
+		_, err := d.compare(ctx, d.nodes[:3])
+		return errors.Join(err, d.c.Node(3).Start(), d.c.Node(4).Start(), d.c.WaitAll(ctx))
+	})
+}
+
+// change is a step: dsvctl member does this, while secrets are written.
+func (d *drill) change(old, fresh dsv.NodeID, verb string, flags ...string) func(context.Context) error {
+	return func(ctx context.Context) error {
+		args := []string{"member", verb}
+		if old != "" {
+			args = append(args, string(old))
+		}
+		start := func(context.Context) error { return nil }
+		if fresh != "" {
+			arg, s, err := d.c.Newcomer(fresh)
+			if err != nil {
+				return err
+			}
+			args, start = append(args, arg), s
+		}
+		args = append(append(args, "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)), flags...)
+		writing, stop := context.WithCancel(ctx)
+		defer stop()
+		wrote := make(chan error, 1)
+		go func() {
+			for writing.Err() == nil {
+				if err := d.create(ctx, d.clients[len(d.clients)-1]); err != nil && dsv.KindOf(err) != dsv.KindUnavailable {
+					wrote <- err
+					return
+				}
+			}
+			wrote <- nil
+		}()
+		began := make(chan error, 1)
+		go func() { began <- start(ctx) }()
+		before := d.acked.count()
+		out, err := d.c.Ctl(ctx, args...).CombinedOutput()
+		if err != nil {
+			err = fmt.Errorf("dsvctl member %s: %w: %s", verb, err, out)
+		}
+		stop()
+		if err := errors.Join(err, <-wrote, <-began); err != nil {
+			return err
+		}
+		d.Note("%d secrets written meanwhile", d.acked.count()-before)
+		if old != "" {
+			err = d.c.Leave(old)
+		}
+		return errors.Join(err, d.c.WaitAll(ctx), d.connect())
+	}
+}

@@ -1,0 +1,75 @@
+// Package faults breaks the embedded broker on purpose.
+package faults
+
+import (
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+)
+
+// DropProduceAcks makes the next n produce requests succeed and tell their
+// client that they timed out.
+func DropProduceAcks(b *commitlog.Broker, n int) {
+	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.RequestTimedOut, Count: n})
+}
+
+// FailProduce makes the next n produce requests fail with an error that breaks
+// the producer's sequence; nothing is appended.
+func FailProduce(b *commitlog.Broker, n int) {
+	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.OutOfOrderSequenceNumber, Count: n})
+}
+
+// CountProduce returns how many produce requests have come since.
+func CountProduce(b *commitlog.Broker) func() int64 {
+	var n atomic.Int64
+	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1, When: func(kmsg.Request) bool { n.Add(1); return false }})
+	return n.Load
+}
+
+// SwallowProduce acknowledges the next produce request with offset 0 and appends nothing, as if
+// another topic had taken it.
+func SwallowProduce(b *commitlog.Broker) {
+	b.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		resp := r.ResponseKind().(*kmsg.ProduceResponse)
+		for _, t := range r.(*kmsg.ProduceRequest).Topics {
+			to := kmsg.NewProduceResponseTopic()
+			to.Topic, to.TopicID = t.Topic, t.TopicID
+			for _, p := range t.Partitions {
+				at := kmsg.NewProduceResponseTopicPartition()
+				at.Partition = p.Partition
+				to.Partitions = append(to.Partitions, at)
+			}
+			resp.Topics = append(resp.Topics, to)
+		}
+		return resp, nil, true
+	})
+}
+
+// RecreateTopic deletes the topic of a cluster's partition and makes it again, empty.
+func RecreateTopic(b *commitlog.Broker, cluster string, p dsv.Partition) error {
+	if p == commitlog.Control {
+		return Recreate(b, cluster+".control")
+	}
+	return Recreate(b, cluster+".log")
+}
+
+// Recreate deletes a topic and makes it again, empty.
+func Recreate(b *commitlog.Broker, topic string) error {
+	k := b.Fake()
+	settings := map[string]string{}
+	for name, v := range k.TopicInfo(topic).Configs {
+		if v != nil {
+			settings[name] = *v
+		}
+	}
+	partitions := len(k.PartitionInfos(topic))
+	if err := k.DeleteTopic(topic); err != nil {
+		return err
+	}
+	return k.CreateTopic(topic, int32(partitions), settings)
+}

@@ -1,0 +1,41 @@
+package repair_test
+
+import (
+	"crypto/rand"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// BenchmarkLostDirectory is how many lost shards a second a node makes again that starts with an
+// empty directory. All five nodes are in this process.
+func BenchmarkLostDirectory(b *testing.B) {
+	const batches = 80
+	c := core.New(b, core.Options{Repair: true, Disk: true, Partitions: 12})
+	for i := range batches {
+		ns, err := dsv.ParseNamespace(fmt.Sprint("team/", i))
+		c.Must(err)
+		var ops []dsv.Op
+		for k := range dsv.MaxBatchOps {
+			ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: path(fmt.Sprint("K", k)).Key, Value: dsv.SecretOf([]byte(rand.Text()))})
+		}
+		_, err = c.Nodes[0].Coord.Batch(ctx, c.Nodes[0].Session(), ns, ops, coordinator.Meta{})
+		c.Must(err)
+	}
+	for b.Loop() {
+		c.Nodes[3].Wipe()
+		c.Nodes[3].Start()
+		var began time.Time
+		for made := int64(0); made < batches*dsv.MaxBatchOps; made = c.Nodes[3].Repair.Stats().Done {
+			if made > 0 && began.IsZero() {
+				began = time.Now()
+			}
+			time.Sleep(10 * time.Millisecond)
+		}
+		b.ReportMetric(batches*dsv.MaxBatchOps/time.Since(began).Seconds(), "shards/s")
+	}
+}

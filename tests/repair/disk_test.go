@@ -1,0 +1,114 @@
+package repair_test
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A node that lost its directory gets all its shards again: of every version, old ones and
+// deleted ones too.
+func TestNewDisk(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for i := range 4 {
+			for v := range 3 {
+				put(t, n, fmt.Sprint("K", i), fmt.Sprint("v", v))
+			}
+		}
+		_, err := n.Coord.Write(ctx, n.Session(), path("K3").NS, dsv.Op{Kind: dsv.OpDelete, Key: path("K3").Key}, coordinator.Meta{})
+		c.Must(err)
+		settle(c)
+		all(t, c, 12)
+		before := shards(c, "K1", 2)
+		c.Nodes[4].Wipe()
+		c.Nodes[4].Start()
+		c.Nodes[4].Ready()
+		if !c.Nodes[4].Rep.Filling() {
+			t.Error("a node with an empty disk passes for one that has its shards")
+		}
+		all(t, c, 12)
+		c.Eventually(time.Minute, func() error {
+			for _, n := range c.Nodes {
+				if !n.Rep.Whole() || n.Rep.Filling() {
+					return fmt.Errorf("%s: whole %v, filling %v", n.ID, n.Rep.Whole(), n.Rep.Filling())
+				}
+			}
+			return nil
+		})
+		if d := cmp.Diff(before, shards(c, "K1", 2)); d != "" {
+			t.Errorf("the shards are others:\n%s", d)
+		}
+		c.Nodes[0].Stop()
+		c.Nodes[1].Stop()
+		for i := range 3 {
+			get(t, c.Nodes[4], fmt.Sprint("K", i), "v2", 3)
+		}
+	})
+}
+
+// A new disk that took the state from a new log, or from a backup, has no list of what it lacks. Until all
+// shards are checked it does not pass for filled.
+func TestNewDiskWithAState(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		for i := range 20 {
+			put(t, c.Nodes[0], fmt.Sprint("K", i), "v")
+		}
+		settle(c)
+		fresh := c.Nodes[4]
+		fresh.Crash()
+		change(c, 4, func(tx store.Txn) error {
+			_, err1 := tx.DeletePrefix([]byte("rs"))
+			_, err2 := tx.Delete([]byte("rf"))
+			return errors.Join(err1, err2)
+		})
+		fresh.Start()
+		for fresh.Rep.Filling() {
+			time.Sleep(time.Millisecond)
+		}
+		if s := fresh.Rep.Stats(); s.Shards != 20 {
+			t.Errorf("it passes for filled with %d shards and %d holes", s.Shards, s.Holes)
+		}
+	})
+}
+
+// A new disk with most of its shards counts as filled when it gets no fuller: else a neighbour that
+// never comes back would keep the new machine out of every load balancer. It is not whole then, so no
+// other may be replaced.
+func TestNewDiskWhileOthersAreAway(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "A", "v")
+		put(t, c.Nodes[0], "B", "v")
+		settle(c)
+		fresh := c.Nodes[4]
+		fresh.Wipe()
+		lose(c, versionSet(c, "A", 1), 0) // n2 and n3 have it, and n4
+		c.Nodes[3].Stop()
+		c.Nodes[2].Stop()
+		fresh.Start()
+		time.Sleep(10 * time.Minute)
+		if !fresh.Rep.Filling() {
+			t.Errorf("two others answer, and it passes for filled with %+v", fresh.Rep.Stats().Holes)
+		}
+		c.Nodes[2].Start()
+		c.Eventually(10*time.Minute, func() error {
+			if fresh.Rep.Filling() {
+				return errors.New("it still waits for n4")
+			}
+			return nil
+		})
+		if holes := fresh.Rep.Stats().Holes; holes != 1 || fresh.Rep.Whole() {
+			t.Errorf("%d holes, whole: %v", holes, fresh.Rep.Whole())
+		}
+		c.Nodes[3].Start()
+		all(t, c, 2)
+	})
+}

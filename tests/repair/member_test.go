@@ -1,0 +1,119 @@
+package repair_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A new node takes the place of another one, while secrets are written. Then it counts like any other.
+func TestANodeIsReplaced(t *testing.T) {
+	t.Run("it waits for its place", func(t *testing.T) { replaced(t, false) })
+	t.Run("it reads all of the log at once", func(t *testing.T) { replaced(t, true) })
+}
+
+func replaced(t *testing.T, late bool) {
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 3, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		var written []dsv.Path
+		write := func(n int) {
+			t.Helper()
+			for range n {
+				p := core.Path(fmt.Sprintf("app/%d", len(written)%7), fmt.Sprintf("K%d", len(written)))
+				_, err := c.Nodes[len(written)%3+2].Put(p, p.String())
+				c.Must(err)
+				written = append(written, p)
+			}
+		}
+		write(50)
+		old, fresh := c.Nodes[1], c.Nodes[5]
+		if !late {
+			fresh.Start()
+			time.Sleep(time.Second)
+			if err := fresh.Rep.Ready(); err == nil || !strings.Contains(err.Error(), "dsvctl member") {
+				t.Errorf("a stranger is ready: %v", err)
+			}
+		}
+		next, heirs, err := c.Invite(fresh).Appoint(old.ID, fresh.ID)
+		if c.Must(err); heirs[fresh.ID] != 3 {
+			t.Fatalf("heirs %v", heirs)
+		}
+		c.Enforce(next, commitlog.Control) // the tool ends here
+		write(50)
+		if late {
+			time.Sleep(10 * time.Second) // until the nodes have given all partitions the new CONFIG
+			fresh.Start()
+		}
+		c.Eventually(time.Minute, func() error {
+			if !fresh.Rep.Whole() {
+				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Stats().Holes, fresh.Rep.Ready())
+			}
+			return nil
+		})
+		if n := fresh.Rep.Stats().Shards; n != 100 {
+			t.Errorf("the heir has %d shards", n)
+		}
+		for _, n := range c.Nodes {
+			n.Ready()
+		}
+		write(10)
+		if n := fresh.Rep.Stats(); n.Shards != 110 || n.Holes > 0 {
+			t.Errorf("the heir did not get the newest shards: %+v", n)
+		}
+		c.Enforce(c.Config().Retire(old.ID), commitlog.Control)
+		select {
+		case <-old.Rep.Failed():
+		case <-time.After(time.Minute):
+			t.Fatal("who was removed goes on")
+		}
+		if err := old.Rep.Err(); !strings.Contains(err.Error(), "was removed from the cluster") {
+			t.Error(err)
+		}
+		old.Stop()
+		c.Eventually(time.Minute, func() error {
+			for _, n := range c.Nodes {
+				if n.Rep != nil && !n.Rep.Whole() {
+					return errors.New("not all have the CONFIG yet")
+				}
+			}
+			return nil
+		})
+		write(10)
+		c.Nodes[0].Stop()
+		c.Nodes[2].Stop()
+		began := time.Now()
+		for _, p := range written {
+			got, err := fresh.Coord.Get(t.Context(), fresh.Session(), p, dsv.ReadOptions{})
+			if err != nil || string(got.Value.Reveal()) != p.String() {
+				t.Fatalf("%s: %v", p, err)
+			}
+		}
+		if d := time.Since(began); d > time.Second {
+			t.Errorf("%d reads take %v", len(written), d)
+		}
+	})
+}
+
+// An heir that is off keeps nobody from writing, also after the disk of an owner was lost.
+func TestAnHeirIsOff(t *testing.T) {
+	bubble(t, core.Options{Nodes: 5, Strangers: 1, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		wiped, heir := c.Nodes[0], c.Nodes[4]
+		next, _, err := c.Invite(heir).Appoint(c.Nodes[1].ID, heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		heir.Start()
+		heir.Ready()
+		heir.Stop()
+		wiped.Wipe()
+		wiped.Start()
+		wiped.Ready()
+		time.Sleep(time.Minute)
+		_, err = wiped.Put(core.Path("app", "K"), "v")
+		c.Must(err)
+	})
+}
