@@ -84,7 +84,7 @@ func openLocked(opt Options) (s *Badger, err error) {
 		}
 	}()
 	w := &wal{dir: opt.Dir, fsync: opt.fsync, full: opt.memTable - 32<<10}
-	if err := w.settle(); err != nil { // before tables are made of the logs
+	if err := errors.Join(w.dropEmpty(), w.settle()); err != nil { // before tables are made of the logs
 		return nil, err
 	}
 	engine := badgerOptions(opt, key)

@@ -370,3 +370,20 @@ func TestForgottenWriterExpires(t *testing.T) {
 		same(t, "k", get(t, s, "k"), "-")
 	})
 }
+
+// Badger empties and removes an old log while the store opens. If the store removed it too, one of the two would fail.
+func TestOpenLeavesOldLogsToBadger(t *testing.T) {
+	w := &wal{dir: t.TempDir(), fsync: (*os.File).Sync}
+	for name, text := range map[string]string{"00001.mem": "", "00002.mem": "newest"} {
+		if err := os.WriteFile(filepath.Join(w.dir, name), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := w.find(); err != nil {
+		t.Fatal(err)
+	}
+	defer w.close()
+	if err := os.Remove(filepath.Join(w.dir, "00001.mem")); err != nil {
+		t.Errorf("Badger cannot remove the log that it has emptied: %v", err)
+	}
+}

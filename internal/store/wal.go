@@ -35,26 +35,33 @@ type wal struct {
 	err  error      // of the first sync that failed: the system tells it once only
 }
 
-// settle syncs all logs. A process that was killed can leave some that are not synced, and an
-// empty one, if it was about to begin it: Badger would take that for damage.
+// logs returns the paths of all logs.
+func (w *wal) logs() []string {
+	values, _ := filepath.Glob(filepath.Join(w.dir, "*.vlog")) // fails for a bad pattern only
+	rows, _ := filepath.Glob(filepath.Join(w.dir, "*.mem"))
+	return append(values, rows...)
+}
+
+// dropEmpty removes the empty logs that a killed process can leave: Badger would take them for
+// damage. Badger must not be open, since it empties each log itself before it removes it.
+func (w *wal) dropEmpty() (err error) {
+	for _, path := range w.logs() {
+		if st, e := os.Stat(path); e == nil && st.Size() == 0 {
+			err = errors.Join(err, os.Remove(path))
+		}
+	}
+	return err
+}
+
+// settle syncs all logs. A process that was killed can leave some that are not synced.
 func (w *wal) settle() error {
-	for _, pattern := range []string{"*.vlog", "*.mem"} {
-		logs, _ := filepath.Glob(filepath.Join(w.dir, pattern)) // fails for a bad pattern only
-		for _, path := range logs {
-			f, err := os.Open(path)
-			if errors.Is(err, fs.ErrNotExist) {
-				continue // Badger has made a table of it
-			}
-			if err == nil {
-				var st fs.FileInfo
-				if st, err = f.Stat(); err == nil && st.Size() == 0 {
-					err = os.Remove(path)
-				}
-				err = errors.Join(err, w.fsync(f), f.Close())
-			}
-			if err != nil {
-				return err
-			}
+	for _, path := range w.logs() {
+		f, err := os.Open(path)
+		if err == nil {
+			err = errors.Join(w.fsync(f), f.Close())
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // else Badger has made a table of it
+			return err
 		}
 	}
 	return nil
