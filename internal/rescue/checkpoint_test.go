@@ -74,13 +74,8 @@ func TestTrimmedLog(t *testing.T) {
 		}
 		write(c, "K", "newer", away, a, b, wiped)
 		c.AllHold(core.Path("app", "K").NS, 4+300)
-		for _, n := range c.Nodes {
-			n.Applied(0, c.Tick(0))
-		}
 		for _, n := range c.Nodes[1:] {
-			if x, y := state(c, a.Store, 0), state(c, n.Store, 0); x != y {
-				t.Errorf("%s has the state %v, and %s %v", a.ID, x, n.ID, y)
-			}
+			sameState(c, a, n, 0)
 		}
 	})
 }

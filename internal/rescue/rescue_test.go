@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -49,6 +50,21 @@ func state(c *core.Cluster, st store.Store, p dsv.Partition) (at meta.Place) {
 		return err
 	})
 	return at
+}
+
+// sameState waits until two nodes are at one place of a partition, and compares their states.
+func sameState(c *core.Cluster, a, b *core.Node, p dsv.Partition) {
+	c.T.Helper()
+	c.Eventually(time.Minute, func() error {
+		x, y := state(c, a.Store, p), state(c, b.Store, p)
+		if x.Next != y.Next {
+			return fmt.Errorf("%s is at %d, and %s at %d", a.ID, x.Next, b.ID, y.Next)
+		}
+		if x != y {
+			c.T.Errorf("%s has the state %v, and %s %v", a.ID, x, b.ID, y)
+		}
+		return nil
+	})
 }
 
 func logConfig(c *core.Cluster) commitlog.Config { return c.LogConfig("tool", dsv.NewIncarnation()) }
@@ -195,9 +211,7 @@ func TestLogMadeAnewTwice(t *testing.T) {
 		a.Start()
 		a.Ready()
 		read(c, a, "newer")
-		if x, y := state(c, a.Store, commitlog.Control), state(c, b.Store, commitlog.Control); x != y {
-			t.Errorf("the settings are %v, and those of others %v", x, y)
-		}
+		sameState(c, a, b, commitlog.Control)
 	})
 }
 
@@ -294,9 +308,7 @@ func TestPartOfAState(t *testing.T) {
 			t.Errorf("it gives %+v", r)
 		}
 		follow(c, b)
-		if x, y := state(c, a.Store, 0), state(c, b.Store, 0); x != y {
-			t.Errorf("it has %v, and the log %v", y, x)
-		}
+		sameState(c, a, b, 0)
 	})
 }
 
