@@ -59,7 +59,7 @@ type Client struct {
 	// Obtain and Run alone use these, and never at the same time.
 	dayZero bool      // Obtain is at work for a new directory, and logs what it does by itself
 	met     time.Time // when the keepers were last seen without a majority for another split
-	newest  uint64    // highest generation that tend saw last
+	newest  uint64    // highest generation that the keepers showed
 	insist  bool      // put this split over any other: somebody just decided for it
 }
 

@@ -86,6 +86,7 @@ func (o *obtain) sort(views []view) map[head][]share {
 				continue
 			}
 			v.shares = append(v.shares, s)
+			o.newest = max(o.newest, s.generation)
 			groups[s.head] = append(groups[s.head], s)
 		}
 	}

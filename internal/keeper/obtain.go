@@ -53,11 +53,11 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 	}
 	for {
 		s, err := o.round(ctx)
+		if s == nil && err == nil {
+			s, err = o.take()
+		}
 		if err != nil {
 			return nil, false, err
-		}
-		if s == nil {
-			s = o.take()
 		}
 		if s != nil {
 			if fresh = o.mint == s; fresh {

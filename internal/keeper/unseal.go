@@ -21,7 +21,7 @@ func (r *Root) Split(need, of int) ([][]byte, error) {
 
 // Unseal gives the root key to Obtain while that waits for the keepers. shares
 // are as many as Root.Split was asked to need. The key has to fit check.Value;
-// its shares for the keepers are of the generation after check.Generation.
+// its shares for the keepers are of a generation after check.Generation.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
 	key, err := shard.CombineKey(shares)
 	if err != nil {
@@ -43,10 +43,14 @@ func (c *Client) Unseal(shares [][]byte, check Check) error {
 	return nil
 }
 
-// take returns the key that Unseal gave, nil if there is none.
-func (c *Client) take() (s *split) {
+// take returns the key that Unseal gave, nil if there is none. A keeper that has run all the time
+// may hold a later generation than the node remembers. The new split comes after that one.
+func (c *Client) take() (s *split, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	s, c.given = c.given, nil
-	return s
+	if s, c.given = c.given, nil; s == nil || s.generation > c.newest {
+		return s, nil
+	}
+	defer s.wipe()
+	return s.again(c.newest+1, s.threshold)
 }

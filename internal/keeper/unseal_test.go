@@ -2,6 +2,7 @@ package keeper
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -61,6 +62,38 @@ func TestPeopleEndTheWait(t *testing.T) {
 		again, _ := w.obtain(w.client("n1"), w.old(got.Check()))
 		if !again.Derive("test").Equal(derived) {
 			t.Error("the keepers give another key")
+		}
+	})
+}
+
+// The key was split anew since the node's start, and one keeper survives the power cut. Its share is
+// no sign of a thief.
+func TestPeopleAfterAReshare(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		check, _, _ := w.dayZero()
+		c := w.client("n1")
+		root, _ := w.obtain(c, w.old(check))
+		people, err := root.Split(2, 3)
+		stop := w.run(c)
+		if err := errors.Join(err, c.Reshare(t.Context(), c.Set(), func() error { return nil })); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(DefaultPollEvery)
+		stop()
+		w.restart(0)
+		w.restart(1)
+
+		c = w.client("n1")
+		if err := c.Unseal(people[:2], check); err != nil {
+			t.Fatal(err)
+		}
+		w.obtain(c, w.old(check))
+		stop = w.run(c)
+		time.Sleep(DefaultPollEvery)
+		stop()
+		if margin(c) != 1 || len(c.Alarms()) > 0 {
+			t.Errorf("keepers %+v, alarms %q", c.Status(), c.Alarms())
 		}
 	})
 }
