@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"crypto/tls"
 	"errors"
 	"io/fs"
 	"net"
@@ -182,7 +183,7 @@ func (r *run) copyKey(from, to string) error {
 	return nil
 }
 
-// identity makes the certificate and the key of an owner, if they are missing.
+// identity makes the certificate and the key of an owner, if they are missing or it has a new address.
 func (r *run) identity(ca *identity.CA, o owner) error {
 	f := Identity(o.dir)
 	_, noCert := os.Stat(f.Cert)
@@ -196,7 +197,11 @@ func (r *run) identity(ca *identity.CA, o owner) error {
 	if _, err := identity.Load(f); err != nil {
 		return conflict(o.dir, err.Error()+"; dsvctl certs renew makes new certificates")
 	}
-	return nil
+	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	if err == nil && slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) {
+		return r.issue(ca, o)
+	}
+	return err
 }
 
 func (t *Topology) brokerHosts() []string {

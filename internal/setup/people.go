@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -30,16 +31,10 @@ func (r *run) people() error {
 	if err != nil {
 		return err
 	}
-	asked := r.People
-	if asked == "" {
-		if old.Need > 0 {
-			if !exists(r.lay.PeopleCluster()) {
-				_, err = r.writePeopleCluster()
-			}
-			return err
-		}
-		asked = DefaultPeople
+	if _, err := r.writePeopleCluster(); err != nil || r.People == "" && old.Need > 0 {
+		return err
 	}
+	asked := cmp.Or(r.People, DefaultPeople)
 	g, fresh, err := r.choose(asked, old)
 	if err != nil {
 		return err
@@ -161,7 +156,7 @@ func (r *run) person(name string, old people.Group) (people.Person, *people.Key,
 }
 
 // writePeopleCluster writes what people have to know of the cluster. It changes with the
-// authority.
+// authority and the nodes.
 func (r *run) writePeopleCluster() (*people.Cluster, error) {
 	authority, err := os.ReadFile(r.lay.CACert())
 	if err != nil {

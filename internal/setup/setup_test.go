@@ -1,7 +1,10 @@
 package setup
 
 import (
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -226,4 +229,26 @@ func TestInitOnRealKafka(t *testing.T) {
 	}
 	other := Layout{filepath.Join(t.TempDir(), "other")}
 	refuse(t, Options{Dir: other.Dir, Topology: top}, dsv.KindConflict, "the topics are another cluster's")
+}
+
+// A node has another address in the topology: its certificate and the people's list follow.
+func TestNodeMoves(t *testing.T) {
+	l := Layout{filepath.Join(t.TempDir(), "cluster")}
+	do(t, Options{Dir: l.Dir, Topology: topology("127.0.0.1:9094"), Offline: true})
+	r, err := existing(l.Dir, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.t.Nodes[1].Host = "new.example.com"
+	if err := errors.Join(r.writeTopology(), r.unlock()); err != nil {
+		t.Fatal(err)
+	}
+	do(t, Options{Dir: l.Dir, Offline: true})
+	f := Identity(l.Node("n2"))
+	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err != nil || pair.Leaf.VerifyHostname("new.example.com") != nil {
+		t.Errorf("the certificate lacks the new name, or %v", err)
+	}
+	if text, _ := os.ReadFile(l.PeopleCluster()); !strings.Contains(string(text), "new.example.com") {
+		t.Errorf("people ask the old address:\n%s", text)
+	}
 }
