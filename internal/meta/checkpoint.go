@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
@@ -48,21 +49,29 @@ func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
 	return piece.GetRest(), true
 }
 
-// NewConfirm returns the CONFIRM of a member for its state as of the MARK at a place.
-func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, place int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
-	r := &metapb.Confirm{Node: string(node), Place: place, Sum: sum}
-	r.Signature = proof.Sign(member, proof.Confirm, cluster, confirmFields(p, r)...)
-	return r
+// NewMark returns the MARK of a member that follows the one at a place, -1 if it is the first.
+func NewMark(cluster string, p dsv.Partition, node dsv.NodeID, after int64, member ed25519.PrivateKey) *metapb.Mark {
+	return &metapb.Mark{Node: string(node), After: after, Signature: proof.Sign(member, proof.Mark, cluster, placeFields(p, after)...)}
 }
 
-func confirmFields(p dsv.Partition, r *metapb.Confirm) [][]byte {
-	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), binary.BigEndian.AppendUint64(nil, uint64(r.GetPlace())), r.GetSum()}
+// NewConfirm returns the CONFIRM of a member for its state as of the MARK at a place.
+func NewConfirm(cluster string, p dsv.Partition, node dsv.NodeID, place int64, sum []byte, member ed25519.PrivateKey) *metapb.Confirm {
+	return &metapb.Confirm{Node: string(node), Place: place, Sum: sum, Signature: proof.Sign(member, proof.Confirm, cluster, append(placeFields(p, place), sum)...)}
+}
+
+func placeFields(p dsv.Partition, place int64) [][]byte {
+	return [][]byte{binary.BigEndian.AppendUint16(nil, uint16(p)), binary.BigEndian.AppendUint64(nil, uint64(place))}
+}
+
+// signedBy reports whether a node is a member and has signed these fields.
+func (c Config) signedBy(node string, signature []byte, l proof.Label, fields [][]byte) bool {
+	i := slices.Index(c.Members, dsv.NodeID(node))
+	return i >= 0 && proof.Verify(c.MemberKeys[i], signature, l, c.ClusterID, fields...)
 }
 
 // Confirmed reports whether a member has signed a CONFIRM.
 func (c Config) Confirmed(p dsv.Partition, r *metapb.Confirm) bool {
-	i := slices.Index(c.Members, dsv.NodeID(r.GetNode()))
-	return i >= 0 && len(r.GetSum()) == sha256.Size && proof.Verify(c.MemberKeys[i], r.GetSignature(), proof.Confirm, c.ClusterID, confirmFields(p, r)...)
+	return len(r.GetSum()) == sha256.Size && c.signedBy(r.GetNode(), r.GetSignature(), proof.Confirm, append(placeFields(p, r.GetPlace()), r.GetSum()))
 }
 
 // ReadCheckpoint returns the checkpoints of a partition, nil if there are none.
@@ -91,6 +100,9 @@ func (m *machine) mark(r *metapb.Mark) error {
 	}
 	if r.GetAfter() != row.GetMark() {
 		return m.void(VoidNumber)
+	}
+	if c, err := m.config(); err != nil || !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, placeFields(m.p, r.GetAfter())) {
+		return cmp.Or(err, m.void(VoidSignature))
 	}
 	row.Mark, row.MarkUs, row.MovedUs = m.in.Offset, m.head.GetLastAppendUs(), m.head.GetLastAppendUs()
 	row.Confirmed, row.Want = nil, nil

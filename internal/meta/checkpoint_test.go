@@ -21,6 +21,10 @@ func piece(key string) *metapb.State {
 	return &metapb.State{Rows: []*metapb.Row{{Key: []byte(key), Value: []byte("v")}}}
 }
 
+func (w *world) mark(after int64) *metapb.Mark {
+	return NewMark(w.cfg.ClusterID, w.p, "n1", after, keyOf("n1"))
+}
+
 func TestCheckpoint(t *testing.T) {
 	w := newWorld(t)
 	at := func() (row *metapb.CheckpointRow) {
@@ -36,10 +40,13 @@ func TestCheckpoint(t *testing.T) {
 			t.Errorf("%T is void for %q, want %q", body, eff.Void, void)
 		}
 	}
-	do(&metapb.Mark{After: 3}, VoidNumber)
-	do(&metapb.Mark{After: -1}, "")
+	do(w.mark(3), VoidNumber)
+	do(&metapb.Mark{After: -1}, VoidSignature) // of somebody who has only the log key
+	do(NewMark(w.cfg.ClusterID, w.p, "n1", -1, keyOf("stranger")), VoidSignature)
+	do(NewMark(w.cfg.ClusterID, w.p+1, "n1", -1, keyOf("n1")), VoidSignature)
+	do(w.mark(-1), "")
 	mark := w.off
-	do(&metapb.Mark{After: -1}, VoidNumber) // of another node at the same time
+	do(w.mark(-1), VoidNumber) // of another node at the same time
 	a, b := piece("a"), piece("b")
 	sum, lie := chainOf(a, b), chainOf(piece("forged"))
 	do(confirm("n1", mark, lie), "")
@@ -67,7 +74,7 @@ func TestCheckpoint(t *testing.T) {
 		t.Errorf("it is whole: %v", row)
 	}
 	do(confirm("n5", mark, sum), "") // late
-	do(&metapb.Mark{After: mark}, "")
+	do(w.mark(mark), "")
 	if row := at(); row.Whole != mark || row.Mark != w.off {
 		t.Errorf("another one begins: %v", row)
 	}
@@ -87,7 +94,7 @@ func TestOwnersConfirm(t *testing.T) {
 		next = next.Add(id, publicOf(string(id)))
 	}
 	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
-	w.do(&metapb.Mark{After: -1})
+	w.do(w.mark(-1))
 	mark, sum := w.off, chainOf(piece("a"))
 	confirmed := func(nodes ...dsv.NodeID) bool {
 		for _, n := range nodes {

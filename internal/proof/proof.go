@@ -21,6 +21,7 @@ type Label string
 const (
 	Config  Label = "config"  // an operator's key: SHA-256 of the CONFIG before (empty for the first), this CONFIG
 	Join    Label = "join"    // the member's key and the new store's: partition (2 bytes), node, number, store id, mask key
+	Mark    Label = "mark"    // the member's key: partition (2 bytes), place of the MARK before
 	Confirm Label = "confirm" // the member's key: partition (2 bytes), place of the MARK, sum of the state there
 	Hello   Label = "hello"   // the store's key, before its JOIN the member's: 32 bytes of the TLS connection's exporter
 	Stage   Label = "stage"   // the store's key: size and root of the tree of acknowledgements

@@ -52,7 +52,7 @@ func (r *Replica) trimLoop(ctx context.Context) {
 			}
 			if err == nil && !marked && r.markDue(p, row) {
 				marked = true
-				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: &metapb.Mark{After: lastMark(row)}}}, nil)
+				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, lastMark(row), r.member)}}, nil)
 			}
 			if err != nil && ctx.Err() == nil {
 				r.cfg.Logger.Warn("the log could not be trimmed; this node tries again", "partition", p.id, "err", err)

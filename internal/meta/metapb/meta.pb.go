@@ -392,6 +392,8 @@ func (x *State) GetRest() []byte {
 type Mark struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	After         int64                  `protobuf:"varint,1,opt,name=after,proto3" json:"after,omitempty"` // place of the MARK before it, -1 for the first
+	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	Signature     []byte                 `protobuf:"bytes,3,opt,name=signature,proto3" json:"signature,omitempty"` // by the key of that member
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -431,6 +433,20 @@ func (x *Mark) GetAfter() int64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *Mark) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Mark) GetSignature() []byte {
+	if x != nil {
+		return x.Signature
+	}
+	return nil
 }
 
 // A member has the state as of a MARK on its disk.
@@ -2623,9 +2639,11 @@ const file_meta_proto_rawDesc = "" +
 	"\x05State\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\bR\x04last\x12$\n" +
 	"\x04rows\x18\x03 \x03(\v2\x10.dsv.meta.v1.RowR\x04rows\x12\x12\n" +
-	"\x04rest\x18\x04 \x01(\fR\x04restJ\x04\b\x01\x10\x02\"\x1c\n" +
+	"\x04rest\x18\x04 \x01(\fR\x04restJ\x04\b\x01\x10\x02\"N\n" +
 	"\x04Mark\x12\x14\n" +
-	"\x05after\x18\x01 \x01(\x03R\x05after\"c\n" +
+	"\x05after\x18\x01 \x01(\x03R\x05after\x12\x12\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x1c\n" +
+	"\tsignature\x18\x03 \x01(\fR\tsignature\"c\n" +
 	"\aConfirm\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05place\x18\x02 \x01(\x03R\x05place\x12\x10\n" +
