@@ -34,5 +34,19 @@ func logCommand(a *app) *cobra.Command {
 	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
 		return setup.UpgradeLog(ctx, dir, with, a.stdout)
 	})
-	return group("log", "Look after the ordered log", c, upgrade)
+	var brokers []string
+	move := signed(&cobra.Command{
+		Use:   "move --brokers LIST --dir DIR --with FILE",
+		Short: "Move the log to another Kafka while the cluster runs",
+		Long: "Close the log with a last record, so that nothing can be lost, and go on with a new one on other brokers. Reads go\n" +
+			"on, and writes wait for some seconds. First write the brokers into log.brokers of each node's dsv.yaml, and restart\n" +
+			"nothing. The command changes nothing until every node has them there and reaches them.",
+		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
+		Args:    args(0, 0),
+	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
+		return setup.MoveLog(ctx, dir, with, brokers, a.stdout)
+	})
+	move.Flags().StringSliceVar(&brokers, "brokers", nil, "the new brokers: HOST:PORT, separated by commas")
+	_ = move.MarkFlagRequired("brokers")
+	return group("log", "Look after the ordered log", c, move, upgrade)
 }

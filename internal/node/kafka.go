@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+	"fmt"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -73,4 +75,35 @@ func (c *Config) LogClient(own *identity.Identity) (lc commitlog.Config, guest *
 		lc.TLS = own.BrokerTLS
 	}
 	return lc, guest, nil
+}
+
+// nextLog is where a log that is made anew would be: where the configuration file has it now. If the
+// file has a fault, it returns that, and the place of the present log.
+func (n *Node) nextLog() (commitlog.Config, error) {
+	if n.world.Config == nil {
+		return n.logConfig(), nil
+	}
+	file, err := n.world.Config()
+	if err != nil {
+		return n.logConfig(), err
+	}
+	lc, _, err := file.LogClient(n.id)
+	if err != nil {
+		return n.logConfig(), err
+	}
+	return n.withKeys(lc), nil
+}
+
+// nextBrokers returns the brokers of nextLog, if they answer this node.
+func (n *Node) nextBrokers() ([]string, error) {
+	lc, err := n.nextLog()
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), connectFor)
+	defer cancel()
+	if _, err := commitlog.Generations(ctx, lc); err != nil {
+		return nil, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
+	}
+	return lc.Brokers, nil
 }

@@ -73,18 +73,6 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	}
 }
 
-// nextLog is where a log that is made anew would be: where the configuration file has it now.
-func (n *Node) nextLog() commitlog.Config {
-	if n.world.Config != nil {
-		if file, err := n.world.Config(); err == nil {
-			if lc, _, err := file.LogClient(n.id); err == nil {
-				return n.withKeys(lc)
-			}
-		}
-	}
-	return n.logConfig()
-}
-
 // errNewLog ends a node that has to start again, since the log was made anew, or has a state in the place
 // of records that this node lacks.
 var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
@@ -123,7 +111,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 			continue
 		}
 		looked = time.Now()
-		lc := n.nextLog()
+		lc, _ := n.nextLog() // a SIGHUP logs the faults of the file
 		lc.Generation = now.Number
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		newest, err := rescue.Newer(attempt, lc, o.rep.Config())

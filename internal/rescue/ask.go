@@ -30,8 +30,17 @@ type Node struct {
 const reportTime = 3 * time.Minute
 
 // Report asks a node what it has applied.
-func (n *Node) Report(ctx context.Context) (r Report, err error) {
-	conn, err := n.ask(ctx, question{Want: wantReport})
+func (n *Node) Report(ctx context.Context) (Report, error) { return n.report(ctx, wantReport) }
+
+// NextBrokers asks a node which brokers its configuration file names now. It is an error if the node
+// does not reach them.
+func (n *Node) NextBrokers(ctx context.Context) ([]string, error) {
+	r, err := n.report(ctx, wantBrokers)
+	return r.Brokers, err
+}
+
+func (n *Node) report(ctx context.Context, want string) (r Report, err error) {
+	conn, err := n.ask(ctx, question{Want: want})
 	if err != nil {
 		return r, err
 	}

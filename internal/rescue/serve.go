@@ -42,10 +42,11 @@ type question struct {
 }
 
 const (
-	wantReport = "report"
-	wantState  = "state" // of Partition
-	wantBackup = "backup"
-	wantClose  = "close" // the log, with the CONFIG that follows the question
+	wantReport  = "report"
+	wantState   = "state" // of Partition
+	wantBackup  = "backup"
+	wantBrokers = "brokers" // on which the node would look for a new log
+	wantClose   = "close"   // the log, with the CONFIG that follows the question
 )
 
 func (q *question) fields(c *tls.Conn) ([][]byte, error) {
@@ -66,6 +67,7 @@ type Source struct {
 	Backup     Backup
 
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
+	NextBrokers  func() ([]string, error) // see Node.NextBrokers
 	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
 
@@ -84,7 +86,8 @@ type Report struct {
 	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
 	Error      string       `json:"error"`      // why there is no answer
 
-	LacksKeepers int `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
+	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
+	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
 }
 
 // ErrNotOpen is the answer of a node that starts, or is sealed.
@@ -107,31 +110,27 @@ func Serve(conn *tls.Conn, known func(), from *Source, log *slog.Logger) {
 		return
 	}
 	if err := from.judge(conn, q); err != nil {
-		_ = answer(conn, Report{Error: err.Error()})
+		_ = answer(conn, Report{}, err)
 		return
 	}
 	known()
-	if q.Want != wantReport { // dsvctl member asks for that every second
+	if q.Want == wantState || q.Want == wantBackup {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
 	switch q.Want {
 	case wantReport:
-		var r Report
-		if r, err = from.report(); err != nil {
-			r.Error = err.Error()
-		}
-		err = answer(conn, r)
+		r, fault := from.report()
+		err = answer(conn, r, fault)
+	case wantBrokers:
+		list, fault := from.NextBrokers()
+		err = answer(conn, Report{Brokers: list}, fault)
 	case wantState:
 		err = from.sendState(steady{conn}, q.Partition)
 	case wantBackup:
 		err = from.sendBackup(steady{conn})
 	case wantClose:
-		var r Report
-		if err := from.close(conn); err != nil {
-			r.Error = err.Error()
-		}
-		err = answer(conn, r)
+		err = answer(conn, Report{}, from.close(conn))
 	}
 	if err != nil {
 		log.Warn("the copy was not sent whole", "err", err)
@@ -239,7 +238,10 @@ func (s *Source) report() (r Report, err error) {
 	return r, err
 }
 
-func answer(conn io.Writer, r Report) error {
+func answer(conn io.Writer, r Report, fault error) error {
+	if fault != nil {
+		r.Error = fault.Error()
+	}
 	b, err := json.Marshal(r)
 	if err != nil {
 		return err

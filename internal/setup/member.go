@@ -33,17 +33,11 @@ type MemberChange struct {
 // makes those of the old ones. Until it has them all, the other goes on as before. So no secret ever
 // has fewer shards than before. It can be stopped and run again at any time.
 func ChangeMembers(ctx context.Context, dir, with string, ch MemberChange, out io.Writer) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
 	ch.Gone = ch.Gone || ch.Stolen
-	key, err := OperatorKey(with)
-	if err != nil {
-		return dsv.Invalid("--with", err.Error())
-	}
-	defer clear(key)
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.changeMembers(ctx, key, ch) })
+}
+
+func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
 	l, err := r.openLog(ctx)
 	if err != nil {
 		return err

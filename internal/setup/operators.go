@@ -144,6 +144,21 @@ func OperatorKey(path string) (ed25519.PrivateKey, error) {
 	return signer(seed), nil
 }
 
+// asOperator runs a command in the directory of a cluster, with the operator's key that the file with has.
+func asOperator(dir, with string, out io.Writer, command func(*run, ed25519.PrivateKey) error) error {
+	r, err := existing(dir, out)
+	if err != nil {
+		return err
+	}
+	defer r.unlock()
+	key, err := OperatorKey(with)
+	if err != nil {
+		return dsv.Invalid("--with", err.Error())
+	}
+	defer clear(key)
+	return command(r, key)
+}
+
 // ReplaceOperator makes a new key in place of one of the operator's two. with is the file of
 // the other one, which signs. After an error it can be run again and goes on.
 func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -32,16 +33,38 @@ const followTime = 2 * time.Minute
 // made it up: then newest says that it is to be taken. A log that nodes still read is closed first if
 // closing says so; else it is an error.
 func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, out io.Writer) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
-	key, err := OperatorKey(with)
-	if err != nil {
-		return dsv.Invalid("--with", err.Error())
-	}
-	defer clear(key)
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.rebuild(ctx, key, newest, closing) })
+}
+
+// MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
+// each node names them, and the node reaches them: writes wait until the nodes follow the new log.
+func MoveLog(ctx context.Context, dir, with string, brokers []string, out io.Writer) error {
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error {
+		r.t.Log.Brokers = brokers
+		nodes, err := r.nodes(key)
+		if err = cmp.Or(r.t.Check(), err); err != nil {
+			return err
+		}
+		var faults []string
+		for _, n := range nodes {
+			switch has, err := n.NextBrokers(ctx); {
+			case err != nil:
+				faults = append(faults, fmt.Sprintf("%s: %v", n.ID, err))
+			case !slices.Equal(slices.Sorted(slices.Values(has)), slices.Sorted(slices.Values(brokers))):
+				faults = append(faults, fmt.Sprintf("%s: its %s names %s. Write the new brokers into log.brokers there, and restart nothing", n.ID, configFile, strings.Join(has, ",")))
+			}
+		}
+		if len(faults) > 0 {
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "nothing was done, since not all nodes could follow the log. Mend this, and run the command again:\n  "+strings.Join(faults, "\n  "))
+		}
+		if err := r.writeTopology(); err != nil {
+			return err
+		}
+		return r.rebuild(ctx, key, false, true)
+	})
+}
+
+func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closing bool) error {
 	o, err := r.logOptions()
 	if err != nil {
 		return err

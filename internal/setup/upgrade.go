@@ -2,11 +2,11 @@ package setup
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -16,16 +16,10 @@ import (
 // UpgradeLog lets the nodes write records of all levels that this version of DSV understands. with is
 // the file of a key of the operator. It refuses while a node does not understand them, or does not answer.
 func UpgradeLog(ctx context.Context, dir, with string, out io.Writer) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
-	key, err := OperatorKey(with)
-	if err != nil {
-		return dsv.Invalid("--with", err.Error())
-	}
-	defer clear(key)
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.upgrade(ctx, key) })
+}
+
+func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
 	l, err := r.openLog(ctx)
 	if err != nil {
 		return err
@@ -52,11 +46,7 @@ func (r *run) understand(ctx context.Context, key []byte, members []dsv.NodeID) 
 	if err != nil {
 		return err
 	}
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() { n.Report, n.err = n.Node.Report(ctx) })
-	}
-	wg.Wait()
+	r.look(ctx, nodes, 0)
 	var lack []string
 	for _, m := range members {
 		i := slices.IndexFunc(nodes, func(n *reported) bool { return n.ID == m })

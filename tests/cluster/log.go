@@ -69,15 +69,15 @@ func (c *Cluster) DamageLog(ctx context.Context, p dsv.Partition) error {
 	return errors.Join(os.Truncate(files[0], info.Size()/2), c.StartLog(ctx))
 }
 
-// MoveLog starts another embedded broker with an empty disk, and writes its address into the operator's
-// file and those of the nodes, as the operator would. It returns the old one, which runs on.
+// MoveLog starts another embedded broker with an empty disk, and writes its address into the
+// files of the nodes, as the operator would. It returns the old one, which runs on.
 func (c *Cluster) MoveLog(ctx context.Context) (old *Process, err error) {
 	ports, err := dev.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}
 	from, to := c.topo.Log.Brokers[0], loopback(ports[0])
-	files := []string{c.lay.Topology()}
+	var files []string
 	for _, n := range c.topo.Nodes {
 		files = append(files, c.lay.NodeConfig(n.ID))
 	}

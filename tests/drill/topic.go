@@ -16,7 +16,7 @@ import (
 // topic: the log is gone, with all that it ever had. The nodes have what they applied.
 func (d *drill) topic() {
 	d.Step("nine processes are up", d.start)
-	d.Step("secrets are stored", d.store(enough))
+	d.Step("secrets are stored", d.store(2*enough))
 	d.Step("n5 is off, and more are stored", func(ctx context.Context) error {
 		return errors.Join(d.c.Node(4).Kill(), d.write(ctx, 100))
 	})
@@ -77,11 +77,20 @@ func (d *drill) move() {
 	var old *cluster.Process
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
+	move := func(ctx context.Context, to string) ([]byte, error) {
+		return d.c.Ctl(ctx, "log", "move", "--brokers", to, "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)).CombinedOutput()
+	}
+	d.Step("dsvctl log move does nothing while the nodes' files name other brokers", func(ctx context.Context) error {
+		if out, err := move(ctx, "127.0.0.1:1"); err == nil || !bytes.Contains(out, []byte("n5: its dsv.yaml names")) {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return d.write(ctx, 10)
+	})
 	d.Step("another Kafka starts, and the configuration names it", func(ctx context.Context) (err error) {
 		old, err = d.c.MoveLog(ctx)
 		return err
 	})
-	d.Step("under writes and reads, dsvctl log rebuild --close", func(ctx context.Context) error {
+	d.Step("under writes and reads, dsvctl log move", func(ctx context.Context) error {
 		p, value := d.anyOne()
 		writes := d.longest(ctx, func(ctx context.Context) error { return d.create(ctx, d.clients[0]) })
 		reads := d.longest(ctx, func(ctx context.Context) error {
@@ -91,10 +100,10 @@ func (d *drill) move() {
 			}
 			return err
 		})
-		out, err := d.rebuilding(ctx, "--close").CombinedOutput()
+		out, err := move(ctx, d.c.Topology().Log.Brokers[0])
 		d.Note("\n%s\nthe longest wait for a write was %v, and for a read %v", bytes.TrimSpace(out), writes(), reads())
 		if err != nil || !bytes.Contains(out, []byte("nothing is lost")) {
-			return fmt.Errorf("dsvctl log rebuild: %w: %s", err, out)
+			return fmt.Errorf("dsvctl log move: %w: %s", err, out)
 		}
 		return nil
 	})
