@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/hex"
 	"net/http"
 
 	"github.com/dsvault/dsv"
@@ -49,21 +48,15 @@ func (c *Client) ListTokens(ctx context.Context) ([]dsv.Token, error) {
 }
 
 // ReshareKeepers has the root key of one node split anew for other keepers or another threshold.
-// Give the client the address of that one node, with no proxy in between. sign makes the header
-// DSV-Signature for the command, the node's store and the connection. After an error the old
-// keepers are in force.
-func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign func(store, connection, command []byte) string) error {
-	s, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	store, err := hex.DecodeString(s.Store)
-	if err != nil {
-		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node does not tell the id of its store")
-	}
+// After an error the old keepers are in force.
+func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signer) error {
 	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4), once: true}
 	q.json(k)
-	return c.command(ctx, q, func(connection []byte) string {
-		return sign(store, connection, append([]byte(q.method+" "+q.url+"\n"), q.body...))
-	})
+	return c.command(ctx, q, sign)
+}
+
+// RotateRootKey has one node start again with a new root key and an empty store. It returns when
+// the node has begun with that. It is KindConflict if the cluster cannot do without the node now.
+func (c *Client) RotateRootKey(ctx context.Context, sign Signer) error {
+	return c.command(ctx, &call{op: "keys rotate", method: http.MethodPost, url: "/v1/keys/rotate", header: make(http.Header, 4), once: true}, sign)
 }

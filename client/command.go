@@ -5,14 +5,27 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
+	"encoding/hex"
 	"net/http"
 	"strings"
 
 	"github.com/dsvault/dsv"
 )
 
+// Signer makes the header DSV-Signature for a command to one node. The client must have the address
+// of that node alone, with no proxy in between.
+type Signer func(cluster string, store, connection, command []byte) string
+
 // command sends a request on a connection of its own, with a signature that counts there only.
-func (c *Client) command(ctx context.Context, q *call, sign func(connection []byte) string) error {
+func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
+	s, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	store, err := hex.DecodeString(s.Store)
+	if err != nil {
+		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node does not tell the id of its store")
+	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	endpoint := c.endpoints[0]
@@ -34,7 +47,7 @@ func (c *Client) command(ctx context.Context, q *call, sign func(connection []by
 		return err
 	}
 	req.Header = q.header
-	req.Header["Dsv-Signature"] = []string{sign(exported)}
+	req.Header["Dsv-Signature"] = []string{sign(s.Cluster, store, exported, append([]byte(q.method+" "+q.url+"\n"), q.body...))}
 	var resp *http.Response
 	if err = req.Write(conn); err == nil {
 		resp, err = http.ReadResponse(bufio.NewReader(conn), req)

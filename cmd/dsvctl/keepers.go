@@ -60,9 +60,7 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		a.set.addr = []string{m.Addr}
 		c, err := a.client()
 		if err == nil {
-			err = c.ReshareKeepers(cmd.Context(), k, func(store, connection, command []byte) string {
-				return admin.SignCommand(s.Cluster, store, connection, command)
-			})
+			err = c.ReshareKeepers(cmd.Context(), k, admin.SignCommand)
 			c.Close()
 		}
 		switch dsv.KindOf(err) {

@@ -29,9 +29,9 @@ func nodesMayStop(a *app) *cobra.Command {
 		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		for end := time.Now().Add(wait); ; {
-			why, err := mustRun(cmd.Context(), c, dsv.NodeID(list[0]))
-			if again := len(why) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
-				return a.tell(list[0], why, err)
+			m, err := memberStatus(cmd.Context(), c, list[0])
+			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
+				return a.tell(list[0], m.MustRun, err)
 			}
 			select {
 			case <-cmd.Context().Done():
@@ -44,17 +44,17 @@ func nodesMayStop(a *app) *cobra.Command {
 	return cmd
 }
 
-// mustRun asks why a node may not be stopped.
-func mustRun(ctx context.Context, c *client.Client, node dsv.NodeID) ([]string, error) {
+// memberStatus asks how a node is.
+func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.MemberStatus, error) {
 	s, err := c.Status(ctx)
 	if err != nil {
-		return nil, err
+		return dsv.MemberStatus{}, err
 	}
-	i := slices.IndexFunc(s.Members, func(m dsv.MemberStatus) bool { return m.Node == node })
+	i := slices.IndexFunc(s.Members, func(m dsv.MemberStatus) bool { return string(m.Node) == node })
 	if i < 0 {
-		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("the cluster has no node %q: dsvctl status lists them", node))
+		return dsv.MemberStatus{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("the cluster has no node %q: dsvctl status lists them", node))
 	}
-	return s.Members[i].MustRun, nil
+	return s.Members[i], nil
 }
 
 func (a *app) tell(node string, why []string, err error) error {

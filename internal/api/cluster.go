@@ -80,3 +80,15 @@ func (c *call) reshare() error {
 	}
 	return c.empty(http.StatusNoContent)
 }
+
+// rotate is POST /v1/keys/rotate.
+func (c *call) rotate() error {
+	command, err := c.command(nil)
+	if err == nil {
+		err = c.coord.Rotate(c.ctx, command)
+	}
+	if err != nil {
+		return err
+	}
+	return c.empty(http.StatusNoContent)
+}

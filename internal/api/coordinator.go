@@ -28,6 +28,7 @@ type Coordinator interface {
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
 
 	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
+	Rotate(ctx context.Context, m coordinator.Command) error
 
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 	ListTokens(ctx context.Context, s *coordinator.Session) ([]dsv.Token, error)

@@ -248,6 +248,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", secretPattern, "?version=1", "", 410, nil},
 		{"PUT", secretPattern, "", `x`, 415, []string{"Content-Type: text/plain"}},
 		{"GET", "/v1/operations/{id}", "", "", 200, nil},
+		{"POST", "/v1/keys/rotate", "", "", 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},

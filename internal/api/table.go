@@ -29,6 +29,7 @@ func (s *Server) table() []Route {
 
 		{Method: post, Pattern: "/v1/settings", Guard: Signed, Write: true, handle: (*call).putSetting},
 		{Method: put, Pattern: "/v1/keepers", Guard: Signed, Write: true, handle: (*call).reshare},
+		{Method: post, Pattern: "/v1/keys/rotate", Guard: Signed, Write: true, handle: (*call).rotate},
 
 		{Method: get, Pattern: space + "/secrets", Guard: Namespace, Verbs: auth.List, params: []string{"prefix", "after", "limit", "deleted", "consistency"}, handle: (*call).list},
 		{Method: post, Pattern: space + "/batch", Guard: Namespace, Verbs: secretVerbs, Write: true, handle: (*call).batch},

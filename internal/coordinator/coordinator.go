@@ -22,6 +22,7 @@ type Config struct {
 	Hints   Hints                                      // may be nil
 	Probe   Probe                                      // what Status asks of the rest of the node; may be nil
 	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node; may be nil
+	Rotate  func(mustRun func() []string) error        // gives this node a new root key; may be nil
 	Timeout time.Duration                              // of one request; 0 = 4 s
 	Logger  *slog.Logger
 }

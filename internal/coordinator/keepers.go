@@ -26,6 +26,21 @@ func (c *Coordinator) Reshare(ctx context.Context, m Command, k dsv.KeeperSet) e
 	return withOp(c.cfg.Reshare(ctx, k), "keepers reshare", "")
 }
 
+// Rotate has this node start again with a new root key and an empty store, if the cluster can do
+// without it for now.
+func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
+	if err := c.judge(m); err != nil {
+		return err
+	}
+	return c.cfg.Rotate(func() []string {
+		st, err := c.status(ctx)
+		if err != nil {
+			return []string{err.Error()}
+		}
+		return st.Members[0].MustRun
+	})
+}
+
 func (c *Coordinator) judge(m Command) error {
 	store := c.rep.StoreID()
 	return c.rep.JudgeAdmin(m.Author, func(key []byte) bool {

@@ -31,6 +31,10 @@ func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error
 	if err := s.Caller.AllowObserve(); err != nil {
 		return dsv.Status{}, err
 	}
+	return c.status(ctx)
+}
+
+func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(), Store: c.rep.StoreID().String(),
 		Why: []string{}, Keepers: []dsv.KeeperStatus{}, Alarms: []string{}, Warnings: []string{}, Log: dsv.LogStatus{Brokers: []string{}}}
 	rs := c.rep.Stats()

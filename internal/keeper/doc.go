@@ -81,7 +81,8 @@
 // and no root key has a threshold. mint.go says how, and why two processes at
 // once cannot end with two keys. Nothing is written under a key before all
 // keepers have confirmed it. An old directory, or one whose check is
-// remembered, never gets a new key.
+// remembered, never gets a new key. A node that changes its key begins with a new
+// directory, and names the old key in ObtainOptions.Retired.
 //
 // What this does not cover: a new directory when more keepers than may be lost
 // have lost their memory. Then nothing tells that there was a key, and a new

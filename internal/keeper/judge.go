@@ -21,6 +21,7 @@ const (
 type view struct {
 	answer
 	asked   bool // the answer or error is there
+	retired bool // it holds a share of ObtainOptions.Retired
 	err     error
 	shares  []share // if there is no problem: one, or two while the threshold changes
 	problem string  // follows "keeper k1 "
@@ -81,6 +82,9 @@ func (o *obtain) sort(views []view) map[head][]share {
 			v.problem = "holds " + wrong
 		}
 		for _, s := range shares {
+			if v.retired = o.opt.Retired != nil && s.key == o.opt.Retired.Value; v.retired {
+				continue
+			}
 			if j := slices.IndexFunc(views[:i], func(other view) bool { return other.has(s) }); j >= 0 {
 				v.problem = fmt.Sprintf("holds the same share as keeper %s", o.cfg.Keepers[j].Keeper)
 				continue

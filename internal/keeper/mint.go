@@ -49,7 +49,7 @@ func (o *obtain) patient(views []view) bool {
 	for _, v := range views {
 		state += fmt.Sprintln(v.digest, v.claimed)
 		newest = max(newest, v.claimed)
-		untouched = untouched && v.generation == 0 && (v.claimed == 0 || v.claim == o.word)
+		untouched = untouched && (v.generation == 0 || v.retired) && (v.claimed <= v.generation || v.claim == o.word)
 	}
 	if state != o.quiet {
 		o.quiet, o.since = state, time.Now()

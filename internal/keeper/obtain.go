@@ -23,6 +23,9 @@ type ObtainOptions struct {
 	// Known is the check of the key the directory is under, nil if the node
 	// does not remember one.
 	Known *Check
+	// Retired is the check of a key that the node has given up, or nil. Its shares
+	// count as none, so a new directory gets a new key in their place.
+	Retired *Check
 }
 
 // New reports whether the node has no root key yet.

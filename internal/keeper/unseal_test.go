@@ -97,3 +97,20 @@ func TestPeopleAfterAReshare(t *testing.T) {
 		}
 	})
 }
+
+// A node that has given up its key gets a new one at once, and the same one if it starts over.
+func TestRetiredKey(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		old, derived, _ := w.dayZero()
+		opt, began := ObtainOptions{NewDirectory: true, Retired: &old}, time.Now()
+		root, fresh := w.obtain(w.client("n1"), opt)
+		if !fresh || root.Derive("test").Equal(derived) || time.Since(began) > time.Second {
+			t.Errorf("fresh %v after %v, or the old key", fresh, time.Since(began))
+		}
+		if again, _ := w.obtain(w.client("n1"), opt); again.Check() != root.Check() {
+			t.Error("a second start makes a third key")
+		}
+		w.sealed(w.client("n1"), w.old(old), time.Minute) // no keeper has the old one any more
+	})
+}

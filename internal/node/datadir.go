@@ -98,6 +98,9 @@ func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 		// one in place of the only ones that open the store.
 		opt.Known = people.RootCheck(n.sharesFile())
 	}
+	if old, err := keeper.ReadCheck(filepath.Join(n.retiredDir(), filepath.Base(n.checkFile()))); err == nil && opt.New() {
+		opt.Retired = &old
+	}
 	return opt, nil
 }
 

@@ -79,6 +79,7 @@ func (n *Node) hasRoom() bool {
 func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers = n.keyAtRisk(), n.staleKeepers()
 	i.DiskFree, i.DiskFloor = n.disk()
+	i.Whole = i.Whole && !n.rotating.Load()
 }
 
 // ends tells when certificates end: those of this node, and those that other processes have

@@ -61,6 +61,8 @@ type Node struct {
 	heard  sync.Map // by member: the *wire.Info that it sent last
 
 	noLog       atomic.Bool // this node reads no log: it waits for its topics, or for a new one
+	rotating    atomic.Bool // it is about to give up its store for a new root key
+	restarts    bool        // Serve starts another Node when this one asks for that
 	newLogThere bool        // the log was made anew, as an earlier Node of this process has seen
 
 	cancel context.CancelFunc
@@ -290,10 +292,11 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	o.runner = txn.New(o.rep, n.peers)
 	o.repair = repair.New(repair.Config{Replica: o.rep, Peers: n.peers, TriggerBuffer: n.cfg.Repair.TriggerBuffer, Logger: n.log})
 	o.coord = coordinator.New(coordinator.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, Repair: o.repair, Hints: hints{n},
-		Probe: probe{n}, Reshare: n.reshare, Timeout: n.cfg.API.RequestTimeout, Logger: n.log})
+		Probe: probe{n}, Reshare: n.reshare, Rotate: n.rotate, Timeout: n.cfg.API.RequestTimeout, Logger: n.log})
 	n.opened.Store(o)
 	n.wg.Go(func() { n.watchReplica(ctx, o.rep) })
 	n.wg.Go(func() { n.watchGenerations(ctx, o, generation) })
+	n.wg.Go(func() { n.dropRetired(ctx, o.rep) })
 	n.wg.Go(func() { n.watchTopics(ctx, o.log) })
 	n.seal("reading the log and joining the cluster")
 	followed := make(chan struct{})

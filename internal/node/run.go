@@ -27,13 +27,13 @@ func Serve(ctx context.Context, cfg Config, world World) error {
 		debug.SetGCPercent(gcPercent)
 	}
 	err := serve(ctx, cfg, world, false)
-	for errors.Is(err, errNewLog) {
+	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
 			if file, bad := world.Config(); bad == nil {
 				cfg = file
 			}
 		}
-		err = serve(ctx, cfg, world, true)
+		err = serve(ctx, cfg, world, errors.Is(err, errNewLog))
 	}
 	return err
 }
@@ -43,7 +43,10 @@ func serve(ctx context.Context, cfg Config, world World, newLog bool) error {
 	if err != nil {
 		return err
 	}
-	n.newLogThere = newLog
+	n.restarts, n.newLogThere = true, newLog
+	if err := n.retire(); err != nil {
+		return fmt.Errorf("node.data_dir: %w", err)
+	}
 	if err := n.Start(ctx); err != nil {
 		return err
 	}

@@ -292,6 +292,11 @@ func (c *Coordinator) Reshare(_ context.Context, _ coordinator.Command, k dsv.Ke
 	return err
 }
 
+func (c *Coordinator) Rotate(context.Context, coordinator.Command) error {
+	defer c.mu.Unlock()
+	return c.enter("keys rotate")
+}
+
 func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingApplied, error) {
 	err := c.enter(s.Type)
 	defer c.mu.Unlock()

@@ -49,6 +49,7 @@ var drills = []struct {
 	{"keepers", "every keeper loses its memory: one after the other, then all at once with the nodes", (*drill).keepers},
 	{"kafka-away", "Kafka is away for a while, and nodes restart meanwhile", (*drill).kafkaAway},
 	{"replace", "three of five machines are replaced, one after the other, under writes", (*drill).replace},
+	{"rotate", "three of five nodes get new root keys under writes, and one of them is killed at it", (*drill).rotate},
 	{"member", "under writes a node is replaced, two come, two are removed, and one is stolen", (*drill).member},
 	{"topic", "the topics in Kafka are deleted under writes, and made anew", (*drill).topic},
 	{"damage", "one partition of the log is damaged, and all others go on", (*drill).damage},

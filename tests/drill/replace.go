@@ -38,14 +38,17 @@ func (d *drill) replace() {
 		return d.emptyDisk(ctx, 0)
 	})
 	d.Step("n4 may stop", func(ctx context.Context) error { return d.mayStop(ctx, 3) })
-	d.Step("n4 and n5 are off, and every secret is read", func(ctx context.Context) error {
-		if err := errors.Join(d.c.Node(3).Stop(), d.c.Node(4).Stop()); err != nil {
-			return err
-		}
-		_, err := d.compare(ctx, d.nodes[:3])
-		return errors.Join(err, d.c.Node(3).Start(), d.c.Node(4).Start())
-	})
+	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)
+}
+
+// readThree reads every secret with the shards of the first three nodes.
+func (d *drill) readThree(ctx context.Context) error {
+	if err := errors.Join(d.c.Node(3).Stop(), d.c.Node(4).Stop()); err != nil {
+		return err
+	}
+	_, err := d.compare(ctx, d.nodes[:3])
+	return errors.Join(err, d.c.Node(3).Start(), d.c.Node(4).Start())
 }
 
 // emptyDisk replaces the disk of a node as soon as that may stop.

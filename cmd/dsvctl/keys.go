@@ -1,0 +1,77 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv/client"
+)
+
+func keysCommand(a *app) *cobra.Command {
+	cmd := a.remote(&cobra.Command{
+		Use: "rotate NODE", Short: "Give a node a new root key", Args: args(1, 1),
+		Long: "The node starts again with a new root key and an empty store, and makes its shards with the help of the others.\n" +
+			"Then it deletes the old store. The command waits for that; if you stop it, the node goes on by itself.\n" +
+			"The node refuses unless dsvctl nodes may-stop says yes to it, all keepers answer, and its disk has room for both stores.",
+		Example: "  for n in n1 n2 n3 n4 n5; do dsvctl nodes may-stop $n --wait 10m && dsvctl keys rotate $n || break; done",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		m, err := memberStatus(cmd.Context(), c, list[0])
+		if err != nil {
+			return err
+		}
+		a.set.addr = []string{m.Addr}
+		if c, err = a.client(); err != nil {
+			return err
+		}
+		return a.rotate(cmd.Context(), c, list[0])
+	})
+	a.adminFlag(cmd)
+	return group("keys", "Change the root keys of nodes", cmd)
+}
+
+// rotate gives the one node of c a new root key, and waits until its new store is whole.
+func (a *app) rotate(ctx context.Context, c *client.Client, node string) error {
+	admin, err := a.adminToken()
+	if err != nil {
+		return err
+	}
+	defer admin.Secret.Wipe()
+	before, err := c.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if string(before.Node) != node {
+		return fmt.Errorf("%s answers at the address of %s: this command must reach the node itself", before.Node, node)
+	}
+	if err := c.RotateRootKey(ctx, admin.SignCommand); err != nil {
+		return err
+	}
+	for said := ""; ; {
+		now := node + " starts again"
+		switch s, err := c.Status(ctx); {
+		case err != nil:
+			now = err.Error()
+		case s.Store == before.Store || len(s.Members) == 0:
+		case s.Members[0].Whole:
+			a.note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)
+			return a.print(map[string]any{"node": node, "shards": s.Members[0].Shards}, func(w io.Writer) {
+				row(w, fmt.Sprintf("%s has a new root key, and all its %d shards", node, s.Members[0].Shards))
+			})
+		default:
+			now = fmt.Sprintf("%s lacks %d shards", node, s.Members[0].Holes)
+		}
+		if now != said {
+			said = now
+			a.note("waiting: %s", now)
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(time.Second):
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/replica"
+)
+
+// A node gets a new root key as it gets a new disk. It makes the directory movingDir and starts again.
+// The start moves the store there, with the files that open it, and renames that to retiredDir. The
+// node then makes a key and fills an empty store. It deletes the old store when the new one is whole.
+// After a crash at any step, the next start goes on.
+func (n *Node) retiredDir() string { return filepath.Join(n.cfg.Node.DataDir, "retired") }
+func (n *Node) movingDir() string  { return n.retiredDir() + ".part" }
+
+// errNewKey ends a node that has to start again for that.
+var errNewKey = errors.New("an administrator has asked for a new root key: this node starts again with an empty store")
+
+// rotate begins the change. mustRun tells why the cluster cannot do without this node now.
+func (n *Node) rotate(mustRun func() []string) (err error) {
+	refuse := func(why ...string) error {
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s keeps its root key: %s", n.cfg.Node.ID, strings.Join(why, "; ")))
+	}
+	if !n.restarts {
+		return refuse("only a node of `dsvnode serve` can change it")
+	}
+	// From here on others count this node as not whole. So of two that are asked at once, one sees the other.
+	if _, err := os.Stat(n.retiredDir()); err == nil || n.rotating.Swap(true) {
+		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
+	}
+	defer func() { n.rotating.Store(err == nil) }()
+	why := mustRun()
+	if !n.Replica().Whole() {
+		why = append(why, "it does not have all its shards yet")
+	}
+	if n.keptBy() < len(n.keepers.Status()) {
+		why = append(why, "a new key needs all keepers, and not all of them answer")
+	}
+	if free, floor := n.disk(); free < floor+disk.Used(n.storeDir()) {
+		why = append(why, "its disk has no room for a second store")
+	}
+	if len(why) > 0 {
+		return refuse(why...)
+	}
+	if err := os.Mkdir(n.movingDir(), 0o700); err != nil {
+		return refuse(err.Error())
+	}
+	n.wg.Go(func() {
+		n.Drain()
+		n.fail(errNewKey)
+	})
+	return nil
+}
+
+// retire moves the old store away if rotate has asked for that.
+func (n *Node) retire() error {
+	if _, err := os.Stat(n.movingDir()); err != nil {
+		return nil
+	}
+	for _, path := range []string{n.storeDir(), n.sharesFile(), n.checkFile()} {
+		if err := os.Rename(path, filepath.Join(n.movingDir(), filepath.Base(path))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+	}
+	return errors.Join(disk.SyncDir(n.movingDir()), os.Rename(n.movingDir(), n.retiredDir()), disk.SyncDir(n.cfg.Node.DataDir))
+}
+
+// dropRetired deletes the old store, if there is one, once the new one has all its shards.
+func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
+	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory != nil {
+		return
+	}
+	for rep.Filling() || !rep.Whole() { // the end of filling is written behind all shards, and waits for the disk
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+	if err := os.RemoveAll(n.retiredDir()); err != nil {
+		n.alarms.set("retired", fmt.Sprintf("the store under the old root key is still there, delete it: %v", err))
+		return
+	}
+	n.log.Info("the store under the new root key is whole, and the old one is deleted")
+}
