@@ -54,6 +54,7 @@ type Broker struct {
 
 	strangers crowd.Crowd
 	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
+	lax       atomic.Bool  // take batches that nodes cannot read; for tests
 	odd       atomic.Bool  // serve append times as create times; for tests
 
 	mu    sync.Mutex

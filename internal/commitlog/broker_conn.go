@@ -17,14 +17,15 @@ import (
 
 // Fields of a record batch, as on the wire.
 const (
-	batchLength  = 8 // int32: what follows it
-	batchBegin   = 12
-	batchCRC     = 17 // over all from batchAttrs on
-	batchAttrs   = 21 // int16
-	batchFirstTS = 27 // int64
-	batchMaxTS   = 35 // int64
-	batchHeader  = 61
-	appendTime   = 1 << 3 // attribute: timestamps are append times
+	batchLength   = 8 // int32: what follows it
+	batchBegin    = 12
+	batchCRC      = 17 // over all from batchAttrs on
+	batchAttrs    = 21 // int16
+	batchFirstTS  = 27 // int64
+	batchMaxTS    = 35 // int64
+	batchHeader   = 61
+	appendTime    = 1 << 3 // attribute: timestamps are append times
+	transactional = 1 << 4 // attribute
 )
 
 const (
@@ -44,13 +45,13 @@ func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
-			stampBatches(req.(*kmsg.ProduceRequest), now().Add(time.Duration(b.ahead.Load())))
+			b.stampBatches(req.(*kmsg.ProduceRequest), now().Add(time.Duration(b.ahead.Load())))
 			return false
 		},
 	})
 }
 
-func stampBatches(req *kmsg.ProduceRequest, t time.Time) {
+func (b *Broker) stampBatches(req *kmsg.ProduceRequest, t time.Time) {
 	for _, topic := range req.Topics {
 		for _, p := range topic.Partitions {
 			if r := p.Records; len(r) >= batchHeader && batchOK(r) {
@@ -58,9 +59,31 @@ func stampBatches(req *kmsg.ProduceRequest, t time.Time) {
 				binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
 				r[batchAttrs+1] &^= appendTime // kfake would set times of its own and break the CRC
 				signBatch(r)
+				if !readable(r) && !b.lax.Load() {
+					r[batchCRC] ^= 1 // kfake refuses it then
+				}
 			}
 		}
 	}
+}
+
+// readable reports whether a batch is not compressed and has the records that it announces. Apache Kafka
+// sees to that and kfake does not. Any other batch would stop the partition on all nodes.
+func readable(r []byte) bool {
+	var batch kmsg.RecordBatch
+	if batch.ReadFrom(r) != nil || batch.Attributes&^transactional != 0 || batch.NumRecords < 1 || batch.LastOffsetDelta != batch.NumRecords-1 {
+		return false
+	}
+	rest := batch.Records
+	for i := range batch.NumRecords {
+		var rec kmsg.Record
+		size, n := binary.Varint(rest)
+		if n <= 0 || size < 0 || size > int64(len(rest)-n) || rec.ReadFrom(rest[:n+int(size)]) != nil || rec.OffsetDelta != i {
+			return false
+		}
+		rest = rest[n+int(size):]
+	}
+	return len(rest) == 0
 }
 
 // batchOK reports whether a batch is as its producer made it; kfake refuses it

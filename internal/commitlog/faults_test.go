@@ -21,3 +21,6 @@ func (b *Broker) MoveLeaders(cfg Config) error {
 	}
 	return nil
 }
+
+// TakeAnyBatch has the broker take batches that nodes cannot read, as a hostile one would.
+func (b *Broker) TakeAnyBatch() { b.lax.Store(true) }

@@ -111,6 +111,11 @@ func TestCompressedBatch(t *testing.T) {
 	a.append(0, "before")
 	a.waitCount(0, 1)
 	cl := w.raw(kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(64<<20))
+	once := w.raw(kgo.ProducerBatchCompression(kgo.GzipCompression()), kgo.RecordRetries(0), kgo.DisableIdempotentWrite())
+	if err := once.ProduceSync(ctx(t), &kgo.Record{Topic: w.cfg.Cluster + ".log", Value: make([]byte, 1000)}).FirstErr(); err == nil {
+		t.Error("the embedded broker takes a compressed batch")
+	}
+	w.broker.TakeAnyBatch()
 	for _, p := range []dsv.Partition{0, commitlog.Control} {
 		w.put(cl, p, &kgo.Record{Value: make([]byte, 32<<20)})
 		a.until("the partition stops", func() bool { return strings.Contains(a.diverged[p], "compressed") })
