@@ -5,6 +5,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
 )
 
 // table is every route with its guard.
@@ -34,15 +35,15 @@ func (s *Server) table() []Route {
 		{Method: get, Pattern: space + "/secrets", Guard: Namespace, Verbs: auth.List, params: []string{"prefix", "after", "limit", "deleted", "consistency"}, handle: (*call).list},
 		{Method: post, Pattern: space + "/batch", Guard: Namespace, Verbs: secretVerbs, Write: true, handle: (*call).batch},
 
-		{Method: post, Pattern: secret, Guard: Secret, Verbs: auth.Create, Write: true, handle: change(dsv.OpCreate, http.StatusCreated)},
-		{Method: put, Pattern: secret, Guard: Secret, Verbs: auth.Update, verbs: putVerbs, params: []string{"upsert"}, Write: true, handle: (*call).put},
+		{Method: post, Pattern: secret, Guard: Secret, Verbs: coordinator.VerbsOf(dsv.OpCreate), Write: true, handle: change(dsv.OpCreate, http.StatusCreated)},
+		{Method: put, Pattern: secret, Guard: Secret, Verbs: coordinator.VerbsOf(dsv.OpUpdate), verbs: putVerbs, params: []string{"upsert"}, Write: true, handle: (*call).put},
 		{Method: get, Pattern: secret, Guard: Secret, Verbs: auth.Read, params: read, handle: (*call).get},
 		{Method: head, Pattern: secret, Guard: Secret, Verbs: auth.Read, params: read, handle: (*call).head},
-		{Method: del, Pattern: secret, Guard: Secret, Verbs: auth.Delete, Write: true, handle: change(dsv.OpDelete, http.StatusNoContent)},
+		{Method: del, Pattern: secret, Guard: Secret, Verbs: coordinator.VerbsOf(dsv.OpDelete), Write: true, handle: change(dsv.OpDelete, http.StatusNoContent)},
 		{Method: get, Pattern: secret + "/versions", Guard: Secret, Verbs: auth.History, params: []string{"consistency"}, handle: (*call).history},
 		{Method: get, Pattern: secret + "/shards", Guard: Secret, Verbs: auth.History, handle: (*call).shards},
-		{Method: post, Pattern: secret + "/undelete", Guard: Secret, Verbs: auth.Undelete, Write: true, handle: change(dsv.OpUndelete, http.StatusOK)},
-		{Method: post, Pattern: secret + "/destroy", Guard: Secret, Verbs: auth.Destroy, Write: true, handle: change(dsv.OpDestroy, http.StatusNoContent)},
+		{Method: post, Pattern: secret + "/undelete", Guard: Secret, Verbs: coordinator.VerbsOf(dsv.OpUndelete), Write: true, handle: change(dsv.OpUndelete, http.StatusOK)},
+		{Method: post, Pattern: secret + "/destroy", Guard: Secret, Verbs: coordinator.VerbsOf(dsv.OpDestroy), Write: true, handle: change(dsv.OpDestroy, http.StatusNoContent)},
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
 )
 
 // change handles a route that changes one secret. success is its status then.
@@ -18,12 +19,12 @@ func change(kind dsv.OpKind, success int) func(*call) error {
 // update where it may do both.
 func putVerbs(c *call) auth.Verb {
 	if only, _ := c.onlyIfNew(); only {
-		return auth.Create
+		return coordinator.VerbsOf(dsv.OpCreate)
 	}
 	if v, err := c.readQuery(); err == nil && v.Get("upsert") == "true" {
-		return auth.Create | auth.Update
+		return coordinator.VerbsOf(dsv.OpPut)
 	}
-	return auth.Update
+	return coordinator.VerbsOf(dsv.OpUpdate)
 }
 
 // put is PUT …/secrets/{key}: update, with ?upsert=true put, with

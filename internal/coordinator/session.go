@@ -77,6 +77,15 @@ var logKinds = map[dsv.OpKind]metapb.OpKind{
 	dsv.OpDelete: metapb.OpKind_DELETE, dsv.OpUndelete: metapb.OpKind_UNDELETE, dsv.OpDestroy: metapb.OpKind_DESTROY,
 }
 
+// VerbsOf returns the rights that an operation needs, none for one that is not known.
+func VerbsOf(kind dsv.OpKind) auth.Verb {
+	if kind == dsv.OpGet {
+		return auth.Read
+	}
+	verbs, _ := auth.VerbsOf(logKinds[kind])
+	return verbs
+}
+
 // CheckWrite refuses a write that the caller may not do or that is not whole. It
 // looks nothing up.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
@@ -87,13 +96,9 @@ func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
 }
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
-	verbs := auth.Read
-	if op.Kind != dsv.OpGet {
-		kind, ok := logKinds[op.Kind]
-		if !ok {
-			return dsv.Invalid("op", "must be get, create, update, put, delete, undelete or destroy")
-		}
-		verbs, _ = auth.VerbsOf(kind)
+	verbs := VerbsOf(op.Kind)
+	if verbs == 0 {
+		return dsv.Invalid("op", "must be get, create, update, put, delete, undelete or destroy")
 	}
 	if _, err := dsv.ParseKey(op.Key.String()); err != nil {
 		return err
