@@ -14,12 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-const (
-	// pageBytes is how many bytes one helper sends for a page, beside one shard.
-	pageBytes = 1 << 20
-	// maxChoices bounds the choices of helpers for one page.
-	maxChoices = 64
-)
+// maxChoices bounds the choices of helpers for one page.
+const maxChoices = 64
 
 // job is a lost shard that is made again.
 type job struct {
@@ -47,7 +43,7 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) 
 		n, size := 0, 0 // how many go into one question: they have the same holders
 		for _, j := range jobs {
 			holders, err := r.rep.Holders(j.v.Path.NS)
-			if err != nil || size > pageBytes || !slices.Equal(holders, of) {
+			if err != nil || size > replica.HelpBytes || !slices.Equal(holders, of) {
 				break
 			}
 			n, size = n+1, size+shard.EncodedSize(j.v.PaddedSize, r.rep.Quorum().K)
@@ -94,7 +90,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	all := len(others) == len(holders)-1
+	all := len(others) == len(holders)-1 && holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, r.rep.Quorum().K)

@@ -30,6 +30,9 @@ type Part struct {
 	Bytes []byte
 }
 
+// HelpBytes is how many bytes a helper gives at once, beside one part. Further parts are ShardNotAsked.
+const HelpBytes = 1 << 20
+
 // Help returns this node's parts of shards that the node from has lost, one for each. Only
 // the owner of a rank gets its shards made again, and all helpers must be stores in force:
 // the parts are hidden behind what only these have in common.
@@ -49,13 +52,15 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 	out := make([]Part, len(q.Lost))
 	secrets := map[dsv.StoreID][]byte{}
 	err = r.View(func(tx store.Txn) error {
+		size := 0
 		for i, l := range q.Lost {
-			if ctx.Err() != nil {
+			if ctx.Err() != nil || size > HelpBytes {
 				return ctx.Err()
 			}
 			if out[i], err = r.help(tx, from, q, h, l, secrets); err != nil {
 				return err
 			}
+			size += len(out[i].Bytes)
 		}
 		return nil
 	})
