@@ -156,8 +156,7 @@ type Outcome struct {
 	Position  Position  `json:"-"`
 }
 
-// Token describes a token. Text is the token itself, and only in the answer
-// that made it.
+// Token describes a token. It never has the token itself.
 type Token struct {
 	ID        string   `json:"id"`
 	Name      string   `json:"name"`

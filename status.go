@@ -47,8 +47,9 @@ type MemberStatus struct {
 	Owns         int    `json:"owns"`     // partitions whose shards it holds
 	Inherits     int    `json:"inherits"` // partitions whose shards it is to take over from another member
 	Shards       int64  `json:"shards"`
-	Holes        int64  `json:"holes"` // versions without their shard there
-	Whole        bool   `json:"whole"` // it has read the log and checked its disk, and misses no shard
+	Holes        int64  `json:"holes"`   // versions without their shard there
+	Whole        bool   `json:"whole"`   // it has read the log and checked its disk, and misses no shard
+	Stalled      bool   `json:"stalled"` // it acknowledges no writes: it cannot follow the log, or waits until others know of a new store or member
 	Staged       int64  `json:"staged"`
 	KeyAtRisk    bool   `json:"key_at_risk"`   // see the state KeyAtRisk
 	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than those in force

@@ -79,7 +79,8 @@ func nodesNewKey(a *app) *cobra.Command {
 		Use:   "new-key ID --dir DIR --with FILE",
 		Short: "Replace the key of a node whose folder or machine was stolen",
 		Long: "Make a new key for a node, and sign it with a key of the operator, which FILE holds. From then on nobody can take\n" +
-			"the node's place with the old one.",
+			"the node's place with the old one, and its store counts no more. The node stops until you bring it the new key,\n" +
+			"so do this for one node at a time.",
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(1, 1),
 	}, "a key of the operator", func(ctx context.Context, dir, with string, list []string) error {

@@ -77,7 +77,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("%d damaged shard rows were read on this node since its start", rs.Damaged))
 	}
 	c.addLog(&st)
-	self.Whole = c.rep.Whole()
+	self.Whole, self.Stalled = c.rep.Whole(), c.rep.Stalled()
 	c.addMembers(ctx, &st, self)
 	c.setState(&st)
 	c.setMustRun(&st)
@@ -179,7 +179,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.KeyAtRisk, m.DiskFree, m.DiskFloor = info.KeyAtRisk, info.DiskFree, info.DiskFloor
-				m.StaleKeepers, m.Whole, m.Level = info.StaleKeepers, info.Whole, int(info.Level)
+				m.StaleKeepers, m.Whole, m.Stalled, m.Level = info.StaleKeepers, info.Whole, info.Stalled, int(info.Level)
 			case dsv.CodeOf(err) == dsv.CodeSealed:
 				m.Sealed = true
 			}
@@ -203,6 +203,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
 		case m.Node != st.Node && !c.peers.Reachable(m.Node):
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
+		case stalled(st, m) && !full(m):
+			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case hollow(m):
 			why(dsv.Degraded, "%s has %d holes and %d shards: if it is neither new nor restored from a backup, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
@@ -228,8 +230,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, v := range versions(st) {
 		why(dsv.Healthy, "%s", v)
 	}
-	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) }); takes < st.W {
-		why(dsv.ReadOnly, "of some secrets only %d holders answer and have room, and writes need %d", takes, st.W)
+	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) && !stalled(st, m) }); takes < st.W {
+		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
 	}
 	if !st.Log.Available {
 		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers and their disks")
@@ -257,6 +259,9 @@ func versions(st *dsv.Status) (todo []string) {
 	return todo
 }
 
+// stalled leaves out the case that the log does not answer here either: status says that once.
+func stalled(st *dsv.Status, m dsv.MemberStatus) bool { return m.Stalled && st.Log.Available }
+
 func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
 
 // setMustRun tells which members have to go on: without one of them, of some secret fewer than w
@@ -271,6 +276,8 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
 		case full(m):
 			bad[m.Node] = fmt.Sprintf("the disk of %s is full", m.Node)
+		case stalled(st, m):
+			bad[m.Node] = fmt.Sprintf("%s takes no writes", m.Node)
 		}
 	}
 	for i := range st.Members {

@@ -69,7 +69,6 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 		CommittedOffset: m.in.Offset,
 		ShareSetEUs:     m.head.GetEUs(),
 		Holders:         t.acked,
-		CommittedAtUs:   m.head.GetTUs(),
 	})
 }
 

@@ -304,6 +304,9 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 			if node := dsv.NodeID(s.GetNode()); !slices.Contains(now.Members, node) && !slices.Contains(now.Removed, node) {
 				return fmt.Errorf("it has a store of %q, which never was a member", node)
 			}
+			if len(s.GetStoreId()) > 0 && !joined(p, s, configs, now.ClusterID) {
+				return fmt.Errorf("it has a store that %s has not signed", s.GetNode())
+			}
 		}
 	}
 	return nil

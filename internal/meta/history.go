@@ -27,7 +27,6 @@ type Version struct {
 	Digests         [][]byte // SHA-256 of each shard, rank order; nil once destroyed
 	Destroyed       bool     // its share set is gone for good
 	CommittedOffset int64    // of its own COMMIT
-	CommittedAt     int64    // T there
 	ShareSetE       int64    // E there
 	Holders         []uint32 // ranks that had acknowledged at that COMMIT; nil once destroyed
 }
@@ -88,7 +87,7 @@ func (s Secret) versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64
 	v := Version{
 		Path: path, Number: n, ShareSet: set, RequestedAt: row.GetRequestedAtUs(), Author: row.GetAuthor(),
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
-		CommittedOffset: row.GetCommittedOffset(), CommittedAt: row.GetCommittedAtUs(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
+		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 	}
 	if n <= s.DestroyedTo {
 		v.Destroyed, v.Digests, v.Holders = true, nil, nil

@@ -22,7 +22,7 @@ type Store struct {
 	// 0 for the node's first. A store that goes on in the directory of the one before, after a
 	// crash, changes no owner: no other process can have that directory open.
 	Since int64
-	// Ended tells that the node was removed, at Since. Then there is no ID.
+	// Ended tells that the node was removed or got a new key, at Since. Then there is no ID.
 	Ended bool
 }
 
@@ -85,17 +85,17 @@ func (m *machine) join(j *metapb.Join) error {
 	}
 	m.eff.Join = &Join{Node: dsv.NodeID(j.GetNode()), StoreID: dsv.StoreID(j.GetStoreId())}
 	copy(m.eff.Join.Replaces[:], now.GetStoreId())
-	now.Number, now.StoreId, now.MaskKey = j.GetNumber(), j.GetStoreId(), j.GetMaskKey()
+	now.Number, now.StoreId, now.MaskKey, now.MemberSignature = j.GetNumber(), j.GetStoreId(), j.GetMaskKey(), j.GetMemberSignature()
 	m.stores = nil
 	return m.put(storesKey(m.p), old, stores)
 }
 
-// endStores ends the stores of removed members. Rows of owners stay, without keys: somebody may still take
-// the answers of such a store. No reader asks who owned nothing.
+// endStores ends the stores of members that are removed or get a new key. The rows stay without keys, since a
+// reader that lags may still take the answers of such a store. The row of a removed member that owned nothing
+// goes: no reader asks it.
 //
-// It forgets them, and those of members that get another key, where a log made anew gives other keys. That is
-// a cluster that was made again from backups. Nobody who has an old key can talk to its nodes, so the
-// old stores answer no read, and nobody has to wait for those that never come back.
+// A new log that gives the members new keys is a restore from backups. It forgets the old stores. They cannot
+// talk to the new nodes, so they answer no read, and nobody has to wait for them.
 func (m *machine) endStores(before, now Config) error {
 	stores := new(metapb.StoresRow)
 	old, err := get(m.tx, storesKey(m.p), stores)
@@ -110,11 +110,11 @@ func (m *machine) endStores(before, now Config) error {
 	stores.Stores = slices.DeleteFunc(stores.Stores, func(s *metapb.StoreEntry) bool {
 		node := dsv.NodeID(s.GetNode())
 		stays := slices.Contains(now.Members, node)
-		if !stays && slices.Contains(before.Members, node) {
-			s.StoreId, s.MaskKey, s.Since = nil, nil, m.in.Offset
-			return restored || !slices.Contains(before.Owners[m.p], node)
+		if !stays && slices.Contains(before.Members, node) || renewed(node) {
+			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset
+			return restored || !stays && !slices.Contains(before.Owners[m.p], node)
 		}
-		return restored && (!stays || renewed(node))
+		return restored && !stays
 	})
 	m.stores = nil
 	return m.put(storesKey(m.p), old, stores)
@@ -149,4 +149,13 @@ func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
 		out[dsv.NodeID(e.GetNode())] = s
 	}
 	return out, nil
+}
+
+// joined reports whether the member of a store has signed its JOIN, with a key that one of configs names.
+func joined(p dsv.Partition, s *metapb.StoreEntry, configs []*metapb.Config, cluster string) bool {
+	fields := joinFields(p, &metapb.Join{Node: s.GetNode(), Number: s.GetNumber(), StoreId: s.GetStoreId(), MaskKey: s.GetMaskKey()})
+	return slices.ContainsFunc(configs, func(pb *metapb.Config) bool {
+		c, err := configOf(pb.GetDocument(), Config{ClusterID: cluster, Epoch: 1})
+		return err == nil && c.signedBy(s.GetNode(), s.GetMemberSignature(), proof.Join, fields)
+	})
 }

@@ -22,7 +22,7 @@ const (
 	TxForgotten                // the outcome is no longer kept; it may have taken effect
 )
 
-var txStateNames = [...]string{"none", "committed", "rejected", "expired", "forgotten"}
+var txStateNames = [...]string{"none", dsv.Committed, dsv.Rejected, dsv.Expired, "forgotten"}
 
 func (s TxState) String() string {
 	if int(s) < len(txStateNames) {

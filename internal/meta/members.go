@@ -36,8 +36,14 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 	}
 	for p, owners := range next.Owners {
 		rank := slices.Index(owners, old)
+		if i := slices.Index(next.Next[p], old); rank < 0 && i >= 0 && only != "" {
+			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s, then replace %[2]s", old, owners[i]))
+		}
 		if rank < 0 {
 			continue
+		}
+		if heir := next.Next[p][rank]; only != "" && heir != old && heir != only {
+			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", heir, old))
 		}
 		if next.Next[p][rank] == old {
 			free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool {

@@ -302,7 +302,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		s.versions = append(s.versions, &Version{
 			Path: at, Number: res.Version, ShareSet: set, Intervals: []Interval{{now, 0}}, RequestedAt: x.p.GetRequestedAtUs(),
 			Author: x.p.GetCaller(), PaddedSize: int(op.GetPaddedSize()), Digests: op.GetDigests(), CommittedOffset: off,
-			CommittedAt: w.t, ShareSetE: w.e, Holders: acks,
+			ShareSetE: w.e, Holders: acks,
 		})
 	case del:
 		end()

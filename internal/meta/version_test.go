@@ -160,7 +160,7 @@ func TestAVersionKeepsItsOwnFacts(t *testing.T) {
 	h, got := w.head(), w.version("A", 1)
 	want := Version{
 		Path: path("A"), Number: 1, ShareSet: dsv.ShareSet{Tx: id}, Intervals: []Interval{{h.T, 0}}, RequestedAt: 42,
-		Author: "alice", PaddedSize: 96, Digests: digests, CommittedOffset: w.off, CommittedAt: h.T, ShareSetE: h.E, Holders: []uint32{0, 1, 2, 3},
+		Author: "alice", PaddedSize: 96, Digests: digests, CommittedOffset: w.off, ShareSetE: h.E, Holders: []uint32{0, 1, 2, 3},
 	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{})); diff != "" {
 		t.Fatal(diff)

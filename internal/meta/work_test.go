@@ -47,6 +47,24 @@ func (w *world) try(body any) work {
 	return work{tx.rows, tx.bytes, tx.read}
 }
 
+// checkpoint applies the records of a whole checkpoint, and shows each to before.
+func (w *world) checkpoint(before func(body any)) {
+	after := int64(-1)
+	w.read(func(tx store.Txn) {
+		if row := must(ReadCheckpoint(tx, w.p))(w.t); row != nil {
+			after = row.Mark
+		}
+	})
+	bodies := []any{w.mark(after)}
+	for _, n := range w.cfg.Members[:3] {
+		bodies = append(bodies, NewConfirm(w.cfg.ClusterID, w.p, n, w.off+1, chainOf(piece("a")), keyOf(string(n))))
+	}
+	for _, b := range append(bodies, piece("a")) {
+		before(b)
+		w.do(b)
+	}
+}
+
 // What a record writes and reads does not depend on how many of any kind stand before it, also
 // where all are about the same secret.
 func TestWorkDoesNotGrow(t *testing.T) {
@@ -76,10 +94,11 @@ func TestWorkDoesNotGrow(t *testing.T) {
 		"keep": func(w *world, i int) {
 			w.run([]*metapb.Op{w.op(keep, "A", keeping(1))}, idem(fmt.Sprint(i)))
 		},
-		"refused": func(w *world, _ int) { w.run([]*metapb.Op{w.op(update, "A", ifv(1<<40))}) },
-		"void":    func(w *world, _ int) { w.do(nil) },
-		"TICK":    func(w *world, _ int) { w.do(&metapb.Tick{}) },
-		"JOIN":    func(w *world, i int) { w.do(w.join("n5", uint64(i+2), 105+i%2)) }, // it has not acknowledged
+		"refused":    func(w *world, _ int) { w.run([]*metapb.Op{w.op(update, "A", ifv(1<<40))}) },
+		"void":       func(w *world, _ int) { w.do(nil) },
+		"TICK":       func(w *world, _ int) { w.do(&metapb.Tick{}) },
+		"JOIN":       func(w *world, i int) { w.do(w.join("n5", uint64(i+2), 105+i%2)) }, // it has not acknowledged
+		"checkpoint": func(w *world, _ int) { w.checkpoint(func(any) {}) },
 		"CONFIG": func(w *world, _ int) {
 			pb := next(w)
 			w.cfg = *w.do(pb).Config
@@ -96,6 +115,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 				}
 				last := w.ok(put, "A").Version
 				got := map[string]work{"TICK": w.try(&metapb.Tick{}), "CONFIG": w.try(next(w)), "JOIN": w.try(w.join("n2", 2, 102))}
+				w.checkpoint(func(body any) { got[fmt.Sprintf("%T", body)] = w.try(body) })
 				commit := func(name string, op *metapb.Op) {
 					got[name] = w.try(w.commitOf(w.begin([]*metapb.Op{op}, idem("one more"))))
 				}

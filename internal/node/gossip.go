@@ -68,26 +68,20 @@ func (n *Node) leave() {
 }
 
 // compareDigests raises an alarm while another node has a different state digest at the same
-// position. One of the two then has wrong data, or a member lies. So people must look at it, and
-// no node becomes unready.
+// position. One of the two then has wrong data, or a member lies. So people must look at it. A node
+// stops a partition only if k others differ from it.
 func (n *Node) compareDigests(rep *replica.Replica) {
-	own := map[dsv.Partition]map[int64][32]byte{}
-	for _, p := range rep.Stats().Partitions {
-		own[p.Partition] = p.Digests
-	}
 	for _, m := range n.members() {
 		for _, p := range n.said(m.ID).GetPositions() {
-			var theirs [32]byte
-			copy(theirs[:], p.Digest)
-			d, ok := own[dsv.Partition(p.Partition)][p.DigestOffset]
-			if !ok || theirs == [32]byte{} {
+			differs, ok := rep.Differs(p)
+			if !ok {
 				continue // nothing to compare: what was found before stands
 			}
 			alarm := ""
-			if d != theirs {
-				alarm = fmt.Sprintf("partition %d: the state digest at offset %d differs between %s and %s", p.Partition, p.DigestOffset, n.cfg.Node.ID, m.ID)
+			if differs {
+				alarm = fmt.Sprintf("%s: the state digest differs between %s and %s", replica.Name(dsv.Partition(p.Partition)), n.cfg.Node.ID, m.ID)
 			}
-			n.alarms.set(fmt.Sprintf("digest %d %s", p.Partition, m.ID), alarm)
+			n.alarms.set(fmt.Sprintf("digest %d %s", dsv.Partition(p.Partition), m.ID), alarm)
 		}
 	}
 }

@@ -114,6 +114,13 @@ func (n *Node) gauges() []api.Gauge {
 			}
 			return 0
 		}},
+		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: func() float64 {
+			if o := n.opened.Load(); o != nil {
+				s := o.repair.Stats()
+				return float64(s.Done + s.Failed)
+			}
+			return 0
+		}},
 		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: func() (sum float64) {
 			if o := n.opened.Load(); o != nil {
 				for _, p := range o.rep.Stats().Partitions {

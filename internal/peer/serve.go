@@ -152,13 +152,12 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	st := rep.Stats()
 	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Whole: rep.Whole(), Owners: rep.Owners(),
-		Level: meta.Level, SettingsStopped: rep.Diverged(commitlog.Control) != ""}
+		Positions: rep.Positions(), Stalled: rep.Stalled(), Level: meta.Level, SettingsStopped: rep.Diverged(commitlog.Control) != ""}
 	if p.Describe != nil {
 		p.Describe(i)
 	}
 	for _, p := range st.Partitions {
 		i.Position += p.Head.Offset + 1
-		i.Positions = append(i.Positions, &wire.Position{Partition: uint32(p.Partition), Offset: p.Head.Offset, DigestOffset: p.DigestAt, Digest: p.Digest[:], Lost: rep.Damaged(p.Partition)})
 	}
 	for _, c := range rep.RecentChanges() {
 		i.Changes = append(i.Changes, &wire.Change{Namespace: c.Path.NS.String(), Key: c.Path.Key.String(), Version: c.Version, Live: c.Live,

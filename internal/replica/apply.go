@@ -282,14 +282,9 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Position: pos})
 	}
 	if eff.Config != nil {
-		if err := r.checkConfig(*eff.Config); err != nil {
+		if err := r.configured(tx, rec, eff, out); err != nil {
 			return err
 		}
-		if err := r.noteWalk(tx, rec.Partition, eff, out); err != nil {
-			return err
-		}
-		out.confs[rec.Partition] = *eff.Config
-		out.joins = append(out.joins, rec.Partition)
 	}
 	if j := eff.Join; j != nil {
 		out.joins = append(out.joins, rec.Partition)
@@ -301,11 +296,15 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s", r.keys.ID, j.StoreID, j.Node)
 		}
 	}
-	out.heads[rec.Partition] = eff.Head
-	if eff.Head.Offset%digestEvery == 0 {
-		out.digests = append(out.digests, eff.Head)
-	}
+	out.setHead(eff.Head)
 	return nil
+}
+
+func (out *applied) setHead(h meta.Head) {
+	out.heads[h.Partition] = h
+	if h.Offset%digestEvery == 0 {
+		out.digests = append(out.digests, h)
+	}
 }
 
 // publish updates the state in memory and informs those who wait, after the commit.

@@ -73,10 +73,6 @@ func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	return true
 }
 
-// Audited is closed when the check of all shards after an unclean close is done, and
-// at once after a clean one.
-func (r *Replica) Audited() <-chan struct{} { return r.audits }
-
 func (r *Replica) untilJoined(ctx context.Context, p *part) bool {
 	t := time.NewTicker(joinEvery)
 	defer t.Stop()

@@ -17,6 +17,12 @@
 //	'r' 'l'                                   where this store lies
 //	'r' 'o'                                   what the keys were made of where it lay before
 //	'r' 'f'                                   this store had all its shards once
+//	'r' 'm'                                   the public key of this member
+//	'r' 'u'                                   this store has not looked for all its shards yet
+//	'r' 'g'                                   generation of the log that it follows
+//	'r' 'c' epoch(8)                          a signed CONFIG of the control topic
+//	'r' 'n' epoch(8)                          a signed CONFIG of another partition
+//	'r' 'q'                                   digest of the settings
 //	'r' 'e' partition(2)                      leader epoch(4) topic id(16) of the newest applied record
 //	'r' 'k' partition(2)                      place up to which all changes of owners are known(8)
 //	'r' 'w' partition(2)                      this node got a rank there, and has not looked yet which shards it lacks

@@ -11,3 +11,6 @@ func (r *Replica) JoinAgain(p dsv.Partition) { r.joinOne(r.part(p)) }
 
 // Walk is the look at all shards that comes once a week.
 func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
+
+// Audited is closed when the check of all shards after an unclean close has ended.
+func (r *Replica) Audited() <-chan struct{} { return r.audits }

@@ -12,16 +12,14 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 // openStoreKeys reads the keys of the store. It gets new ones, and so a new id, if it has none,
-// if the last close was not clean, or if another store of this node took its place. Behind them
+// if the last close was not clean, if the member has a new key, or if another store of this node took its place. Behind them
 // stay those that may still be in force: with them this node proves who it is to others that
 // have not read its JOIN.
 func (r *Replica) openStoreKeys() error {
@@ -33,7 +31,7 @@ func (r *Replica) openStoreKeys() error {
 		if err := errors.Join(err1, err2, err3, err4, r.compareKeys(tx)); err != nil {
 			return err
 		}
-		r.cfg.Clean = r.cfg.Clean && (seeds == nil || len(seeds) > 0) && unchecked == nil
+		r.cfg.Clean = r.cfg.Clean && (seeds == nil || len(seeds) > 0) && unchecked == nil && !r.rekeyed
 		if string(home) != r.cfg.Home {
 			if !r.cfg.Clean {
 				elsewhere = seeds
@@ -273,9 +271,9 @@ func (r *Replica) Sound() error {
 	why := ""
 	for _, p := range r.all() {
 		if d := p.diverged.Load(); d != nil {
-			name := fmt.Sprintf("partition %d", p.id)
+			name := Name(p.id)
 			if p == r.control {
-				name = "the settings, so no token can be made or revoked"
+				name += ", so no token can be made or revoked"
 			}
 			stopped, why = append(stopped, name), *d
 		}
@@ -306,66 +304,6 @@ var (
 	// trimmed stops one where this node was behind, and knows nothing that the log has lost.
 	trimmed = "the log begins behind what this node has; if it has a state there, this node takes that by itself"
 )
-
-// Judging returns an error if this node may not check tokens: its copy of the settings has
-// stopped while k others read on, or is older than those of k others. A token that was revoked would be
-// valid here. Where all copies have stopped, none can be revoked, and the cluster goes on.
-func (r *Replica) Judging() error {
-	b := r.behind.Load()
-	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K) {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
-	}
-	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
-	}
-	return nil
-}
-
-// maxBehind is how long a node that has read the log once may be behind others in the settings.
-const maxBehind = 5 * time.Second
-
-// behind says how many others read on in the settings, which revision others have, and since when this
-// node has lacked what they have.
-type behind struct {
-	readOn   int
-	revision uint64
-	since    time.Time
-}
-
-// HeardOf takes what other nodes say of their copies now. What fewer than k of them say does not count:
-// these could lie, to keep this node from serving. If k call a partition Damaged, nobody can write there, and
-// what this node reads is not the newest state. What it wrote would hide the loss from the others.
-func (r *Replica) HeardOf(said []*wire.Info) {
-	var revisions []uint64
-	readOn, lost := 0, make([]int, len(r.parts))
-	for _, i := range said {
-		revisions = append(revisions, i.GetSettings())
-		if !i.GetSettingsStopped() {
-			readOn++
-		}
-		for p, at := range i.GetPositions()[:min(len(lost), len(i.GetPositions()))] {
-			if at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) { // not of the log before
-				lost[p]++
-			}
-		}
-	}
-	for p, nodes := range lost {
-		if nodes >= r.cfg.Quorum.K && r.parts[p].diverged.CompareAndSwap(nil, &lostElsewhere) {
-			r.leaveEnded()
-			r.cfg.Logger.Error("this node was behind when the log lost records: the partition stops", "partition", p)
-		}
-	}
-	slices.Sort(revisions)
-	b := behind{readOn: readOn, since: time.Now()}
-	if k := r.cfg.Quorum.K; len(revisions) >= k {
-		b.revision = revisions[len(revisions)-k]
-	}
-	if old := r.behind.Load(); old != nil && old.revision > r.Book().Revision() {
-		b.revision, b.since = max(b.revision, old.revision), old.since
-	}
-	r.behind.Store(&b)
-}
 
 // UnknownToken returns an error if a token that this node does not know may be a new one: it
 // has not read the settings to their end since its start.

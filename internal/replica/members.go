@@ -67,9 +67,22 @@ func (r *Replica) checkConfig(c meta.Config) error {
 // node signs.
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if i := slices.Index(c.Members, r.cfg.Node); i >= 0 && !bytes.Equal(c.MemberKeys[i], r.member.Public().(ed25519.PublicKey)) {
-		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s", r.cfg.Node)
+		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, carry that here", r.cfg.Node)
 	}
 	return nil
+}
+
+// configured follows a CONFIG that has come into force in a partition.
+func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+	if err := r.checkConfig(*eff.Config); err != nil {
+		return err
+	}
+	if err := r.checkMemberKey(*eff.Config); err != nil && r.part(rec.Partition).complete.Load() {
+		out.fatal = err
+	}
+	out.confs[rec.Partition] = *eff.Config
+	out.joins = append(out.joins, rec.Partition)
+	return errors.Join(r.noteWalk(tx, rec.Partition, eff, out), putConfig(tx, seenConfigsPrefix, eff.Config.Epoch, rec.m.GetConfig()))
 }
 
 // noteWalk notes that this node gets a rank in a partition and has to look which shards it lacks. A

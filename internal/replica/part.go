@@ -38,6 +38,8 @@ type part struct {
 	head     meta.Head
 	at       time.Time // when head was applied (monotonic)
 	waiting  []posWaiter
+	target   int64              // k other nodes had applied this offset
+	targetAt time.Time          // at this time
 	digestAt int64              // newest applied offset divisible by digestEvery
 	digests  map[int64][32]byte // state digests by offset, the newest keepDigests
 }

@@ -76,7 +76,7 @@ type Replica struct {
 	audits     chan struct{} // closed when the audit after an unclean close is done
 	filled     atomic.Bool   // this store had all its shards once
 	waits      atomic.Bool   // see EmptyDisk
-	rekeyed    bool          // the node has another member key than when this directory was new
+	rekeyed    bool          // the node has another member key than before: see compareKeys
 	told       uint64        // the epoch that Config.Changed has heard of
 	clearing   atomic.Bool   // there may be work for clearDestroyed
 

@@ -72,8 +72,8 @@ var uncheckedKey = []byte{'r', 'u'}
 // filledKey is there once this store had all its shards.
 var filledKey = []byte{'r', 'f'}
 
-// firstKey has the public member key that this node had when its directory was new.
-var firstKey = []byte{'r', 'm'}
+// memberKey has the public key of this member, as compareKeys has noted it.
+var memberKey = []byte{'r', 'm'}
 
 // Hole is a version whose shard this node should have and has not.
 type Hole struct {

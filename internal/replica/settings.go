@@ -86,8 +86,18 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	}
 	row := binary.BigEndian.AppendUint64(nil, uint64(rec.Offset))
 	row = binary.BigEndian.AppendUint64(row, revision)
-	out.heads[commitlog.Control] = meta.Head{Partition: commitlog.Control, Offset: rec.Offset, T: rec.AppendTime}
-	return tx.Put(settingsKey, row)
+	head, err := settingsHead(tx, rec.Offset)
+	head.T = rec.AppendTime
+	out.setHead(head)
+	return errors.Join(err, tx.Put(settingsKey, row))
+}
+
+// settingsHead returns the head of the control topic. Its digest is the settingsSum.
+func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
+	head := meta.Head{Partition: commitlog.Control, Offset: offset}
+	sum, err := valueOf(tx, settingsDigestKey)
+	copy(head.Digest[:], sum)
+	return head, err
 }
 
 func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
@@ -108,7 +118,8 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 var settingsDigestKey = []byte{'r', 'q'}
 
 // settingsSum is the XOR of the SHA-256 of each setting, so a change needs no look at the others:
-// CONFIG, the revision, the tokens and the ids of removed ones. It finds damage, not attacks.
+// CONFIG, the revision, the tokens and the ids of removed ones. It finds damage and records that Kafka has
+// spoiled. Whoever may sign settings could forge it.
 type settingsSum [sha256.Size]byte
 
 // mix adds a part, or takes it out if it is in.
@@ -314,7 +325,11 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 		grants = append(grants, g)
 	}
 	r.book.Store(auth.NewBook(revision, grants))
-	r.control.setHead(meta.Head{Partition: commitlog.Control, Offset: offset})
+	head, err := settingsHead(tx, offset)
+	if err != nil {
+		return err
+	}
+	r.control.setHead(head)
 	conf, has, err := meta.ReadConfig(tx, commitlog.Control)
 	if has {
 		r.control.conf.Store(&conf)

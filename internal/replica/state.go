@@ -37,6 +37,10 @@ func statePrefixes(p dsv.Partition) [][]byte {
 // without a state can check the newest one.
 var configsPrefix = []byte{'r', 'c'}
 
+// seenConfigsPrefix has the same for the other partitions, since the control topic can lose a CONFIG that
+// counts there. These rows belong to no state.
+var seenConfigsPrefix = []byte{'r', 'n'}
+
 // keepConfig stores a CONFIG of the control topic if it counts, and notes that in sum and out.
 func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, out *applied) error {
 	before, _, err := meta.ReadConfig(tx, commitlog.Control)
@@ -50,16 +54,33 @@ func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, 
 	out.confs[commitlog.Control] = *now
 	sum.mix('c', before.Sum[:])
 	sum.mix('c', now.Sum[:])
+	return putConfig(tx, configsPrefix, now.Epoch, c)
+}
+
+func putConfig(tx store.Txn, prefix []byte, epoch uint64, c *metapb.Config) error {
 	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
 	if err != nil {
 		return err
 	}
-	return tx.Put(binary.BigEndian.AppendUint64(configsPrefix, now.Epoch), row)
+	return tx.Put(binary.BigEndian.AppendUint64(prefix, epoch), row)
 }
 
-// Configs returns all CONFIGs that have counted, the first one first.
-func Configs(tx store.Txn) (out []*metapb.Config, err error) {
-	rows, _, err := tx.Scan(configsPrefix, store.Page{})
+// Configs returns all CONFIGs that have counted, the first one first: those of the control topic, and
+// later ones that only other partitions have. A log counts as closed only if its control topic is.
+func Configs(tx store.Txn) ([]*metapb.Config, error) {
+	out, err1 := readConfigs(tx, configsPrefix)
+	seen, err2 := readConfigs(tx, seenConfigsPrefix)
+	now, has, err3 := meta.ReadConfig(tx, commitlog.Control)
+	for _, c := range seen {
+		if next, void := meta.Accept(now, c); has && void == "" && !next.Closed {
+			out, now = append(out, c), next
+		}
+	}
+	return out, errors.Join(err1, err2, err3)
+}
+
+func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) {
+	rows, _, err := tx.Scan(prefix, store.Page{})
 	for _, r := range rows {
 		c := new(metapb.Config)
 		if err := proto.Unmarshal(r.Value, c); err != nil {
@@ -329,7 +350,7 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 		return err
 	}
 	if recheck {
-		if err := tx.Put(storeSeedKey, nil); err != nil {
+		if err := tx.Put(uncheckedKey, nil); err != nil {
 			return err
 		}
 	}

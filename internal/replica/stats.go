@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"maps"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 )
@@ -22,11 +20,9 @@ type PartitionStats struct {
 	Head      meta.Head
 	Begin     int64  // place of the oldest record in the log, as last heard
 	Diverged  string // why the partition stopped, "" if it did not
-	// Digest is the newest state digest, at offset DigestAt. Digests also has those before,
-	// so that nodes can compare them at equal offsets.
+	// Digest is the newest state digest, at offset DigestAt.
 	DigestAt int64
 	Digest   [32]byte
-	Digests  map[int64][32]byte
 }
 
 // Stats returns the current counters.
@@ -42,7 +38,7 @@ func (r *Replica) Stats() Stats {
 		p.mu.Lock()
 		s.Partitions = append(s.Partitions, PartitionStats{
 			Partition: p.id, Head: p.head, Begin: r.cfg.Log.LastBegin(p.id), Diverged: r.Diverged(p.id), DigestAt: p.digestAt,
-			Digest: p.digests[p.digestAt], Digests: maps.Clone(p.digests),
+			Digest: p.digests[p.digestAt],
 		})
 		p.mu.Unlock()
 	}

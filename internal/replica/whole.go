@@ -16,11 +16,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Whole reports whether this node has all its shards, as far as it knows: it has read the log,
+// Whole reports whether this node has all its shards, as far as it knows: it keeps up with the log,
 // has ended the check after an unclean close, and has no holes. If a part of the log is damaged, no
 // node is whole: one that takes the place of another could not read that part again.
 func (r *Replica) Whole() bool {
-	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil
+	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil && !slices.ContainsFunc(r.parts, (*part).lags)
 }
 
 // audited reports whether this node knows which shards it lacks.
@@ -62,7 +62,7 @@ func EmptyDisk(k int, nodes ...dsv.NodeID) string {
 		"If fewer are left for good, secrets are lost: restore a backup, or go on without them and let the node begin anew, with `dsvctl nodes new-key`", strings.Join(list, ", "), k)
 }
 
-// Waits reports whether this node does so.
+// Waits reports whether this node has an empty disk and waits for k others.
 func (r *Replica) Waits() bool { return r.waits.Load() }
 
 // mayFollow reports whether this store may take the place of the one that the node had before.
@@ -76,15 +76,17 @@ func (r *Replica) mayFollow(before meta.Store) bool {
 	return may
 }
 
-// compareKeys finds out whether the operator has given this node another key since its directory was new.
+// compareKeys finds out whether the operator has given this node another key. A store that is still
+// filling remembers that over any number of starts: see mayFollow.
 func (r *Replica) compareKeys(tx store.Txn) error {
 	own := r.member.Public().(ed25519.PublicKey)
-	first, err := valueOf(tx, firstKey)
-	if err == nil && first == nil {
-		return tx.Put(firstKey, own)
+	last, err1 := valueOf(tx, memberKey)
+	filled, err2 := valueOf(tx, filledKey)
+	r.rekeyed = last != nil && !bytes.Equal(last, own)
+	if err := errors.Join(err1, err2); err != nil || last != nil && (!r.rekeyed || filled == nil) {
+		return err
 	}
-	r.rekeyed = !bytes.Equal(first, own)
-	return err
+	return tx.Put(memberKey, own)
 }
 
 func (r *Replica) loadFilled(tx store.Txn) error {

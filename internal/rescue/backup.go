@@ -79,7 +79,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 }
 
 func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int) error {
-	r, err := s.report()
+	r, err := s.Report()
 	if err != nil {
 		return err
 	}

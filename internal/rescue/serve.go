@@ -120,7 +120,7 @@ func Serve(conn *tls.Conn, known func(), from *Source, log *slog.Logger) {
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
 	switch q.Want {
 	case wantReport:
-		r, fault := from.report()
+		r, fault := from.Report()
 		err = answer(conn, r, fault)
 	case wantBrokers:
 		list, fault := from.NextBrokers()
@@ -176,7 +176,8 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 	return nil
 }
 
-func (s *Source) report() (r Report, err error) {
+// Report tells what this node has applied.
+func (s *Source) Report() (r Report, err error) {
 	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole()
 	if s.LacksKeepers != nil {
 		r.LacksKeepers = s.LacksKeepers()

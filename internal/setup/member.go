@@ -50,7 +50,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	if err != nil {
 		return err
 	}
-	nodes, err := r.nodes(key)
+	nodes, err := r.trusted(key, ch)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	}
 	switch {
 	case ch.Gone && slices.Contains(whole, ch.Old):
-		return conflict(string(ch.Old), "answers and has its shards: stop it for good, or cut it off from the network, first. If it was not stolen, leave --gone out and lose nothing on the way")
+		return conflict(string(ch.Old), "answers and has its shards: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl member list shows no holes. "+
 			"Until then keep the disk of %s", way+next.Q.K, next.Q.K, ch.Old))
@@ -98,7 +98,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	if ch.New.ID != "" {
 		r.say("Carry %s to %s as /etc/dsv, and start it there: dsvnode serve --config /etc/dsv/dsv.yaml", r.lay.Node(ch.New.ID), ch.New.Host)
 	}
-	if nodes, err = r.nodes(key); err != nil {
+	if nodes, err = r.trusted(key, ch); err != nil {
 		return err
 	}
 	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
@@ -116,6 +116,12 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	return r.leaves(ch.Old)
 }
 
+// trusted returns the nodes to ask. A thief must not be able to hold up his removal.
+func (r *run) trusted(key ed25519.PrivateKey, ch MemberChange) ([]*reported, error) {
+	nodes, err := r.nodes(key)
+	return slices.DeleteFunc(nodes, func(n *reported) bool { return ch.Stolen && n.ID == ch.Old }), err
+}
+
 // goOn does what an earlier run has left that removed the old member.
 func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
 	switch {
@@ -130,7 +136,7 @@ func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed255
 		return err
 	}
 	if ch.New.ID != "" {
-		nodes, err := r.nodes(key)
+		nodes, err := r.trusted(key, ch)
 		if err != nil {
 			return err
 		}

@@ -182,7 +182,7 @@ func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string
 		return r.lay.MemberKey(node), &c.MemberKeys, i, nil
 	})
 	if err == nil {
-		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again.", node, path, configFile)
+		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
 	}
 	return err
 }

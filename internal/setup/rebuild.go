@@ -115,6 +115,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if err != nil {
 		return err
 	}
+	r.listLost(ctx, r.answered(nodes), places, from)
 	if l.Log == nil {
 		if err := l.begin(ctx, cfg, key); err != nil {
 			return err

@@ -244,7 +244,7 @@ func TestNodeMoves(t *testing.T) {
 		t.Fatal(err)
 	}
 	do(t, Options{Dir: l.Dir, Offline: true})
-	f := Identity(l.Node("n2"))
+	f := Identity(l.Node(r.t.Nodes[1].ID))
 	if pair, err := tls.LoadX509KeyPair(f.Cert, f.Key); err != nil || pair.Leaf.VerifyHostname("new.example.com") != nil {
 		t.Errorf("the certificate lacks the new name, or %v", err)
 	}

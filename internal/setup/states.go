@@ -2,14 +2,17 @@ package setup
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
@@ -33,7 +36,7 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 				r.say("%s  has not read the closed log to its end, or tells something else of it: what it has does not count", n.ID)
 			}
 		}
-		places, from, err = r.newestStates(end, 0, newest)
+		places, from, err = r.newestStates(end, have, 0, newest)
 		return places, from, false, err
 	}
 	if there := r.following(nodes); len(there) > 0 {
@@ -54,7 +57,7 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 			silent++
 		}
 	}
-	places, from, err = r.newestStates(own, silent, newest)
+	places, from, err = r.newestStates(own, own, silent, newest)
 	return places, from, false, err
 }
 
@@ -80,18 +83,13 @@ func (r *run) ended(nodes []*reported) []*reported {
 }
 
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
-// silent is how many others may have a newer one.
-func (r *run) newestStates(nodes []*reported, silent int, newest bool) (places []meta.Place, from [][]*reported, err error) {
+// Only the states of nodes count; all also has the others that have answered. silent is how many more may have a newer one.
+func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (places []meta.Place, from [][]*reported, err error) {
 	q := r.t.Quorum.Quorum()
 	var few, open []string
 	nothing := "nothing is lost"
 	for p := range r.t.Log.Partitions + 1 {
-		line, apart := inLine(nodes, p, q.K)
-		same := newestOf(line, p, 1)
-		name := fmt.Sprintf("partition %d", p)
-		if p == r.t.Log.Partitions {
-			name = "the settings"
-		}
+		same, name := newestOf(inLine(nodes, p, q.K), p, 1), replica.Name(r.partition(p))
 		if len(same) < q.K {
 			few = append(few, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(same), name))
 			if p == r.t.Log.Partitions { // with settings of its own, a node could make itself an administrator
@@ -109,9 +107,12 @@ func (r *run) newestStates(nodes []*reported, silent int, newest bool) (places [
 				same = most
 			}
 		}
-		if apart = slices.DeleteFunc(apart, func(n *reported) bool { return slices.Contains(same, n) }); len(apart) > 0 {
+		if others := aside(all, p, same[0].Places[p]); len(others) > 0 {
 			nothing = "nothing else is lost"
-			few = append(few, fmt.Sprintf("%s has changes in %s that the log has lost and the others do not know: they will be lost", ids(apart), name))
+			r.say("may be lost: changes in %s that %s has applied, and that the log has lost", name, ids(others))
+		}
+		if others := aside(nodes, p, same[0].Places[p]); len(others) > 0 {
+			few = append(few, fmt.Sprintf("%s has changes in %s that the log has lost and the others do not know: they will be lost", ids(others), name))
 		}
 		for _, n := range same {
 			for _, path := range n.Undecided {
@@ -133,7 +134,7 @@ func (r *run) newestStates(nodes []*reported, silent int, newest bool) (places [
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(few, "\n  "), todo))
 	}
 	_, now, err := newestChain(nodes, r.t.Cluster.ID)
-	whole := err == nil && now.Closed // then these nodes have all that ever took effect
+	whole := err == nil && now.Closed && !slices.ContainsFunc(all, func(n *reported) bool { return len(n.Damaged) > 0 }) // then these nodes have all that ever took effect
 	for _, path := range open {
 		if whole {
 			r.say("took no effect: a change of %s that was under way when the log was closed", path)
@@ -151,20 +152,64 @@ func (r *run) newestStates(nodes []*reported, silent int, newest bool) (places [
 
 // inLine returns the nodes whose states of a partition follow from one another. Where the log has lost
 // records, some nodes have those, and others what was written in their place: a later place says nothing
-// then. What k nodes have of the lost ones counts, else what is in the log; apart are those who have more.
-func inLine(nodes []*reported, p, k int) (line, apart []*reported) {
+// then. What k nodes have of the lost ones counts, else what is in the log.
+func inLine(nodes []*reported, p, k int) (line []*reported) {
+	var damaged []*reported
 	for _, n := range nodes {
 		if slices.Contains(n.Damaged, p) {
-			apart = append(apart, n)
+			damaged = append(damaged, n)
 		} else {
 			line = append(line, n)
 		}
 	}
-	if len(apart) >= k || len(line) == 0 {
-		return apart, nil
+	if len(damaged) >= k || len(line) == 0 {
+		return damaged
 	}
-	last := newestOf(line, p, 1)[0].Places[p].Next
-	return line, slices.DeleteFunc(apart, func(n *reported) bool { return n.Places[p].Next <= last })
+	return line
+}
+
+// aside returns the nodes that have applied lost records of a partition which the state that is taken may lack.
+// If that state has the lost records, too, a node at an earlier place is merely behind.
+func aside(nodes []*reported, p int, taken meta.Place) []*reported {
+	damaged := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) || p >= len(n.Places) })
+	has := slices.ContainsFunc(damaged, func(n *reported) bool { return n.Places[p] == taken })
+	return slices.DeleteFunc(damaged, func(n *reported) bool { return n.Places[p] == taken || has && n.Places[p].Next < taken.Next })
+}
+
+// partition is the one at an index of rescue.Report.Places.
+func (r *run) partition(i int) dsv.Partition {
+	if i == r.t.Log.Partitions {
+		return commitlog.Control
+	}
+	return dsv.Partition(i)
+}
+
+// listTime bounds the work of listLost: writes wait meanwhile.
+const listTime = time.Minute
+
+// listLost names the secrets that the nodes of aside know otherwise than the states that are taken.
+func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Place, from [][]*reported) {
+	ctx, cancel := context.WithTimeout(ctx, listTime)
+	defer cancel()
+	for p := range r.t.Log.Partitions {
+		others := aside(nodes, p, places[p])
+		if len(others) == 0 {
+			continue
+		}
+		var diff meta.Diff
+		err := from[p][0].State(ctx, dsv.Partition(p), diff.Base)
+		for _, n := range others {
+			if err == nil {
+				err = n.State(ctx, dsv.Partition(p), diff.Other)
+			}
+		}
+		for _, path := range diff.Paths() {
+			r.say("may be lost: a change of %s", path)
+		}
+		if err != nil {
+			r.say("the list for partition %d is not complete: %v", p, err)
+		}
+	}
 }
 
 // newestOf returns who has the newest state of a partition that so many nodes have, or the newest of

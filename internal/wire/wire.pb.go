@@ -780,18 +780,19 @@ type Info struct {
 	Shards          int64                  `protobuf:"varint,1,opt,name=shards,proto3" json:"shards,omitempty"`
 	Holes           int64                  `protobuf:"varint,2,opt,name=holes,proto3" json:"holes,omitempty"`
 	Staged          int64                  `protobuf:"varint,3,opt,name=staged,proto3" json:"staged,omitempty"`
-	Position        int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                             // records applied, over all partitions
-	Settings        uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                             // revision of the settings that the node knows
-	KeyAtRisk       bool                   `protobuf:"varint,6,opt,name=key_at_risk,json=keyAtRisk,proto3" json:"key_at_risk,omitempty"`        // see dsv.KeyAtRisk
-	DiskFree        int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`             // bytes
-	DiskFloor       int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`          // with less free the node takes no new shards
-	StaleKeepers    bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"` // see dsv.MemberStatus
-	Whole           bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                  // see dsv.MemberStatus
-	Owners          []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                 // of each partition
-	Positions       []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`
+	Position        int64                  `protobuf:"varint,4,opt,name=position,proto3" json:"position,omitempty"`                                       // records applied, over all partitions
+	Settings        uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"`                                       // revision of the settings that the node knows
+	KeyAtRisk       bool                   `protobuf:"varint,6,opt,name=key_at_risk,json=keyAtRisk,proto3" json:"key_at_risk,omitempty"`                  // see dsv.KeyAtRisk
+	DiskFree        int64                  `protobuf:"varint,7,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                       // bytes
+	DiskFloor       int64                  `protobuf:"varint,8,opt,name=disk_floor,json=diskFloor,proto3" json:"disk_floor,omitempty"`                    // with less free the node takes no new shards
+	StaleKeepers    bool                   `protobuf:"varint,9,opt,name=stale_keepers,json=staleKeepers,proto3" json:"stale_keepers,omitempty"`           // see dsv.MemberStatus
+	Whole           bool                   `protobuf:"varint,10,opt,name=whole,proto3" json:"whole,omitempty"`                                            // see dsv.MemberStatus
+	Owners          []*Owners              `protobuf:"bytes,11,rep,name=owners,proto3" json:"owners,omitempty"`                                           // of each partition
+	Positions       []*Position            `protobuf:"bytes,12,rep,name=positions,proto3" json:"positions,omitempty"`                                     // of each partition, then of the control topic
 	Changes         []*Change              `protobuf:"bytes,13,rep,name=changes,proto3" json:"changes,omitempty"`                                         // the newest
 	Level           uint32                 `protobuf:"varint,14,opt,name=level,proto3" json:"level,omitempty"`                                            // of records that the node understands, see package meta
 	SettingsStopped bool                   `protobuf:"varint,15,opt,name=settings_stopped,json=settingsStopped,proto3" json:"settings_stopped,omitempty"` // the node reads no more of them: that part of the log is damaged
+	Stalled         bool                   `protobuf:"varint,16,opt,name=stalled,proto3" json:"stalled,omitempty"`                                        // see dsv.MemberStatus
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -931,6 +932,13 @@ func (x *Info) GetSettingsStopped() bool {
 	return false
 }
 
+func (x *Info) GetStalled() bool {
+	if x != nil {
+		return x.Stalled
+	}
+	return false
+}
+
 // Position is how far a node has applied a partition, and the digest of its
 // state at an earlier offset.
 type Position struct {
@@ -938,8 +946,9 @@ type Position struct {
 	Partition     uint32                 `protobuf:"varint,1,opt,name=partition,proto3" json:"partition,omitempty"`
 	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
 	DigestOffset  int64                  `protobuf:"varint,3,opt,name=digest_offset,json=digestOffset,proto3" json:"digest_offset,omitempty"`
-	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"` // SHA-256
-	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`    // the log has lost records that the node has applied
+	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                           // SHA-256
+	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                              // the log has lost records that the node has applied
+	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"` // the digest at offset
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1007,6 +1016,13 @@ func (x *Position) GetLost() bool {
 		return x.Lost
 	}
 	return false
+}
+
+func (x *Position) GetHeadDigest() []byte {
+	if x != nil {
+		return x.HeadDigest
+	}
+	return nil
 }
 
 // Change is the newest decided change of a secret.
@@ -1666,7 +1682,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xed\x03\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x87\x04\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1684,13 +1700,16 @@ const file_wire_proto_rawDesc = "" +
 	"\tpositions\x18\f \x03(\v2\x15.dsv.wire.v1.PositionR\tpositions\x12-\n" +
 	"\achanges\x18\r \x03(\v2\x13.dsv.wire.v1.ChangeR\achanges\x12\x14\n" +
 	"\x05level\x18\x0e \x01(\rR\x05level\x12)\n" +
-	"\x10settings_stopped\x18\x0f \x01(\bR\x0fsettingsStopped\"\x91\x01\n" +
+	"\x10settings_stopped\x18\x0f \x01(\bR\x0fsettingsStopped\x12\x18\n" +
+	"\astalled\x18\x10 \x01(\bR\astalled\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
 	"\rdigest_offset\x18\x03 \x01(\x03R\fdigestOffset\x12\x16\n" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x12\n" +
-	"\x04lost\x18\x05 \x01(\bR\x04lost\"\xc2\x01\n" +
+	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1f\n" +
+	"\vhead_digest\x18\x06 \x01(\fR\n" +
+	"headDigest\"\xc2\x01\n" +
 	"\x06Change\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +

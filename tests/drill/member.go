@@ -17,19 +17,10 @@ func (d *drill) member() {
 	d.Step("n8 comes", d.change("", "n8", "add"))
 	d.Step("n1 is removed", d.change("n1", "", "remove"))
 	d.Step("n3 is removed", d.change("n3", "", "remove"))
-	d.Step("n4 is stolen, and n9 takes its place", func(ctx context.Context) error {
-		if err := d.c.Node(d.c.IndexOf("n4")).Kill(); err != nil {
-			return err
-		}
-		return d.change("n4", "n9", "replace", "--stolen")(ctx)
-	})
+	d.Step("n4 is stolen and goes on answering, and n9 takes its place", d.change("n4", "n9", "replace", "--stolen"))
 	d.Step("all nodes are healthy", d.healthy)
 	d.Step("two nodes are off, and every secret is read", func(ctx context.Context) error {
-		if err := errors.Join(d.c.Node(3).Stop(), d.c.Node(4).Stop()); err != nil {
-			return err
-		}
-		_, err := d.compare(ctx, d.nodes[:3])
-		return errors.Join(err, d.c.Node(3).Start(), d.c.Node(4).Start(), d.c.WaitAll(ctx))
+		return errors.Join(d.readThree(ctx), d.c.WaitAll(ctx))
 	})
 }
 

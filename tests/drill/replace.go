@@ -30,12 +30,20 @@ func (d *drill) replace() {
 			return err
 		})
 	}
-	d.Step("n1 was stolen with its folder: it gets a new key, and starts with that", func(ctx context.Context) error {
+	d.Step("somebody has seen n1's folder: it gets a new key, stops, and starts with that", func(ctx context.Context) error {
+		if err := d.mayStop(ctx, 0); err != nil {
+			return err
+		}
 		out, err := d.c.Ctl(ctx, "nodes", "new-key", "n1", "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("dsvctl nodes new-key: %w: %s", err, out)
 		}
-		return d.emptyDisk(ctx, 0)
+		select {
+		case <-d.c.Node(0).Exited():
+		case <-ctx.Done():
+			return errors.New("n1 goes on with its old key")
+		}
+		return errors.Join(d.c.Node(0).Start(), d.c.WaitReady(ctx, 0))
 	})
 	d.Step("n4 may stop", func(ctx context.Context) error { return d.mayStop(ctx, 3) })
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)

@@ -3,6 +3,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -89,6 +90,18 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 			}
 		}
 	}
+	a := w.asker(t)
+	repairs := func() (counts []string) {
+		for _, i := range []int{0, 1, 3, 4} {
+			_, rest, ok := strings.Cut(a.do(t, i, "GET", "/metrics", "").body, "\ndsv_shard_repairs ")
+			if !ok {
+				t.Fatalf("%s does not count its repairs", nodeNo(i))
+			}
+			counts = append(counts, strings.Fields(rest)[0])
+		}
+		return counts
+	}
+	earlier := repairs()
 	rate := w.reads(t, 0, 1, 2, 3, 4)
 	t.Logf("healthy: %d reads, %.0f/s", *readsFlag, rate)
 	if d := cmp.Diff(before, w.allShards(t, 0)); d != "" {
@@ -100,12 +113,8 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 	}
 	rate = w.reads(t, 0, 1, 3, 4)
 	t.Logf("one node down: %d reads, %.0f/s", *readsFlag, rate)
-	for p, s := range w.allShards(t, 0) {
-		for i, v := range s.Versions {
-			if v.ShareSet != before[p].Versions[i].ShareSet {
-				t.Errorf("reads with a node down repaired %s, version %d", p, v.Version)
-			}
-		}
+	if d := cmp.Diff(earlier, repairs()); d != "" {
+		t.Errorf("reads caused repairs:\n%s", d)
 	}
 	w.mend(t)
 	if d := cmp.Diff(before, w.allShards(t, 0)); d != "" {

@@ -1845,14 +1845,15 @@ func (x *StoresRow) GetStores() []*StoreEntry {
 }
 
 type StoreEntry struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
-	Number        uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
-	StoreId       []byte                 `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // empty if the node was removed
-	MaskKey       []byte                 `protobuf:"bytes,4,opt,name=mask_key,json=maskKey,proto3" json:"mask_key,omitempty"`
-	Since         int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"` // place of the JOIN that brought its directory into force, 0 for the member's first; or of the CONFIG that removed it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Node            string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Number          uint64                 `protobuf:"varint,2,opt,name=number,proto3" json:"number,omitempty"`
+	StoreId         []byte                 `protobuf:"bytes,3,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"` // empty if the node was removed, or has a new key
+	MaskKey         []byte                 `protobuf:"bytes,4,opt,name=mask_key,json=maskKey,proto3" json:"mask_key,omitempty"`
+	Since           int64                  `protobuf:"varint,5,opt,name=since,proto3" json:"since,omitempty"`                                           // place of the JOIN that brought its directory into force, 0 for the member's first; or of the CONFIG that ended it
+	MemberSignature []byte                 `protobuf:"bytes,6,opt,name=member_signature,json=memberSignature,proto3" json:"member_signature,omitempty"` // of its JOIN: a node that gives its state for a new log cannot put other keys here
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *StoreEntry) Reset() {
@@ -1918,6 +1919,13 @@ func (x *StoreEntry) GetSince() int64 {
 		return x.Since
 	}
 	return 0
+}
+
+func (x *StoreEntry) GetMemberSignature() []byte {
+	if x != nil {
+		return x.MemberSignature
+	}
+	return nil
 }
 
 // The checkpoints of the partition. There is no row before the first MARK.
@@ -2496,10 +2504,9 @@ type VersionRow struct {
 	Digests         [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`
 	Destroyed       bool                   `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // by name
 	CommittedOffset int64                  `protobuf:"varint,8,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
-	ShareSetEUs     int64                  `protobuf:"varint,9,opt,name=share_set_e_us,json=shareSetEUs,proto3" json:"share_set_e_us,omitempty"`      // E at the COMMIT of the current share set
-	Holders         []uint32               `protobuf:"varint,10,rep,packed,name=holders,proto3" json:"holders,omitempty"`                             // ranks that had acknowledged at that COMMIT
-	CommittedAtUs   int64                  `protobuf:"varint,11,opt,name=committed_at_us,json=committedAtUs,proto3" json:"committed_at_us,omitempty"` // T at the version's own COMMIT
-	Earlier         uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                                    // intervals before the newest, each in a row of its own
+	ShareSetEUs     int64                  `protobuf:"varint,9,opt,name=share_set_e_us,json=shareSetEUs,proto3" json:"share_set_e_us,omitempty"` // E at the COMMIT of the current share set
+	Holders         []uint32               `protobuf:"varint,10,rep,packed,name=holders,proto3" json:"holders,omitempty"`                        // ranks that had acknowledged at that COMMIT
+	Earlier         uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                               // intervals before the newest, each in a row of its own
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -2602,13 +2609,6 @@ func (x *VersionRow) GetHolders() []uint32 {
 		return x.Holders
 	}
 	return nil
-}
-
-func (x *VersionRow) GetCommittedAtUs() int64 {
-	if x != nil {
-		return x.CommittedAtUs
-	}
-	return 0
 }
 
 func (x *VersionRow) GetEarlier() uint32 {
@@ -2774,14 +2774,15 @@ const file_meta_proto_rawDesc = "" +
 	"\bdocument\x18\x02 \x01(\fR\bdocument\x12\x16\n" +
 	"\x06stolen\x18\x03 \x03(\x03R\x06stolen\"<\n" +
 	"\tStoresRow\x12/\n" +
-	"\x06stores\x18\x01 \x03(\v2\x17.dsv.meta.v1.StoreEntryR\x06stores\"\x84\x01\n" +
+	"\x06stores\x18\x01 \x03(\v2\x17.dsv.meta.v1.StoreEntryR\x06stores\"\xaf\x01\n" +
 	"\n" +
 	"StoreEntry\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x19\n" +
 	"\bstore_id\x18\x03 \x01(\fR\astoreId\x12\x19\n" +
 	"\bmask_key\x18\x04 \x01(\fR\amaskKey\x12\x14\n" +
-	"\x05since\x18\x05 \x01(\x03R\x05since\"\x84\x02\n" +
+	"\x05since\x18\x05 \x01(\x03R\x05since\x12)\n" +
+	"\x10member_signature\x18\x06 \x01(\fR\x0fmemberSignature\"\x84\x02\n" +
 	"\rCheckpointRow\x12\x12\n" +
 	"\x04mark\x18\x01 \x01(\x03R\x04mark\x12\x17\n" +
 	"\amark_us\x18\x02 \x01(\x03R\x06markUs\x12\x19\n" +
@@ -2831,7 +2832,7 @@ const file_meta_proto_rawDesc = "" +
 	"\vboundary_us\x18\x03 \x01(\x03R\n" +
 	"boundaryUs\x12%\n" +
 	"\x0echanged_offset\x18\x04 \x01(\x03R\rchangedOffset\x12!\n" +
-	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xa1\x03\n" +
+	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xf9\x02\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -2845,8 +2846,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x10committed_offset\x18\b \x01(\x03R\x0fcommittedOffset\x12#\n" +
 	"\x0eshare_set_e_us\x18\t \x01(\x03R\vshareSetEUs\x12\x18\n" +
 	"\aholders\x18\n" +
-	" \x03(\rR\aholders\x12&\n" +
-	"\x0fcommitted_at_us\x18\v \x01(\x03R\rcommittedAtUs\x12\x18\n" +
+	" \x03(\rR\aholders\x12\x18\n" +
 	"\aearlier\x18\f \x01(\rR\aearlier*s\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +

@@ -1,0 +1,141 @@
+package rescue_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+	"google.golang.org/protobuf/proto"
+)
+
+// A node gives the state for a new log. With keys of its own in another's store it could take the masks off
+// the parts of shards, or sign in that one's name.
+func TestForeignKeysInAState(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		liar := c.Nodes[3].Keys()
+		for name, change := range map[string]func(*metapb.StoreEntry){
+			"nothing":  func(*metapb.StoreEntry) {},
+			"mask key": func(s *metapb.StoreEntry) { s.MaskKey = liar.Mask.PublicKey().Bytes() },
+			"store id": func(s *metapb.StoreEntry) { s.StoreId = liar.ID[:] },
+		} {
+			c.Nodes[0].View(func(tx store.Txn) (err error) {
+				row, stores := &metapb.Row{Key: append(meta.Prefix(0), 'j')}, new(metapb.StoresRow)
+				row.Value, _ = tx.Get(row.Key)
+				c.Must(proto.Unmarshal(row.Value, stores))
+				change(stores.Stores[0])
+				row.Value, _ = proto.Marshal(stores)
+				configs, err := replica.Configs(tx)
+				if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{row}}, configs, c.Config()); (err == nil) != (name == "nothing") {
+					t.Errorf("%s is changed: %v", name, err)
+				}
+				return err
+			})
+		}
+	})
+}
+
+// The operator gives a stolen node a new key. Its store counts no more, and the others go on.
+func TestNewKeyEndsTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		stolen, binding := c.Nodes[4].Rep, make([]byte, 32)
+		next, fresh := c.Config(), core.NewStore().ID
+		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
+		c.Enforce(next, commitlog.Control, 0)
+		time.Sleep(time.Second)
+		if _, err := c.Nodes[0].Rep.Admit("n5", binding, stolen.Prove(binding)); err == nil || stolen.Err() == nil {
+			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Err())
+		}
+		write(c, "K", "v", c.Nodes[:4]...)
+	})
+}
+
+// Two nodes take the state from a new log while a third is off. They keep their directories, so nobody
+// has to wait for the third.
+func TestRebuildWithOneOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Repair: true})
+		write(c, "K", "old", c.Nodes...)
+		for _, i := range []int{4, 1, 2} {
+			c.Nodes[i].Stop()
+		}
+		c.Tick(0)
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		begin(c, 0).fill(c, c.Nodes[0].Store)
+		for _, n := range c.Nodes[:4] {
+			follow(c, n)
+			n.Start()
+		}
+		c.Eventually(time.Minute, func() error {
+			if err := c.Nodes[0].Rep.Ready(); err != nil {
+				return err
+			}
+			_, err := c.Nodes[0].Put(core.Path("app", "K"), "new")
+			return err
+		})
+	})
+}
+
+// One small question must not make a helper fill its memory.
+func TestHelpHasALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		write(c, "K", strings.Repeat("x", dsv.MaxValue), c.Nodes...)
+		time.Sleep(time.Second)
+		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
+		for i, n := range c.Nodes[:3] {
+			q.Stores[i] = n.Rep.StoreID()
+		}
+		for range peer.MaxLost {
+			q.Lost = append(q.Lost, replica.Lost{Path: core.Path("app", "K"), Version: 1})
+		}
+		parts, err := c.Nodes[0].Rep.Help(ctx, "n5", q)
+		size := 0
+		for _, p := range parts {
+			size += len(p.Bytes)
+		}
+		if err != nil || size == 0 || size > 2*replica.HelpBytes {
+			t.Errorf("an answer of %d bytes, %v", size, err)
+		}
+	})
+}
+
+// An heir finds too few helpers while two disks are filled. It tries again soon, not a day later.
+func TestHeirTriesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 6, Strangers: 1})
+		write(c, "K", "v", c.Nodes[:5]...)
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes[3:5] {
+			n.Wipe()
+			n.Start()
+			n.Ready()
+		}
+		heir := c.Nodes[5]
+		next, _, err := c.Invite(heir).Appoint("n1", heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		heir.Start()
+		heir.Ready()
+		heir.Repair.Start()
+		time.Sleep(5 * time.Second)
+		c.Nodes[3].Repair.Start()
+		c.Nodes[4].Repair.Start()
+		time.Sleep(20 * time.Second)
+		if h, _, _ := heir.Rep.Holes(0, nil, 9); len(h) > 0 {
+			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Whole(), c.Nodes[4].Rep.Whole(), time.Until(h[0].Due))
+		}
+	})
+}
