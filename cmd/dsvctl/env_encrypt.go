@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -16,7 +17,7 @@ import (
 func envEncrypt(a *app) *cobra.Command {
 	var t targets
 	var s sources
-	var names []string
+	var names, except []string
 	var all bool
 	cmd := &cobra.Command{
 		Use: "encrypt FILE|-", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(1, 1),
@@ -31,13 +32,14 @@ stays and has text of its own, beside secret() and variables like ${NAME}, is na
 warning, and so are comments: check that none of it is secret.`,
 		Example: "  dsvctl env encrypt -n team-a/app .env --all --in-place",
 		RunE: func(cmd *cobra.Command, list []string) error {
-			if cmd.Flags().Changed("names") {
-				var err error
-				if names, err = trimNames("--names", names); err != nil {
-					return err
-				}
+			names, err := trimNames("--names", names)
+			if err != nil {
+				return err
 			}
-			e, values, err := a.marked(cmd.Context(), list[0], &s, all, names)
+			if except, err = trimNames("--except", except); err != nil {
+				return err
+			}
+			e, values, err := a.marked(cmd.Context(), list[0], &s, all, names, except)
 			if err != nil {
 				return err
 			}
@@ -53,12 +55,13 @@ warning, and so are comments: check that none of it is secret.`,
 	a.exactFlag(cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&names, "names", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
+	cmd.Flags().StringSliceVar(&except, "except", nil, "with --all or --names: the values of these names or patterns are no secrets, and stay readable")
 	cmd.MarkFlagsMutuallyExclusive("all", "names")
 	return cmd
 }
 
 // marked reads the file and, where asked, takes its plain values as enc().
-func (a *app) marked(ctx context.Context, name string, s *sources, all bool, names []string) (*envFile, map[string]dsv.Secret, error) {
+func (a *app) marked(ctx context.Context, name string, s *sources, all bool, names, except []string) (*envFile, map[string]dsv.Secret, error) {
 	values, err := s.read(ctx, a)
 	if err != nil {
 		return nil, nil, err
@@ -67,16 +70,17 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 	if err != nil || !all && len(names) == 0 {
 		return e, values, err
 	}
+	found, faults := e.named("--names", names)
+	except, more := e.named("--except", except)
+	if faults = append(faults, more...); len(faults) > 0 {
+		return nil, nil, faulty(name, faults)
+	}
+	found = slices.DeleteFunc(found, func(n string) bool { return slices.Contains(except, n) })
 	var pick func(string) bool
-	var found []string
-	var faults []dsv.Fault
 	if !all {
-		if found, faults = e.named(names); len(faults) > 0 {
-			return nil, nil, faulty(name, faults)
-		}
 		pick = func(n string) bool { return slices.Contains(found, n) }
 	}
-	m, faults := e.file.Mark(pick, s.literal)
+	m, faults := e.file.Mark(pick, s.literal, except...)
 	if len(faults) == 0 {
 		faults = e.notStored(names, found, m.Left)
 	}
@@ -113,7 +117,7 @@ func trimNames(flag string, names []string) ([]string, error) {
 
 // named lists the names in e that have a value and that names ask for, which may be
 // patterns. One that finds none is a fault.
-func (e *envFile) named(names []string) (found []string, faults []dsv.Fault) {
+func (e *envFile) named(flag string, names []string) (found []string, faults []dsv.Fault) {
 	for _, n := range names {
 		before := len(found)
 		for _, x := range e.file.Assignments() {
@@ -126,13 +130,13 @@ func (e *envFile) named(names []string) (found []string, faults []dsv.Fault) {
 			}
 		}
 		if len(found) == before {
-			faults = append(faults, dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.name + ": check how the name is written" + withoutIt})
+			faults = append(faults, dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + e.name + ": check how the name is written" + withoutIt + flag})
 		}
 	}
 	return found, faults
 }
 
-const withoutIt = "; to go on without it, leave it out of --names"
+const withoutIt = "; to go on without it, leave it out of "
 
 // notStored has a fault for each of the names found of which something would stay in
 // the file as it is. left are the plain values that cannot be stored: of a pattern
@@ -142,13 +146,13 @@ func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault
 	var faults []dsv.Fault
 	for _, f := range left {
 		if slices.Contains(names, f.Name) {
-			f.Detail += withoutIt
+			f.Detail += withoutIt + "--names"
 			faults = append(faults, f)
 		}
 	}
 	for _, x := range e.file.Assignments() {
 		if slices.Contains(found, x.Name) && !x.Alone && !x.Plain && !x.Own {
-			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt})
+			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "has a reference in its value: only a plain value can be stored" + withoutIt + "--names"})
 		}
 	}
 	return faults
@@ -172,7 +176,9 @@ func (e *envFile) unfit(template []byte, stored []dotenv.Store) []dsv.Fault {
 	for i, f := range faults {
 		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
 		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
-		faults[i].Detail += "; if only a part of that is secret, write it on a line of its own, NAME=value, and in its place urlencode(NAME), or secret(NAME) outside of URLs; if nothing is, name only the others with --names"
+		if f.Code == dsv.CodeInvalid {
+			faults[i].Detail += ". dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name + " asks for that value. If the part is no secret, give its name to --except"
+		}
 	}
 	return faults
 }

@@ -49,7 +49,7 @@ hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 			if err := out.check(list[0], t.templateOut); err != nil {
 				return err
 			}
-			e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil)
+			e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
 			if err != nil {
 				return err
 			}

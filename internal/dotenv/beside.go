@@ -56,12 +56,12 @@ func (f *File) base(text []byte) string {
 func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) {
 	type use struct {
 		item  int
-		whole bool // the variable is all of the value
-		first int  // where the text begins that goes on with the variable's value; 0 if more stands before it
+		value []byte
+		at    span // of the variable in value
 	}
-	uses := map[string][]use{} // by variable
-	odd := map[string]Ref{}    // by name: a secret in its value that fits beside no text
-	misfits := map[int]Ref{}   // by item
+	uses := map[string][]use{}  // by variable
+	odd := map[string]Ref{}     // by name: a secret in its value that fits beside no text
+	misfits := map[int]string{} // by item
 	var next []string
 	spread := func(name string, r Ref) {
 		if _, known := odd[name]; !known {
@@ -79,17 +79,14 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 			v, _ := lookup(r)
 			plain := fitsText.Match(v.Reveal())
 			if fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n]); !fits && len(it.parts) > 1 {
-				misfits[i] = r
+				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {
 				spread(it.name, r)
 			}
 		}
 		for _, m := range expanded.FindAllSubmatchIndex(read.value, -1) {
-			u := use{item: i, whole: m[1]-m[0] == len(read.value)}
-			if m[0] == 0 {
-				u.first = m[1]
-			}
+			u := use{i, read.value, span{m[0], m[1]}}
 			for n := 2; n < len(m); n += 2 {
 				if m[n] >= 0 {
 					name := string(read.value[m[n]:m[n+1]])
@@ -101,16 +98,16 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 	for len(next) > 0 {
 		r := odd[next[0]]
 		for _, u := range uses[next[0]] {
-			if _, known := misfits[u.item]; !u.whole && !known && !(u.first > 0 && f.goesOn(next[0], u.item, u.first, lookup)) {
-				misfits[u.item] = r
+			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.goesOn(next[0], u.item, u.at.to, lookup)) {
+				v, _ := lookup(r)
+				misfits[u.item] = r.misfit(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
 			}
 			spread(f.items[u.item].name, r)
 		}
 		next = next[1:]
 	}
-	for i, r := range misfits {
-		v, _ := lookup(r)
-		faults = append(faults, invalid(f.items[i].line, f.items[i].name, r.misfit(f.items[i].name, v.Reveal())))
+	for i, why := range misfits {
+		faults = append(faults, invalid(f.items[i].line, f.items[i].name, why))
 	}
 	return byLine(faults)
 }
@@ -137,7 +134,8 @@ func (f *File) goesOn(name string, item, from int, lookup func(Ref) (dsv.Secret,
 // encoded is in a value that somebody has made ready for a URL.
 var encoded = regexp.MustCompile(`%[0-9A-Fa-f]{2}`)
 
-func (r Ref) misfit(name string, value []byte) string {
+// misfit says what to do. It names urlencode() only where that would be taken.
+func (r Ref) misfit(name string, value []byte, encodable bool) string {
 	text := "has other text beside " + r.String()
 	again := r
 	again.Encoded = true
@@ -147,10 +145,12 @@ func (r Ref) misfit(name string, value []byte) string {
 		text += ", which stands only for a whole user, password or parameter of a URL, or between two / of an http path, and never holds a part like ..: "
 	case bytes.Contains(value, []byte("://")):
 		text += fits + "it is a URL, so write that into the file, with a secret for its password alone; or "
+	case !encodable:
+		text += fits
 	case encoded.Match(value):
-		text += fits + "for a user, password or parameter of a URL write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like in it; else "
+		text += fits + "in its place write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like in it; else "
 	default:
-		text += fits + "for a user, password or parameter of a URL write " + again.String() + "; else "
+		text += fits + "in its place write " + again.String() + "; else "
 	}
 	return text + "store the whole value as one secret, and write " + name + "=secret(" + name + ")"
 }

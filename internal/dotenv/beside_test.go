@@ -41,8 +41,15 @@ func TestSecretsBesideText(t *testing.T) {
 			t.Errorf("%s with a URL: %q", text, told)
 		}
 		for _, value := range []string{"", ".", "..", ".a", "-a", "~", "é", "a b", "a\n", "x@evil.example/", "a:b", "a%4", "a/b", `a"b`, "a'", "a;b", "a&b", "a=", "a,b", "$a", "a+b", "a*", `a\`} {
-			if told := faultsWith(t, text, value); !strings.Contains(told, "U has other text beside secret(S)") || !strings.HasSuffix(told, "write urlencode(S); else store the whole value as one secret, and write U=secret(U)\n") {
+			if told := faultsWith(t, text, value); !strings.Contains(told, "U has other text beside secret(S)") || !strings.HasSuffix(told, "store the whole value as one secret, and write U=secret(U)\n") {
 				t.Errorf("%s with %q: %q", text, value, told)
+			}
+			followed := strings.NewReplacer("T=secret(S)", "T=secret(S)", "secret(S)", "urlencode(S)", "${T}", "urlencode(S)", "$T", "urlencode(S)").Replace(text)
+			if strings.Contains(text, "${NO:-") || strings.Contains(text, "a${T}") { // no reference may stand there
+				followed = text
+			}
+			if advised, works := strings.Contains(faultsWith(t, text, value), "write urlencode(S); else"), faultsWith(t, followed, value) == ""; advised != works {
+				t.Errorf("%s with %q: urlencode() is advised: %v, and works: %v", text, value, advised, works)
 			}
 		}
 	}

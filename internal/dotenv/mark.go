@@ -21,31 +21,25 @@ type Marked struct {
 // (nil takes all), and hands out the values: what `dsvctl env encrypt` does with a
 // file that holds plain values. Parse Marked.Text and go on with Template.
 //
-// Lines with a reference and names alone are left as they are without a word; with
+// Lines with a reference, names alone and those of except are left without a word; with
 // one: empty values, names that no key can have, and, if pick is nil, values that are
-// made of other variables of the file, like "${APP_NAME}/x", and values like URLs that
-// others are made of. The caller shows Left.
+// made of other variables of the file, like "${APP_NAME}/x". The caller shows Left.
 //
 // Faults are a name that is assigned twice with different values, and a value that
 // readers take in two ways, unless literal says that it is meant as it is written.
-func (f *File) Mark(pick func(name string) bool, literal bool) (Marked, []dsv.Fault) {
+func (f *File) Mark(pick func(name string) bool, literal bool, except ...string) (Marked, []dsv.Fault) {
 	m := Marked{Values: make(map[string]dsv.Secret)}
 	var edits []edit
 	var faults []dsv.Fault
-	parts := f.parts()
 	for i := range f.items {
 		it := &f.items[i]
-		if !it.plain() || pick != nil && !pick(it.name) {
+		if !it.plain() || pick != nil && !pick(it.name) || slices.Contains(except, it.name) {
 			continue
 		}
 		read := it.read(f.text)
 		why := unmarkable(it, read)
-		switch password, part := parts[it.name]; {
-		case why != "" || pick != nil:
-		case len(f.variables(it)) > 0: // to store it would cut it off from them
+		if why == "" && pick == nil && len(f.variables(it)) > 0 { // to store it would cut it off from them
 			why = "is made of other variables"
-		case part && !password && harmless.Match(read.value) && !random.Match(read.value):
-			why = "is a part of other values, where a secret has only letters, digits and . _ -"
 		}
 		if why != "" {
 			m.Left = append(m.Left, invalid(it.line, it.name, why))
@@ -86,34 +80,6 @@ func unmarkable(it *item, read reading) string {
 	return ""
 }
 
-// random is what only a token has in it, like the last part of a webhook's address.
-var random = regexp.MustCompile(`\w{16}`)
-
-// harmless is what other values are made of: a URL, hosts, a path, an address of
-// mail, options or some words. It fits beside no text if it is a secret.
-var harmless = regexp.MustCompile(`^(\w[\w+.-]*://[^\s@?]*|[\w.*-]+(:\d+)?(,[\w.*-]+(:\d+)?)+|[\w.-]+:\d+(/[\w./-]*)?|[\w.~-]*/[\w./-]*|\.[\w.-]+|[\w.+-]+@[\w-]+(\.[\w-]+)+|\??\w+=[\w.-]+(&\w+=[\w.-]+)*|[\w'.-]+( [\w'&.-]+)+)$`)
-
-// parts lists the names that other values have beside more text; true for one before an @, where
-// a URL has its password.
-func (f *File) parts() map[string]bool {
-	out := map[string]bool{}
-	for i := range f.items {
-		it := &f.items[i]
-		if it.alone || it.literal {
-			continue
-		}
-		read, _ := it.fill(f.text, func(int) []byte { return nil })
-		for _, m := range expanded.FindAllSubmatchIndex(read.value, -1) {
-			for n := 2; n < len(m) && m[1]-m[0] < len(read.value); n += 2 {
-				name := string(read.value[max(m[n], 0):max(m[n+1], 0)])
-				out[name] = out[name] || bytes.HasPrefix(read.value[m[1]:], []byte{'@'})
-			}
-		}
-		clear(read.value)
-	}
-	return out
-}
-
 // filledIn is a variable that nobody takes for a part of a password: ${NAME}, with what
 // stands for an empty one, $HOME and the like, or the name of one in the file.
 var filledIn = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?\}|(\w+))$`)
@@ -140,7 +106,7 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 		return `with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone"
 	case read.expands():
 		return "as it is written, or with something else in the place of a $ or back-tick",
-			"if it is meant as it is written, put it in single quotes or give --literal; if not, write variables like ${NAME}, and enc(NAME) in the place of a secret part, or name only the others with --names"
+			"if it is meant as it is written, put it in single quotes or give --literal; if not, write out the whole value, or keep the line readable with --except " + it.name
 	case it.quote == '\'' && f.namesOther(it, raw):
 		return "as it is written, or with ${NAME} filled in, for which double quotes stand",
 			"if it is meant as it is written, give --literal"

@@ -157,15 +157,16 @@ func TestMark(t *testing.T) {
 	}
 }
 
-// What other values are made of stays where it is, if as a secret it would not fit there.
-func TestMarkKeepsParts(t *testing.T) {
+// What other values are made of is stored, however harmless it looks, unless a person says otherwise.
+func TestMarkGuessesNothing(t *testing.T) {
 	in := "APP_URL=http://shop.example\nASSETS=\"${APP_URL}/assets\"\nNAME='My Shop'\nMAIL=\"$NAME\"\nPASSWORD_RESET=$APP_URL/reset\nUSERNAME=app\n" +
-		"DB_PASSWORD=a!b\nPIN=c!d\nDB=postgres://${USERNAME}:${DB_PASSWORD}@db/app\nCREDS=me:s3cret\nBOTH=me:12345\nY=http://${BOTH}@h/\nDBPASS=e!f\nDSN=host=db password=${DBPASS}\nX=https://$CREDS@h/\nREDIS=redis://:$PIN@${RHOST}/0\nRHOST=redis:6379\nHOOK=https://chat.example/1/Zm9vYmFyYmF6cXV4\nSAY=$HOOK/text\n"
-	m, faults := parse(t, []byte(in)).Mark(nil, false)
+		"DB_PASSWORD=a!b\nPIN=c!d\nDB=postgres://${USERNAME}:${DB_PASSWORD}@db/app\nCREDS=me:s3cret\nBOTH=me:12345\nY=http://${BOTH}@h/\nDBPASS=e!f\nDSN=host=db password=${DBPASS}\nX=https://$CREDS@h/\nREDIS=redis://:$PIN@${RHOST}/0\nRHOST=redis:6379\nHOOK=https://chat.example/1/Zm9vYmFyYmF6cXV4\nSAY=$HOOK/text\n" +
+		"X1=P@ssw0rd.1\nX2='correct horse battery'\nX3=wJalr/K7MDENG/bPxRfiCY\nZ=a=${X1},b=${X2},c=${X3}\n"
+	m, faults := parse(t, []byte(in)).Mark(nil, false, "APP_URL", "RHOST")
 	if faults != nil {
 		t.Fatal(faults)
 	}
-	if got := strings.Join(slices.Sorted(maps.Keys(m.Values)), " "); got != "BOTH CREDS DBPASS DB_PASSWORD HOOK NAME PIN USERNAME" {
+	if got := strings.Join(slices.Sorted(maps.Keys(m.Values)), " "); got != "BOTH CREDS DBPASS DB_PASSWORD HOOK NAME PIN USERNAME X1 X2 X3" {
 		t.Errorf("stored are %s", got)
 	}
 	if m, _ := parse(t, []byte(in)).Mark(func(n string) bool { return n == "APP_URL" }, false); len(m.Values) != 1 {
