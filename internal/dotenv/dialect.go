@@ -22,7 +22,7 @@ type dialect struct {
 	folds   bool                                     // CR LF in quotes is read as LF
 	raw     bool                                     // quotes hold everything but themselves, as it stands
 	bare    func(value []byte, export bool) bool     // may this stand without quotes
-	fills   string                                   // what begins an active part: "$`", "$", "${" or nothing
+	fills   string                                   // what begins an active part: any of these bytes, or "${" as a whole
 	alone   bool                                     // takes a name alone
 	exports bool                                     // takes export before a name
 	utf8    bool                                     // refuses other bytes
@@ -60,7 +60,7 @@ var (
 	sh = &dialect{
 		name: "sh", read: readSh,
 		forms:   []form{{}, {'\'', false}, {'"', false}},
-		escapes: shellEscapes, bare: safe, fills: "$`", exports: true,
+		escapes: shellEscapes, bare: safe, fills: "$`~{", exports: true,
 	}
 	systemd = &dialect{
 		name: "systemd", read: readSystemd,

@@ -116,6 +116,8 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 		return "with \\\\ or \\t for one character, or for two", "if it is one, give --literal, else put the value in single quotes"
 	case it.quote == '\'' && bytes.Contains(raw, []byte(`\\`)):
 		return "with two back-slashes, or with one", "if it is two, give --literal, else write one"
+	case it.quote == 0 && tilde.Match(raw):
+		return "with its ~, or with a home directory there, for which ${HOME} stands", "if it is a ~, put the value in single quotes or give --literal; if not, write ${HOME} or the directory"
 	case it.quote == 0 && f.forShell(it, raw):
 		return "whole, or as a shell takes it: up to a blank or ;, and without quotes and back-slashes",
 			"if it is meant whole, put it in single quotes or give --literal; if not, write what the shell takes, each assignment on a line of its own"
@@ -136,6 +138,9 @@ func (f *File) forShell(it *item, raw []byte) bool {
 	_, behind, _ := bytes.Cut(f.text[it.all.from:it.outer.to], []byte{'='})
 	return inShell.Match(behind) || escaped.Match(raw) && !inWindows.Match(raw) || it.export && bytes.ContainsAny(raw, " \t;")
 }
+
+// tilde is where a shell puts a home directory.
+var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
 
 // escape is one that not every reader knows in double quotes. Others do not know \" and \$
 // either, but nobody writes these for two characters.

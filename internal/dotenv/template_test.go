@@ -176,7 +176,7 @@ func TestMarkGuessesNothing(t *testing.T) {
 
 // ordinary lines have no quotes, and a shell stumbles over them: only other programs read them.
 var ordinary = []string{
-	"My Shop", " My Shop", "Don't panic", "Shop <me@shop.example>", "a, b; c", "*/5 * * * *", "~/data", "abcd efgh ijkl mnop", "-Xms512m -Dapp.name=x", "Hello (world) | more",
+	"My Shop", " My Shop", "Don't panic", "Shop <me@shop.example>", "a, b; c", "*/5 * * * *", "a~/b", "abcd efgh ijkl mnop", "-Xms512m -Dapp.name=x", "Hello (world) | more",
 	"postgres://app:pw@db/app?sslmode=require&pool=5", "root:pw@tcp(db:3306)/app?charset=utf8mb4&parseTime=True", "host=db user=app password=pw",
 	"jdbc:h2:mem:test;DB_CLOSE_DELAY=-1;MODE=MySQL", "Server=db;Database=app;User Id=sa;Password=pw", "Data Source=db;Initial Catalog=app",
 	`CORP\svc_app`, `C:\data\new`, `C:\My Files\`, `\\host\share`, `^\d+\.example$`, `{"a":true,"b":["c d"]}`, "['a','b']", "default-src 'self' 'unsafe-inline'", `%d{HH:mm} [%t] %msg%n`, "a=b,c:d@e/f?g*h%i+j!k[l]{m}",
@@ -188,7 +188,7 @@ func TestTwoWays(t *testing.T) {
 	hash := "$2b$12$ZR/0./NJZNO6Ahd3VEsQIj94eEC/F/IvllT8Fmt26TQMsSz7v3goj"
 	all := func(string) bool { return true }
 	for line, want := range map[string]string{ // the value, if it is literal
-		"pa$WORD_99": "pa$WORD_99", "pa$word": "pa$word", "pa$$word": "pa$$word", `"x${Y}"`: "x${Y}", "$(id)": "$(id)", "a`b`": "a`b`",
+		"~/x": "~/x", "a:~root": "a:~root", "pa$WORD_99": "pa$WORD_99", "pa$word": "pa$word", "pa$$word": "pa$$word", `"x${Y}"`: "x${Y}", "$(id)": "$(id)", "a`b`": "a`b`",
 		"`correct horse`": "`correct horse`", "abc#def": "abc#def", "#fff": "#fff", "http://h/#frag": "http://h/#frag", "x$PASS" + hash: "x$PASS" + hash,
 		`"ab\tcd"`: "ab\tcd", `"C:\\dir"`: `C:\dir`, `'\\host\dir'`: `\\host\dir`,
 		`pa\$word`: "pa$word", `'pa\$word'`: `pa\$word`, "'x${X}'\nX=1": "x${X}",
@@ -227,6 +227,22 @@ func TestTwoWays(t *testing.T) {
 			t.Errorf("%+v", faults)
 		}
 	}
+}
+
+// A shell alone fills in ~, and braces behind export. No program gets another value without a word.
+func TestWhatOnlyAShellFillsIn(t *testing.T) {
+	text := []byte("A=~/x\nB=a:~/b\nexport C={a,b}\nD='~/x'\n")
+	want := values(t, text)
+	if got := Unlike(text); len(got) != 3 || got[0].Detail != "sh" {
+		t.Errorf("smart tells %+v", got)
+	}
+	for _, name := range []string{"sh", "json"} {
+		d, _ := ParseDialect(name)
+		if got := parse(t, text).TwoWays(d); len(got) != 2 || !strings.Contains(got[0].Detail, "${HOME}") {
+			t.Errorf("%s tells %+v", name, got)
+		}
+	}
+	compare(t, "bash", want, readShell(t, "bash", render(t, parse(t, text), nil, "sh"), want))
 }
 
 // TestBrokenValue: a key or token that goes on behind its line without quotes is never
