@@ -11,6 +11,7 @@ import (
 var (
 	comment   = regexp.MustCompile(`#[^\r\n]*`)
 	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@-]+\)`)
+	disabled  = regexp.MustCompile(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
 	word      = regexp.MustCompile(`[\pL\pN]`)
 	inherited = regexp.MustCompile(`^([A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
 )
@@ -24,10 +25,11 @@ func (f *File) Plain() []string {
 	at, commented, last := 0, "", -1
 	comments := func(to int) {
 		for _, c := range comment.FindAllIndex(f.text[at:to], -1) {
-			if text := reference.ReplaceAll(f.text[at+c[0]:at+c[1]], nil); !word.Match(text) {
-				continue
-			}
+			text := reference.ReplaceAll(f.text[at+c[0]:at+c[1]], nil)
 			switch line := 1 + bytes.Count(f.text[:at+c[0]], []byte{'\n'}); {
+			case !word.Match(text):
+			case disabled.Match(text): // an old password must not get lost among the headings
+				tell("#"+string(disabled.FindSubmatch(text)[1]), line)
 			case last < 0:
 				commented, last = strconv.Itoa(line), line
 			case line == last+1:

@@ -266,6 +266,7 @@ func TestPlain(t *testing.T) {
 		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "", "hunter2": "a word", "http_proxy": "",
 		"URL=http://u:hunter2@h/secret(PW)": "URL", "DB=p://u:secret(PW)@h": "DB", "X='${A}'": "X", "X=$A$HOME": "", "X=\"${A}\"": "", "X=$ecret": "X",
 		"CMD=\"redis-cli -h ${A} -a hunter2\"": "CMD", "LOGIN=${A}:hunter2": "LOGIN", "X=${A}hunter2": "X", "X=${A:-hunter2}": "X", "X=${A:-}": "",
+		"# OLD_PW=hunter2": "#OLD_PW", "## export db.pw = 'x'": "#db.pw", "#PW=secret(PW)": "comments", "#MZXW6===": "comments", "# hunTer=2": "comments",
 		"PW=secret(PW) #rest": "comments", "PW=secret(PW) # was: hunter": "comments", "# mysql -u root -phunter shop": "comments", "##\n#": "", "#secret(PW)": "",
 	} {
 		if want != "" {
