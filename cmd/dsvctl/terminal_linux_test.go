@@ -69,6 +69,33 @@ func TestKeysAtAPrompt(t *testing.T) {
 	}
 }
 
+// The rest of a paste may come late, and must not reach the shell.
+func TestSlowPaste(t *testing.T) {
+	control, tty := openTerminal(t)
+	if _, err := term.MakeRaw(int(tty.Fd())); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := control.WriteString("one\rtwo"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := typed(tty, ""); err != nil {
+		t.Fatal(err)
+	}
+	if begin := time.Now(); !moreTyped(tty) || time.Since(begin) < 900*time.Millisecond {
+		t.Error("it does not wait for the rest")
+	}
+}
+
+// A terminal drops the end of a long line without a word.
+func TestLongLineFromATerminal(t *testing.T) {
+	control, tty := openTerminal(t)
+	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
+	a := &app{stdin: tty}
+	if v, err := a.value(t.Context(), "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
+		t.Errorf("%d bytes: %v", v.Len(), err)
+	}
+}
+
 // TestSavedWhileAPromptWaits: what an editor saved meanwhile is not replaced.
 func TestSavedWhileAPromptWaits(t *testing.T) {
 	v := apitest.New()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -98,6 +99,9 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 	if err == nil && b.Len() > most {
 		err = usage(fmt.Sprintf("%s is larger than %d MiB", from, most>>20))
 	}
+	if err == nil && terminal(in) && slices.ContainsFunc(bytes.Split(b.Reveal(), []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 }) {
+		err = usage(from + " is a terminal, which cuts off a line at 4 KiB: use a file or a pipe")
+	}
 	if err == nil {
 		err = a.notEmpty(b.Reveal(), from, expected)
 	}
@@ -172,25 +176,26 @@ func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, err
 }
 
 // moreTyped drops what follows an answer on a raw terminal until nothing has come
-// for 0.1 s. It reports whether there was text.
+// for 0.1 s, or for 1 s after text: a paste comes in pieces over a slow line. It reports
+// whether there was text.
 func moreTyped(tty *os.File) (more bool) {
 	state, err := unix.IoctlGetTermios(int(tty.Fd()), ttyGet)
 	if err != nil {
 		return false
 	}
 	state.Cc[unix.VMIN], state.Cc[unix.VTIME] = 0, 1 // in tenths of a second
-	if unix.IoctlSetTermios(int(tty.Fd()), ttySet, state) != nil {
-		return false
-	}
 	b := make([]byte, maxTyped)
 	defer clear(b)
-	for {
+	for unix.IoctlSetTermios(int(tty.Fd()), ttySet, state) == nil {
 		n, err := tty.Read(b)
 		if n == 0 || err != nil {
 			return more
 		}
-		more = more || len(bytes.Trim(b[:n], "\r\n\x04\x00")) > 0 // Ctrl-D is no text; typed before the prompt, it is a NUL
+		if len(bytes.Trim(b[:n], "\r\n\x04\x00")) > 0 { // Ctrl-D is no text; typed before the prompt, it is a NUL
+			more, state.Cc[unix.VTIME] = true, 10
+		}
 	}
+	return more
 }
 
 // maxTyped bounds an answer, as terminals bound a line.
