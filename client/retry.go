@@ -98,8 +98,8 @@ type failures struct {
 }
 
 func (f *failures) add(err *dsv.Error, again bool) {
-	if !again && err.Code != CodeUnreachable {
-		*f = failures{} // it settles the call, whatever was before
+	if !again && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
+		*f = failures{} // a node has settled the call, whatever was before
 	}
 	f.last = err
 	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // a sealed node knows of itself alone

@@ -81,6 +81,7 @@ func TestWhatIsToldWhenTimeIsOver(t *testing.T) {
 		{"write without effect", []http.HandlerFunc{sealed}, "write", dsv.KindUnavailable, dsv.CodeSealed, "HTTP 503"},
 		{"one node sealed", []http.HandlerFunc{problem(503, dsv.CodeLogUnavailable), sealed}, "write", dsv.KindUnavailable, dsv.CodeLogUnavailable, "HTTP 503"},
 		{"write settled later", []http.HandlerFunc{broken, problem(409, dsv.CodeExists)}, "write", dsv.KindConflict, dsv.CodeExists, "HTTP 409"},
+		{"a proxy settles nothing", []http.HandlerFunc{broken, proxy(404)}, "write", dsv.KindUnknownOutcome, client.CodeUnreachable, "HTTP 404"},
 		{"nothing but silence", []http.HandlerFunc{hang}, "read", dsv.KindUnavailable, client.CodeUnreachable, "no answer from"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
