@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -26,8 +27,7 @@ const (
 )
 
 func runCommand(a *app) *cobra.Command {
-	var file string
-	var only, allow []string
+	var files, only, allow []string
 	var how dsv.Consistency
 	cmd := &cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
@@ -44,6 +44,12 @@ cannot be run.`,
   dsvctl run -n team-a/app --only DB_PASSWORD -- sh -c 'echo "$DB_PASSWORD" | wc -c'`,
 		Args: args(1, 1<<20),
 		RunE: func(cmd *cobra.Command, list []string) error {
+			switch {
+			case slices.Contains(files, ""):
+				return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
+			case len(files) > 1: // other programs read them all
+				return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
+			}
 			program, err := exec.LookPath(list[0])
 			if err != nil {
 				return a.notRun(list[0], err)
@@ -58,7 +64,7 @@ cannot be run.`,
 					return err
 				}
 			}
-			e, err := a.runFile(cmd.Context(), c, file, only, how)
+			e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only, how)
 			if err != nil {
 				return err
 			}
@@ -77,7 +83,7 @@ cannot be run.`,
 	}
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the program is the program's
-	f.StringVar(&file, "env-file", "", "take the variables from this file, its secret()s filled in")
+	f.StringArrayVar(&files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.StringSliceVar(&only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
 	consistencyFlag(cmd, &how)
