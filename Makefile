@@ -60,11 +60,11 @@ growth: ## what one more record costs after 100,000 of each kind
 	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta -records 100000
 
 .PHONY: test-readers
-test-readers: ## rendered .env files with the programs they are for (node, python3; fish if it is there)
+test-readers: ## rendered .env files with the programs they are for (node, python3, fish)
 	@set -e; dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; \
 	npm install --silent --no-audit --no-fund --prefix "$$dir" dotenv@18 @dotenvx/dotenvx@2 @next/env@16; \
 	pip install --quiet --target "$$dir/python" python-dotenv; \
-	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -count=1 -run RealReaders ./internal/dotenv
+	DSV_READERS="$$dir" PYTHONPATH="$$dir/python" go test -count=1 -v -run RealReaders ./internal/dotenv
 
 .PHONY: test-kafka
 test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BROKERS=1 or 3

@@ -74,7 +74,7 @@ var (
 	}
 	quotes  = []form{{}, {'\'', false}, {'`', false}, {'"', false}}
 	npm     = &dialect{name: "dotenv", read: jsGrammar{}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	node    = &dialect{name: "node", read: jsGrammar{}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
+	node    = &dialect{name: "node", read: jsGrammar{node: true}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
 	next    = &dialect{name: "next", read: jsGrammar{next: true}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
 	dotenvx = &dialect{name: "dotenvx", read: jsGrammar{fills: true}.entries, forms: quotes, raw: true, bare: plain, fills: "$`", exports: true, utf8: true}
 	python  = &dialect{

@@ -3,12 +3,15 @@ package dotenv
 import (
 	"bytes"
 	"encoding/json"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/joho/godotenv"
 )
 
 // nasty are 1,000 values, the same in each run: what people put into files, and
@@ -52,19 +55,15 @@ func TestRealReaders(t *testing.T) {
 		{"fish", []string{"fish", "--no-config", "-c", "source $argv[1]; python3 -c 'import json,os; print(json.dumps(dict(os.environ)))'"}, 1000},
 		{"sh", []string{"bash", "-c", "set -a; . $0; python3 -c 'import json,os; print(json.dumps(dict(os.environ)))'"}, 1000},
 	} {
-		t.Run(c.dialect, func(t *testing.T) {
-			r := renderAll(t, c.dialect, nasty(), shapes)
-			if len(r.want) < c.least {
-				t.Errorf("only %d values are written", len(r.want))
-			}
+		read := func(t *testing.T, text []byte) map[string]string {
 			path := filepath.Join(t.TempDir(), "env")
-			writeFile(t, path, r.text)
+			writeFile(t, path, text)
 			cmd := exec.Command(c.program[0], append(c.program[1:], path)...)
 			var stderr bytes.Buffer
 			cmd.Stderr = &stderr
 			raw, err := cmd.Output()
 			if err != nil {
-				if _, missing := exec.LookPath(c.program[0]); readers != "" && missing == nil {
+				if readers != "" {
 					t.Fatalf("%v: %s", err, stderr.String())
 				}
 				t.Skip("this reader is not here: make test-readers")
@@ -73,12 +72,57 @@ func TestRealReaders(t *testing.T) {
 			if err := json.Unmarshal(raw, &got); err != nil {
 				t.Fatal(err)
 			}
-			for name := range got {
-				if !strings.HasPrefix(name, "V") { // the environment there was
-					delete(got, name)
-				}
-			}
-			compare(t, c.dialect, r.want, got)
-		})
+			maps.DeleteFunc(got, func(name, _ string) bool { return !strings.HasPrefix(name, "V") }) // the environment there was
+			return got
+		}
+		t.Run(c.dialect, func(t *testing.T) { matrix(t, c.dialect, shapes, c.least, read) })
 	}
+	t.Run("compose", func(t *testing.T) { matrix(t, "compose", shapes, 1000, readCompose) })
+	t.Run("godotenv", func(t *testing.T) { // it has no dialect: it gets the lines of which smart says nothing
+		r := untold(t, "")
+		got, err := godotenv.UnmarshalBytes(r.text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		compare(t, "godotenv", r.want, got)
+	})
+}
+
+// matrix gives a reader the nasty values in its dialect, and in smart.
+func matrix(t *testing.T, dialect string, shapes []struct{ line, want string }, least int, read func(*testing.T, []byte) map[string]string) {
+	r := renderAll(t, dialect, nasty(), shapes)
+	t.Logf("%d lines are written, %d refused", len(r.want), len(r.refused))
+	if len(r.want) < least {
+		t.Errorf("only %d values are written", len(r.want))
+	}
+	compare(t, dialect, r.want, read(t, r.text))
+	if dialect == "dotenv" {
+		dialect = "node" // smart has one name for both
+	}
+	if dialect != "fish" { // it reads no .env file
+		r = untold(t, dialect)
+		compare(t, "of smart, "+dialect, r.want, read(t, r.text))
+	}
+}
+
+// untold are the nasty values in smart, without the lines for which Unlike names reader; "" is any.
+func untold(t *testing.T, reader string) rendering {
+	r := renderAll(t, "smart", nasty(), contexts[:1])
+	for _, u := range Unlike(r.text) {
+		if strings.Contains(u.Detail, reader) {
+			delete(r.want, u.Name)
+		}
+	}
+	var text []byte
+	statements, _ := smartGrammar.scan(r.text)
+	for _, st := range statements {
+		if _, ok := r.want[st.name]; ok {
+			text = append(text, st.all.of(r.text)...)
+		}
+	}
+	t.Logf("smart: %d lines have no note", len(r.want))
+	if len(r.want) < 300 {
+		t.Error("that is too few")
+	}
+	return rendering{text: text, want: r.want}
 }

@@ -10,6 +10,7 @@ import (
 // jsGrammar reads as the npm packages do. util.parseEnv of node agrees on what the
 // dialects write.
 type jsGrammar struct {
+	node  bool // as node itself, to which \r is two characters
 	fills bool // as dotenvx: all but single quotes are looked into for $
 	next  bool // as Next.js: it fills variables in whatever the quotes, and in what it has filled in, but for \$
 }
@@ -34,7 +35,10 @@ func (g jsGrammar) entries(text []byte) ([]entry, []dsv.Fault) {
 		}
 		e.value = bytes.Clone(raw)
 		if quote == '"' {
-			e.value = bytes.ReplaceAll(bytes.ReplaceAll(e.value, []byte(`\n`), []byte{'\n'}), []byte(`\r`), []byte{'\r'})
+			e.value = bytes.ReplaceAll(e.value, []byte(`\n`), []byte{'\n'})
+		}
+		if quote == '"' && !g.node {
+			e.value = bytes.ReplaceAll(e.value, []byte(`\r`), []byte{'\r'})
 		}
 		if g.next {
 			e.value = nextDollar.ReplaceAllFunc(e.value, func(m []byte) []byte { return m[1:] }) // a bare $ is lost

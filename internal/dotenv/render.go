@@ -255,16 +255,15 @@ func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 // Unlike lists the lines of what smart has written that a common reader takes in
 // another way, or not at all. Detail names these readers.
 func Unlike(text []byte) []dsv.Fault {
-	f, faults := Parse(text)
-	if len(faults) > 0 {
-		return nil // a value that looks like a reference: nothing is known
-	}
+	f := &File{text: text}
+	statements, _ := smartGrammar.scan(text) // not Parse: a value may look like a reference
 	var out []dsv.Fault
-	for i := range f.items {
-		it := &f.items[i]
-		if it.alone || len(it.refs) > 0 {
+	for _, st := range statements {
+		if st.alone {
 			continue
 		}
+		it := &item{statement: st}
+		it.cut()
 		var who []string
 		want := it.filledIn(text, nil)
 		for _, d := range []*dialect{node, next, dotenvx, python, compose, sh} {

@@ -245,6 +245,13 @@ func TestWhatOnlyAShellFillsIn(t *testing.T) {
 	compare(t, "bash", want, readShell(t, "bash", render(t, parse(t, text), nil, "sh"), want))
 }
 
+// A value that looks like a broken reference does not silence the note.
+func TestUnlikeKnowsNoReferences(t *testing.T) {
+	if got := Unlike([]byte("A='secret(('\nB=\"a\\rb\"\n")); len(got) != 1 || got[0].Detail != "node, sh" {
+		t.Errorf("%+v", got)
+	}
+}
+
 // TestBrokenValue: a key or token that goes on behind its line without quotes is never
 // stored half, with the rest left in the file or taken for a name.
 func TestBrokenValue(t *testing.T) {
