@@ -27,6 +27,9 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 			if m == nil {
 				return out, []dsv.Fault{invalid(line, "", "it is neither an assignment nor a comment")}
 			}
+			if bytes.HasSuffix(m[4], []byte{'\\'}) || bytes.HasSuffix(m[5], []byte{'\\'}) { // 1.2.2 then reads on into the next lines
+				return out, []dsv.Fault{invalid(line, "", "a back-slash stands before the closing quote")}
+			}
 			size = len(m[0])
 			e := entry{name: string(m[1]) + string(m[2]), line: line, alone: m[3] == nil}
 			switch {
