@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -27,10 +29,10 @@ or --template-out say, else to standard output, if that is no terminal.
 One that is there with the same value is done: a run that was cut off can be repeated.
 With --all or --names, plain values NAME=value are taken for NAME=enc(NAME) first.
 Nothing is stored or changed if a name or pattern of --names finds no value, if programs
-read one of the values in two ways, or if run would refuse the new file. Each value that
+read one of the values in two ways, or if a secret cannot stand where it is used. Each value that
 stays and has text of its own, beside secret() and variables like ${NAME}, is named in a
 warning, and so are comments: check that none of it is secret.`,
-		Example: "  dsvctl env encrypt -n team-a/app .env --all --in-place",
+		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			names, err := trimNames("--names", names)
 			if err != nil {
@@ -177,17 +179,31 @@ func (e *envFile) unfit(template []byte, stored []dotenv.Store) []dsv.Fault {
 		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
 		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
 		if f.Code == dsv.CodeInvalid {
-			faults[i].Detail += ". dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name + " asks for that value. If the part is no secret, give its name to --except"
+			if used := was.Needs([]string{f.Name})[1:]; len(used) > 0 {
+				faults[i].Detail = fmt.Sprintf("is made of %s: if that is no secret, give --except %[1]s. Else it %s", strings.Join(used, ","), f.Detail)
+			}
+			faults[i].Detail += ". dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name + " asks for that value"
 		}
 	}
 	return faults
 }
 
 // tellRest lists what can still be read in a template.
-func (a *app) tellRest(name string, template []byte) {
+func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
 	file, faults := dotenv.Parse(template)
 	if len(faults) > 0 {
 		return
+	}
+	texts := file.PlainValues()
+	for _, x := range file.Assignments() {
+		for _, s := range stored {
+			if s.Value.Len() >= 6 && bytes.Contains(texts[x.Name], s.Value.Reveal()) { // shorter ones meet by chance
+				a.note("WARNING: line %d: %s still holds the value of %s", x.Line, x.Name, s.Key)
+			}
+		}
+	}
+	if len(stored) > 0 && readByNext.MatchString(filepath.Base(name)) {
+		a.note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
 	}
 	if plain := file.Plain(); len(plain) > 0 {
 		a.note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store a whole value with --names NAME, and a part of one with enc(NAME) in its place; remove secrets from comments", name, strings.Join(plain, ", "))
@@ -238,7 +254,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	if file != nil {
 		name = file.name
 	}
-	a.tellRest(name, plan.Template)
+	a.tellRest(name, plan.Template, stored)
 	if e.name != "-" && !sameFile(name, e.name) && !bytes.Equal(plan.Template, e.was) {
 		a.note("%s was not changed, and the values in it can still be read: --in-place changes it", e.name)
 	}

@@ -37,7 +37,7 @@ In a URL, urlencode(NAME) takes any other, with %40 for @ and the like.
 A .env file is read again by the rules of that program and compared. PowerShell and
 GitHub are known by their documentation only. In a step of GitHub Actions the values are
 hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
-		Example: "  dsvctl env render -n team-a/app .env.template --out .env",
+		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			to, err := dotenv.ParseDialect(dialect)
 			if err != nil {
@@ -118,7 +118,7 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	if template != nil {
-		a.tellRest(template.name, plan.Template)
+		a.tellRest(template.name, plan.Template, stored)
 		if err := t.commit(a, template, plan.Template); err != nil {
 			return err
 		}
@@ -191,6 +191,9 @@ func (o *outFlags) check(from, template string) error {
 		return usage("--mode is that of a file: give --out too")
 	case o.name != "" && (sameFile(o.name, from) || template != "" && sameFile(o.name, template)):
 		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
+	}
+	if f := peek(o.name); f != nil && len(f.References()) > 0 {
+		return usage(o.name + " has secret() or enc(), so it looks like a template, and values would take its place. Give another name to --out, or delete that file")
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func newRoot(a *app) *cobra.Command {
 		Short: "Keep, version and serve secrets with a DSV cluster",
 		Example: `  dsvctl secret create -n team-a/app DB_PASSWORD @password.txt
   dsvctl secret get -n team-a/app DB_PASSWORD
-  dsvctl run -n team-a/app --env-file .env -- npm start
+  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
   dsvctl status`,
 		SilenceUsage: true, SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.load(cmd) },

@@ -34,13 +34,14 @@ func runCommand(a *app) *cobra.Command {
 		Long: `Run a program with secrets in its environment: those that a .env file names with
 secret(), beside its plain values, or, without --env-file, all of the namespace.
 A plain "${APP_NAME}" gets the value of APP_NAME, from a line above or the environment.
-They go before variables that are set already. dsvctl is replaced by the program:
+One that has no value is an error. The variables replace those that are set already,
+and most programs prefer them to their own .env files. dsvctl is replaced by the program:
 terminal, signals and exit code are the program's. It does not get the variables
 DSV_* that dsvctl itself was given.
 
 Exit codes before it starts: those of dsvctl; 127 there is no such program; 126 it
 cannot be run.`,
-		Example: `  dsvctl run -n team-a/app --env-file .env -- npm start
+		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
   dsvctl run -n team-a/app --only DB_PASSWORD -- sh -c 'echo "$DB_PASSWORD" | wc -c'`,
 		Args: args(1, 1<<20),
 		RunE: func(cmd *cobra.Command, list []string) error {
@@ -198,12 +199,13 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, how
 		file = file.Only(e.only)
 	}
 	variables, faults := file.Variables(lookup)
-	if len(faults) > 0 {
+	if faults = append(faults, file.Unfilled()...); len(faults) > 0 {
 		return nil, e.refuse(faults)
 	}
 	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
 	a.tellTwoWays(file, plain)
 	a.tellGlued(file)
+	a.tellReplaced(e, variables)
 	if names := spoiltByNext(e.name, variables); len(names) > 0 {
 		a.note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.name, strings.Join(names, ", "))
 	}
@@ -217,7 +219,47 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, how
 	return env, nil
 }
 
-// readByNext are the files that Next.js looks for. For each name in them it fills variables
+// tellReplaced names the variables that the program would else get from elsewhere, with another value: from
+// the environment, or from a file like .env.test, which frameworks let the environment override.
+func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
+	tell := func(where, todo string, get func(string) (string, bool)) {
+		var names []string
+		for _, v := range variables {
+			if old, ok := get(v.Name); ok && old != string(v.Value.Reveal()) {
+				names = append(names, v.Name)
+			}
+		}
+		if len(names) > 0 {
+			a.note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.name, where, todo)
+		}
+	}
+	tell("the environment", "", os.LookupEnv)
+	others, _ := filepath.Glob(".env.*") // fails for a bad pattern only
+	for _, name := range others {
+		if f := peek(name); f != nil && readByNext.MatchString(name) && !sameFile(name, e.name) {
+			plain := f.PlainValues()
+			tell(name, ". To let that file decide, pass the secrets alone, with --only", func(n string) (string, bool) {
+				v, ok := plain[n]
+				return string(v), ok
+			})
+		}
+	}
+}
+
+// peek reads a .env file beside the one at work. It returns nil for a pipe, or after any fault.
+func peek(name string) *dotenv.File {
+	if st, err := os.Stat(name); err != nil || !st.Mode().IsRegular() || st.Size() > 1<<20 {
+		return nil
+	}
+	text, _ := os.ReadFile(name)
+	f, faults := dotenv.Parse(text)
+	if len(faults) > 0 {
+		return nil
+	}
+	return f
+}
+
+// readByNext are the files that Next.js and other frameworks look for. For each name in them Next.js fills variables
 // in the value that the environment has.
 var (
 	readByNext = regexp.MustCompile(`^\.env(\.(development|production|test))?(\.local)?$`)

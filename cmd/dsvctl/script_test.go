@@ -45,7 +45,7 @@ func TestScripts(t *testing.T) {
 			v := apitest.New()
 			n := apitest.Serve(t, v, nil)
 			env.Values[nodeKey{}] = served{v, n}
-			v.SetState(dsv.Status{Members: []dsv.MemberStatus{{Node: "n1", Addr: strings.TrimPrefix(n.URL, "https://")}}})
+			v.SetState(dsv.Status{Node: "n1", Members: []dsv.MemberStatus{{Node: "n1", Addr: strings.TrimPrefix(n.URL, "https://")}}})
 			for name, token := range map[string]string{
 				"admin": v.Token(auth.Admin, ""), "operator": v.Token(auth.AllVerbs, ""), "reader": v.Token(auth.Read|auth.List, "team-a"), "creator": v.Token(auth.Create, "team-a"),
 				"unknown": string(auth.NewToken().Text().Reveal()),

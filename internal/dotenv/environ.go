@@ -77,3 +77,15 @@ func (f *File) Only(names []string) *File {
 	out.misfits = slices.DeleteFunc(slices.Clone(f.misfits), func(m dsv.Fault) bool { return !slices.Contains(names, m.Name) })
 	return &out
 }
+
+// PlainValues returns, by name, the readable text of each value: all but its references.
+func (f *File) PlainValues() map[string][]byte {
+	out := map[string][]byte{}
+	for i := range f.items {
+		if it := &f.items[i]; !it.alone {
+			read, _ := it.fill(f.text, func(int) []byte { return nil })
+			out[it.name] = read.value
+		}
+	}
+	return out
+}

@@ -104,6 +104,8 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 		return `with \$ for a $, or for two characters`, "if it is a $, give --literal, else put the value in single quotes"
 	case it.quote == '\'' && bytes.Contains(raw, []byte(`\$`)): // Next.js wants it there
 		return `with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone"
+	case it.quote != '\'' && bytes.Contains(raw, []byte("$$")):
+		return "with $$ for two characters, or for one $, as docker compose reads it", "if it is two, give --literal; if compose has read this file so far, write one $ for each $$, in single quotes"
 	case read.expands():
 		return "as it is written, or with something else in the place of a $ or back-tick",
 			"if it is meant as it is written, put it in single quotes or give --literal; if not, write out the whole value, or keep the line readable with --except " + it.name

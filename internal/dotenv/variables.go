@@ -184,3 +184,22 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 	}
 	return text, Ref{}, !bytes.ContainsAny(text, "$`") && (it.quote != 0 || !bytes.ContainsAny(text, `"'\\`)) // else readers differ
 }
+
+// Unfilled has a fault for each value in which WithVariables has left a ${NAME}. A program would take
+// that text for the value.
+func (f *File) Unfilled() (faults []dsv.Fault) {
+	for i := range f.items {
+		it := &f.items[i]
+		var names []string
+		for _, m := range f.variables(it) {
+			if len(m[1]) > 0 {
+				names = append(names, string(m[1]))
+			}
+		}
+		if len(names) > 0 {
+			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
+				". Write each as ${NAME}, and set it once in a line above or in the environment; or write ${NAME:-default}. In single quotes the text stays as it is"))
+		}
+	}
+	return faults
+}
