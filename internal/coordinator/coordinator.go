@@ -30,7 +30,7 @@ type Config struct {
 // Hints are what other nodes say of a key's newest decided head: a hint for local
 // existence queries, never for anything else.
 type Hints interface {
-	Head(dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool)
+	Newest(dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool)
 }
 
 // Coordinator serves the requests that reach one node.

@@ -136,7 +136,7 @@ func (c *Coordinator) hinted(path dsv.Path, o dsv.ReadOptions, r result, err err
 	if c.cfg.Hints == nil || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return dsv.Found{}, false
 	}
-	version, live, from, to, offset, ok := c.cfg.Hints.Head(path)
+	version, live, from, to, offset, ok := c.cfg.Hints.Newest(path)
 	p := c.rep.PartitionOf(path.NS)
 	if !ok || !live || offset <= c.rep.Applied(p) || err == nil && r.version.Number >= version {
 		return dsv.Found{}, false

@@ -56,9 +56,9 @@ type quorumRead struct {
 	holders   []dsv.NodeID
 	k         int
 
-	match   match
-	applied int64 // offset applied here before match was looked up
-	owners  int64 // the newest change of owners applied here before the holders were asked
+	match           match
+	applied         int64 // offset applied here before match was looked up
+	ownersChangedAt int64 // the newest change of owners applied here before the holders were asked
 
 	gathering *peer.Gathering
 	shards    map[int][]byte // good ones, by rank
@@ -184,7 +184,7 @@ func (r *quorumRead) result(value dsv.Secret) (result, error) {
 // tooFew is the error of a read that cannot be answered, with the holders that
 // said nothing.
 func (r *quorumRead) tooFew(have int) error {
-	if err := r.hopeless(); err != nil {
+	if err := r.noFallback(); err != nil {
 		return err
 	}
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotEnoughShards, Path: r.q.path.String(),
@@ -204,8 +204,8 @@ func (r *quorumRead) tooFew(have int) error {
 var errOldLog = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, RetryAfter: time.Second,
 	Detail: "the log was made anew, and this node does not follow the new one yet; use another node"}
 
-// hopeless returns why the log could not answer in the place of holders, nil if it could.
-func (r *quorumRead) hopeless() error {
+// noFallback returns why the log could not answer in the place of holders, nil if it could.
+func (r *quorumRead) noFallback() error {
 	switch {
 	case isDenial(r.failed):
 		return r.failed

@@ -61,7 +61,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 			return err
 		}
 		known := len(undecided) == 0 || r.c.rep.Ended(r.partition) || r.c.awaitDecisions(ctx, undecided) // behind the end nothing is decided
-		if known && r.c.rep.Head(r.partition).Owners == r.owners {
+		if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 			return nil
 		}
 	}

@@ -23,7 +23,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	}
 	r.dropShards()
 	clear(r.states)
-	r.owners = r.c.rep.Head(r.partition).Owners
+	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed}
 	if r.wantsValue() {
 		req.Set, req.Version = r.match.shareSet(), r.match.version.Number
@@ -72,7 +72,7 @@ func (r *quorumRead) take(reply peer.Reply) {
 		return // k replies are those of k holders
 	}
 	answer := reply.Answer
-	newer := max(answer.Decided, answer.Owners) >= r.c.rep.Log().First()+dsv.LogPlaces
+	newer := max(answer.Decided, answer.OwnersChangedAt) >= r.c.rep.Log().First()+dsv.LogPlaces
 	if newer || dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
 		r.ahead = cmp.Or(r.ahead, reply.Err, error(errOldLog))
 	}
@@ -86,7 +86,7 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if !r.confirmed {
 		r.count(answer)
 	}
-	r.decided = max(r.decided, answer.Decided, answer.Owners)
+	r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
 	state := answer.State
 	if state == replica.ShardGood {
 		v := r.match.version
@@ -128,7 +128,7 @@ func (r *quorumRead) combine() (dsv.Secret, error) {
 // never an older version.
 func (r *quorumRead) exhausted(ctx context.Context) error {
 	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {
-		if err := r.hopeless(); err != nil {
+		if err := r.noFallback(); err != nil {
 			return err
 		}
 		if err := r.barrier(ctx); err != nil {

@@ -140,7 +140,7 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	// What is not known to be there saves no secret, and what is not known to be lost does not make
 	// the cluster unavailable.
-	good := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !hollow(m) })
+	good := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !mostlyEmpty(m) })
 	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
 	st.Margin = max(whole-st.K, min(0, good-st.K))
 }
@@ -161,8 +161,8 @@ func (c *Coordinator) answers(m dsv.MemberStatus) bool {
 	return m.Node == c.rep.Node() || !m.Sealed && c.peers.Reachable(m.Node)
 }
 
-// hollow reports whether a member lacks most of its shards: it has begun with an empty disk.
-func hollow(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
+// mostlyEmpty reports whether a member lacks most of its shards: it has begun with an empty disk.
+func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 
 // askMembers asks every other member about its copy. A member that does not
 // answer in time keeps what it said before, with shards and holes unknown.
@@ -205,7 +205,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
-		case hollow(m):
+		case mostlyEmpty(m):
 			why(dsv.Degraded, "%s has %d holes and %d shards: if it is neither new nor restored from a backup, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)

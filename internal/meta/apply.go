@@ -67,10 +67,10 @@ type Head struct {
 	Void       uint64   // how many records had no effect
 	Digest     [32]byte // state digest, all rows and this head; zero before the first record
 	Configured bool
-	// Owners is the offset of the newest change of owners, 0 before one: a CONFIG after the first,
+	// OwnersChangedAt is the offset of the newest change of owners, 0 before one: a CONFIG after the first,
 	// or a JOIN that replaces a store whose directory is lost.
-	Owners int64
-	At     int64 // append time of the newest applied record, µs; 0 if it has none that could be true
+	OwnersChangedAt int64
+	At              int64 // append time of the newest applied record, µs; 0 if it has none that could be true
 }
 
 // ReadHead returns the head of a partition.
@@ -92,7 +92,7 @@ func (m *machine) headNow() Head {
 	sum.add(m.sum)
 	return Head{
 		Partition: p, Offset: h.GetOffset(), T: h.GetTUs(), E: h.GetEUs(),
-		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), Owners: h.GetOwnersOffset(),
+		Void: h.GetVoid(), Digest: sum.bytes(), Configured: h.GetConfigured(), OwnersChangedAt: h.GetOwnersOffset(),
 		At: h.GetLastAppendUs() % maxAppend,
 	}
 }

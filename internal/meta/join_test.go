@@ -64,7 +64,7 @@ func TestOwnersChange(t *testing.T) {
 	w := newWorld(t)
 	owners := func() (changed, since int64) {
 		w.read(func(tx store.Txn) {
-			changed, since = must(ReadHead(tx, 0))(t).Owners, must(Stores(tx, 0))(t)["n1"].Since
+			changed, since = must(ReadHead(tx, 0))(t).OwnersChangedAt, must(Stores(tx, 0))(t)["n1"].Since
 		})
 		return changed, since
 	}

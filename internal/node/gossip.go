@@ -135,7 +135,7 @@ type hints struct{ n *Node }
 // maxTime is in µs since 1970. Later years have more than four digits, which JSON has no form for.
 const maxTime = 1 << 57
 
-func (h hints) Head(path dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool) {
+func (h hints) Newest(path dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool) {
 	var x *wire.Change
 	for _, m := range h.n.members() {
 		for _, c := range h.n.said(m.ID).GetChanges() {

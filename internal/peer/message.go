@@ -77,7 +77,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 }
 
 func encodeAnswer(a replica.Answer) []byte {
-	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.Owners, State: uint32(a.State), Shard: a.Shard}
+	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
 	for _, t := range a.Staged {
 		m.Staged = append(m.Staged, t.Bytes())
 	}
@@ -96,7 +96,7 @@ func decodeAnswer(b []byte) (a replica.Answer, err error) {
 	if wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
-	a.Decided, a.Owners, a.State, a.Shard = m.Decided, m.Owners, replica.ShardState(m.State), m.Shard
+	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, replica.ShardState(m.State), m.Shard
 	for _, b := range m.Staged {
 		t, err := dsv.TxIDFromBytes(b)
 		if err != nil {

@@ -349,9 +349,9 @@ func (r *Replica) publish(out *applied) {
 	}
 	for p, h := range out.heads {
 		r.part(p).setHead(h)
-		if h.Owners > r.part(p).known.Load() {
+		if h.OwnersChangedAt > r.part(p).ownersConfirmedAt.Load() {
 			select {
-			case r.owners <- struct{}{}:
+			case r.ownersChanged <- struct{}{}:
 			default:
 			}
 		}

@@ -22,8 +22,8 @@ import (
 const (
 	// trimEvery is the longest pause between two looks at the partitions.
 	trimEvery = time.Minute
-	// worthIt is how many new records a checkpoint is made for.
-	worthIt = 100
+	// minNewRecords is how many new records a checkpoint is made for.
+	minNewRecords = 100
 	// markAgain is after how much time without progress a checkpoint is given up: who was to write it is away.
 	markAgain = 5 * time.Minute
 	// pieceRest is how much longer than the work for a piece the pause behind it is.
@@ -119,7 +119,7 @@ func (r *Replica) MayNotTrim() string {
 func (r *Replica) markDue(p *part, row *metapb.CheckpointRow) bool {
 	first := r.cfg.Log.First()
 	making := row.GetMark() > max(row.GetWhole(), first) && time.Since(time.UnixMicro(row.GetMovedUs())) < markAgain
-	due := r.old(row.GetWholeUs()) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= worthIt
+	due := r.old(row.GetWholeUs()) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
 	return !making && (due || row.GetDue() || r.cut(p.id, row)) && rand.IntN(3) == 0
 }
 

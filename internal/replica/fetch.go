@@ -43,12 +43,12 @@ const MaxStaged = 256
 
 // Answer of a holder. All of it is from one snapshot, taken after the request came.
 type Answer struct {
-	Store   dsv.StoreID
-	Decided int64      // log offset of the newest change of the key that the holder has applied, -1 if none; of a namespace, of the newest record
-	Owners  int64      // log offset of the newest change of owners that the holder has applied, 0 if none
-	Staged  []dsv.TxID // transactions that are staged for the key and not decided there; with MaxStaged there may be more
-	State   ShardState
-	Shard   []byte
+	Store           dsv.StoreID
+	Decided         int64      // log offset of the newest change of the key that the holder has applied, -1 if none; of a namespace, of the newest record
+	OwnersChangedAt int64      // log offset of the newest change of owners that the holder has applied, 0 if none
+	Staged          []dsv.TxID // transactions that are staged for the key and not decided there; with MaxStaged there may be more
+	State           ShardState
+	Shard           []byte
 }
 
 // Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but local
@@ -65,7 +65,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	if !q.Local && !r.joined(p) {
 		return Answer{}, ErrNotJoined
 	}
-	a := Answer{Store: r.keys.ID, Decided: -1, Owners: r.part(p).headNow().Owners}
+	a := Answer{Store: r.keys.ID, Decided: -1, OwnersChangedAt: r.part(p).headNow().OwnersChangedAt}
 	a.Staged = r.part(p).index.of(q.Path) // before the snapshot is taken: see stagedIndex
 	err = r.View(func(tx store.Txn) error {
 		if q.Path.Key.IsZero() {

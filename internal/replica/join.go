@@ -56,7 +56,7 @@ func (r *Replica) openStoreKeys() error {
 			}
 			r.former = append(r.former, s)
 			if !bytes.Contains(elsewhere, seed) {
-				r.alone = append(r.alone, s)
+				r.exclusive = append(r.exclusive, s)
 			}
 		}
 		r.keys, r.former = r.former[0], r.former[1:]
@@ -177,7 +177,7 @@ func (r *Replica) joinOne(p *part) {
 		return
 	}
 	join := meta.NewJoin(r.cfg.ClusterID, p.id, r.cfg.Node, before.Number+1, r.keys, r.member)
-	for _, s := range r.alone {
+	for _, s := range r.exclusive {
 		if s.ID == before.ID {
 			meta.GoOn(r.cfg.ClusterID, p.id, join, s)
 		}
@@ -226,7 +226,7 @@ func (r *Replica) Ready() error {
 	}
 	switch {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
-		return errStranger
+		return errNotMember
 	case join > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet", join, len(r.parts))
 	case !r.control.complete.Load() && r.control.diverged.Load() == nil:

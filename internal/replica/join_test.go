@@ -40,7 +40,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 				t.Errorf("%s does not know the new store of %s", m.ID, n.ID)
 			}
 		}
-		if at := n.Rep.Head(0).Owners; at != 0 {
+		if at := n.Rep.Head(0).OwnersChangedAt; at != 0 {
 			t.Errorf("a crash changed the owners, at %d", at)
 		}
 		off := h.Commit() // 4 acknowledgements, one of them dead
@@ -73,7 +73,7 @@ func TestCopyOfADirectoryIsANewOwner(t *testing.T) {
 			rc.Home = home
 			c.Must(n.Open(rc))
 			n.Ready()
-			return n.Rep.Head(0).Owners
+			return n.Rep.Head(0).OwnersChangedAt
 		}
 		n.Stop()
 		if at := start("a"); at != 0 {
@@ -202,7 +202,7 @@ func TestEmptyStoreReplays(t *testing.T) {
 		if asked == 0 {
 			t.Error("it was never asked in time")
 		}
-		if at := n.Rep.Head(0).Owners; at == 0 {
+		if at := n.Rep.Head(0).OwnersChangedAt; at == 0 {
 			t.Error("a lost directory changed no owner")
 		}
 		quiet(t, n, 0, 9)

@@ -36,8 +36,8 @@ func (r *Replica) tellMembers() {
 	}
 }
 
-// errStranger tells what a new node waits for.
-var errStranger = errors.New("the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
+// errNotMember tells what a new node waits for.
+var errNotMember = errors.New("the cluster does not have this node as a member yet: dsvctl member add or replace makes it one")
 
 // isMember reports whether the CONFIG that is applied for a partition names this node.
 func (r *Replica) isMember(p *part) bool {
@@ -137,7 +137,7 @@ func (r *Replica) membersLoop(ctx context.Context) {
 			if now, conf := r.control.conf.Load(), p.conf.Load(); err == nil && p.complete.Load() && now != nil && conf != nil && conf.Epoch < now.Epoch {
 				late[p]++
 				if turn := 5 * (1 + slices.Index(now.Members, r.cfg.Node)); late[p]%(5*(1+len(now.Members))) == turn { // one node each second
-					err = r.carryOn(p.id, conf.Epoch)
+					err = r.appendNextConfig(p.id, conf.Epoch)
 				}
 			} else {
 				delete(late, p)
@@ -166,8 +166,8 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 	return err
 }
 
-// carryOn appends the CONFIG behind that of an epoch, which the control topic has.
-func (r *Replica) carryOn(p dsv.Partition, epoch uint64) error {
+// appendNextConfig appends the CONFIG behind that of an epoch, which the control topic has.
+func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
 	return r.View(func(tx store.Txn) error {
 		all, err := Configs(tx)
 		if err != nil || int(epoch) >= len(all) {

@@ -32,7 +32,7 @@ const (
 var ErrOwners = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
 	Detail: "the directory of a node was replaced, and too few of the others have read that yet: start those that are off, or replace them as well"}
 
-func (p *part) ownersKnown() bool { return p.headNow().Owners <= p.known.Load() }
+func (p *part) ownersKnown() bool { return p.headNow().OwnersChangedAt <= p.ownersConfirmedAt.Load() }
 
 func (r *Replica) ownersUnknown() bool {
 	return slices.ContainsFunc(r.parts, func(p *part) bool { return !p.ownersKnown() })
@@ -42,8 +42,8 @@ func (r *Replica) ownersUnknown() bool {
 // later ones, or a node that joins again and again would keep all others from writing: what is
 // staged is on the disk before this store applies them.
 func (r *Replica) awaitOwners(ctx context.Context, p *part) error {
-	newest := p.headNow().Owners
-	for end := time.Now().Add(ownersWait); newest > p.known.Load(); {
+	newest := p.headNow().OwnersChangedAt
+	for end := time.Now().Add(ownersWait); newest > p.ownersConfirmedAt.Load(); {
 		select {
 		case <-time.After(5 * time.Millisecond):
 		case <-ctx.Done():
@@ -69,7 +69,7 @@ func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.owners:
+		case <-r.ownersChanged:
 			pause = askAgain
 		case <-again:
 			pause = min(2*pause, askRarely)
@@ -92,7 +92,7 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 	defer cancel()
 	about := make([]asked, len(r.parts))
 	for i, p := range r.parts {
-		about[i].newest = p.headNow().Owners // in this order: see publish
+		about[i].newest = p.headNow().OwnersChangedAt // in this order: see publish
 		if conf := p.conf.Load(); conf != nil {
 			about[i].owners = conf.Owners[p.id]
 		}
@@ -135,10 +135,10 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 // Owners returns what this node tells others, for each partition.
 func (r *Replica) Owners() (out []*wire.Owners) {
 	for _, p := range r.parts {
-		o := &wire.Owners{Applied: -1, Known: p.known.Load()}
+		o := &wire.Owners{Applied: -1, Known: p.ownersConfirmedAt.Load()}
 		head := p.headNow() // first: the stores are then as new
 		if s := (*p.stores.Load())[r.cfg.Node]; s.ID == r.keys.ID {
-			o.Applied, o.Since = head.Owners, s.Since
+			o.Applied, o.Since = head.OwnersChangedAt, s.Since
 		}
 		out = append(out, o)
 	}
@@ -154,7 +154,7 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.N
 				return list[i]
 			}
 			return nil
-		}); at > p.known.Load() {
+		}); at > p.ownersConfirmedAt.Load() {
 			news[p] = at
 		}
 	}
@@ -171,7 +171,7 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.N
 	})
 	if err == nil {
 		for p, at := range news {
-			p.known.Store(at)
+			p.ownersConfirmedAt.Store(at)
 		}
 	}
 	return err
@@ -183,7 +183,7 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.N
 // changes. If more than k-1 were replaced at once, the others decide alone, for those that are gone
 // may never be asked again.
 func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.Owners) int64 {
-	known := p.known.Load()
+	known := p.ownersConfirmedAt.Load()
 	for _, m := range r.Members() {
 		known = max(known, said(m).GetKnown())
 	}
@@ -228,6 +228,6 @@ func loadKnown(tx store.Txn, p *part) error {
 	case len(row) != 8:
 		return errRow
 	}
-	p.known.Store(int64(binary.BigEndian.Uint64(row)))
+	p.ownersConfirmedAt.Store(int64(binary.BigEndian.Uint64(row)))
 	return nil
 }

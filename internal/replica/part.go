@@ -13,18 +13,18 @@ import (
 // part is the state of one partition in memory. All of it can be read again from the
 // store and the log.
 type part struct {
-	id       dsv.Partition
-	conf     atomic.Pointer[meta.Config]
-	stores   atomic.Pointer[map[dsv.NodeID]meta.Store]
-	before   atomic.Pointer[dsv.StoreID] // this node's store before this one
-	replaced atomic.Bool                 // another store took the place of this one
-	known    atomic.Int64                // all changes of owners up to this place are known
-	marked   atomic.Bool                 // a checkpoint is being made here
-	complete atomic.Bool                 // applied up to the end that the log had at the start
-	diverged atomic.Pointer[string]
-	joinAt   atomic.Int64 // offset of the last JOIN of this process, 0 if it is not in the log
-	walk     atomic.Bool  // this node has got a rank here, and not looked yet which shards it lacks
-	synced   atomic.Bool  // SyncClock has applied what was in the log at the start
+	id                dsv.Partition
+	conf              atomic.Pointer[meta.Config]
+	stores            atomic.Pointer[map[dsv.NodeID]meta.Store]
+	before            atomic.Pointer[dsv.StoreID] // this node's store before this one
+	replaced          atomic.Bool                 // another store took the place of this one
+	ownersConfirmedAt atomic.Int64                // all changes of owners up to this place are known
+	marked            atomic.Bool                 // a checkpoint is being made here
+	complete          atomic.Bool                 // applied up to the end that the log had at the start
+	diverged          atomic.Pointer[string]
+	joinAt            atomic.Int64 // offset of the last JOIN of this process, 0 if it is not in the log
+	walk              atomic.Bool  // this node has got a rank here, and not looked yet which shards it lacks
+	synced            atomic.Bool  // SyncClock has applied what was in the log at the start
 
 	barMu   sync.Mutex
 	barBusy bool     // a barrier is under way

@@ -64,7 +64,7 @@ type Replica struct {
 	behind     atomic.Pointer[behind]
 	keys       proof.Store   // of this store
 	former     []proof.Store // earlier ones, which may still be in force at others
-	alone      []proof.Store // keys, and those of former that no other process can have
+	exclusive  []proof.Store // keys, and those of former that no other process can have
 	member     ed25519.PrivateKey
 	signer     signer
 	roots      roots
@@ -80,15 +80,15 @@ type Replica struct {
 	told       uint64        // the epoch that Config.Changed has heard of
 	clearing   atomic.Bool   // there may be work for clearDestroyed
 
-	tasks   *Tasks
-	owners  chan struct{} // has one element after a change of owners
-	missing chan Lost     // to be noted by missingLoop
-	helping sync.Map      // by member: a chan struct{} that is full while Help is at work for it
-	failed  chan struct{} // closed when the replica cannot go on
-	done    chan struct{} // closed when the replica has failed or is closed
-	fatal   atomic.Pointer[error]
-	stuck   atomic.Pointer[error] // why no record is applied for now
-	stopped sync.Once
+	tasks         *Tasks
+	ownersChanged chan struct{} // has one element after a change of owners
+	missing       chan Lost     // to be noted by missingLoop
+	helping       sync.Map      // by member: a chan struct{} that is full while Help is at work for it
+	failed        chan struct{} // closed when the replica cannot go on
+	done          chan struct{} // closed when the replica has failed or is closed
+	fatal         atomic.Pointer[error]
+	stuck         atomic.Pointer[error] // why no record is applied for now
+	stopped       sync.Once
 }
 
 type counters struct {
@@ -121,9 +121,9 @@ func New(cfg Config) (*Replica, error) {
 		done:   make(chan struct{}),
 		audits: make(chan struct{}),
 
-		tasks:   NewTasks(),
-		owners:  make(chan struct{}, 1),
-		missing: make(chan Lost, maxMissing),
+		tasks:         NewTasks(),
+		ownersChanged: make(chan struct{}, 1),
+		missing:       make(chan Lost, maxMissing),
 	}
 	for p := range cfg.Partitions {
 		r.parts = append(r.parts, &part{id: dsv.Partition(p), index: newStagedIndex()})

@@ -27,12 +27,12 @@ const Ahead = 100
 // end (see Newer). So there are never two new logs, each with nodes that follow it. now is the newest
 // CONFIG, and key one of the operator's in it.
 func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey) (*commitlog.Log, int, error) {
-	behind, err := commitlog.Generations(ctx, cfg)
+	later, err := commitlog.Generations(ctx, cfg)
 	if err != nil {
 		return nil, 0, err
 	}
 	next, unused := cfg, 0
-	for _, g := range behind {
+	for _, g := range later {
 		next.Generation = g
 		c, err := readControl(ctx, next, meta.Config{})
 		if err != nil {
@@ -61,7 +61,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		return nil, 0, errors.Join(ErrOther, err)
 	}
 	next.Generation = cmp.Or(unused, cfg.Generation+1)
-	for unused == 0 && slices.Contains(behind, next.Generation) {
+	for unused == 0 && slices.Contains(later, next.Generation) {
 		next.Generation++
 	}
 	if err := commitlog.Init(ctx, next); err != nil {

@@ -22,11 +22,11 @@ import (
 // Newer returns the newest complete generation of the log behind that of cfg, or that of cfg if
 // there is none. One that does not go on from own, the newest CONFIG that the caller knows, is none.
 func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, error) {
-	behind, err := commitlog.Generations(ctx, cfg)
+	later, err := commitlog.Generations(ctx, cfg)
 	if err != nil {
 		return cfg.Generation, err
 	}
-	for _, g := range behind {
+	for _, g := range later {
 		if whole, err := complete(ctx, cfg, g, own); err != nil {
 			return cfg.Generation, fmt.Errorf("generation %d of the log: %w", g, err)
 		} else if whole {

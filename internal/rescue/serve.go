@@ -98,7 +98,7 @@ var ErrNew = errors.New("the node is new and has nothing yet")
 
 // Serve answers one question, and closes conn. It calls known once who asks may do so. from is nil
 // before the store is open.
-func Serve(conn *tls.Conn, known func(), from *Source, log *slog.Logger) {
+func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	q := new(question)
@@ -113,7 +113,7 @@ func Serve(conn *tls.Conn, known func(), from *Source, log *slog.Logger) {
 		_ = answer(conn, Report{}, err)
 		return
 	}
-	known()
+	authorized()
 	if q.Want == wantState || q.Want == wantBackup {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
