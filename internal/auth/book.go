@@ -17,15 +17,15 @@ type Book struct {
 	grants   map[string]*entry
 }
 
-// entry is a grant with the statement of its token that was found to be good. A token has
-// one statement for a store, since Ed25519 signs the same bytes in the same way.
+// entry is a grant with its token's last verified statement. A token has one statement for a
+// store, since Ed25519 signs the same bytes in the same way.
 type entry struct {
 	Grant
 	judged atomic.Pointer[string]
 }
 
-// NewBook takes a snapshot of grants. Of two with one id the later counts; one
-// that [Grant.Validate] refuses is left out.
+// NewBook takes a snapshot of grants. If two have the same id, the later one counts. A grant that
+// [Grant.Validate] refuses is left out.
 func NewBook(revision uint64, grants []Grant) *Book {
 	b := &Book{revision: revision, grants: make(map[string]*entry, len(grants))}
 	b.add(grants)
@@ -43,7 +43,7 @@ func (b *Book) add(grants []Grant) {
 	}
 }
 
-// With returns the snapshot of a later revision, which has other grants besides and some no more.
+// With returns the snapshot of a later revision, with granted added and revoked removed.
 func (b *Book) With(revision uint64, granted []Grant, revoked []string) *Book {
 	later := &Book{revision: revision, grants: maps.Clone(b.grants)}
 	later.add(granted)
@@ -67,9 +67,9 @@ func (b *Book) Has(id string) bool { return b.grants[id] != nil }
 // Len is the number of grants that count, expired ones included.
 func (b *Book) Len() int { return len(b.grants) }
 
-// Authenticate returns the caller whose token s was made of, at nowMicros (microseconds of
-// Unix time). An unknown id, a wrong secret and an expired token get the same
-// KindUnauthenticated error. That of an administrator is KindDenied: it must not be sent.
+// Authenticate returns the caller whose token s was made of, at nowMicros (microseconds of Unix
+// time). An unknown id, a wrong secret and an expired token get the same KindUnauthenticated
+// error. An administrator's token gets KindDenied: it must not be sent.
 func (b *Book) Authenticate(s *Signer, nowMicros int64) (*Caller, error) {
 	g, err := b.inForce(s.ID, nowMicros)
 	if err != nil || subtle.ConstantTimeCompare(s.public[:], g.Key[:]) != 1 {
@@ -102,8 +102,8 @@ func (b *Book) Judge(cluster, id string, statement []byte, nowMicros int64, stor
 	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
 }
 
-// JudgeAdmin returns nil if an administrator's token is in force and its key has signed, which
-// signed reports.
+// JudgeAdmin returns nil if an administrator's token is in force and its key has signed. The
+// function signed checks the signature.
 func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bool) error {
 	g, err := b.inForce(id, nowMicros)
 	switch {

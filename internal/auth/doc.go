@@ -19,9 +19,9 @@
 //
 // # Grants
 //
-// What a token may do is a grant: verbs on namespace prefixes, with an end.
-// A prefix counts in whole segments: "team-a" covers team-a and team-a/x, not
-// team-ab; "" covers every namespace.
+// What a token may do is a grant: verbs on namespace prefixes, with an expiry time. A prefix
+// counts in whole segments: "team-a" covers team-a and team-a/x, not team-ab; "" covers every
+// namespace.
 //
 // # Administration
 //

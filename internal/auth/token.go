@@ -17,8 +17,8 @@ const (
 	textSize   = len(scheme) + idSize + 1 + 43 // 43 = unpadded base64 of 32 bytes
 )
 
-// Token is a bearer token. One that [NewToken] or [ParseToken] returned is
-// well-formed; the zero Token matches no grant.
+// Token is a bearer token. A token that [NewToken] or [ParseToken] returned is well-formed; the
+// zero Token matches no grant.
 type Token struct {
 	ID     string     // 16 of [0-9a-f]; no secret
 	Secret dsv.Secret // 32 bytes

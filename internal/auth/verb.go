@@ -65,7 +65,7 @@ func ParseVerbs(names []string) (Verb, error) {
 		bit := parseVerb(name)
 		if bit == 0 {
 			unknown = append(unknown, shown(name))
-			faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is no verb"})
+			faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a verb"})
 		}
 		v |= bit
 	}

@@ -54,8 +54,8 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 	return out, nil
 }
 
-// versionNumbers finds the versions that gets ask for. The match has no more than the error of
-// the first that cannot be answered.
+// versionNumbers finds the versions that gets ask for. The match carries only an error: why the
+// first failing get cannot be answered.
 func (c *Coordinator) versionNumbers(tx store.Txn, ns dsv.Namespace, ops []dsv.Op, numbers []uint64) (match, error) {
 	size := 0
 	for i, o := range ops {

@@ -27,7 +27,7 @@ type Config struct {
 	Logger  *slog.Logger
 }
 
-// Hints are what other nodes say of a key's newest decided head: a hint for local
+// Hints are what other nodes say of a key's newest decided version. They are used for local
 // existence queries, never for anything else.
 type Hints interface {
 	Newest(dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool)

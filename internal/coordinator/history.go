@@ -36,8 +36,8 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	return out, nil
 }
 
-// versions reads every version of a secret, the first one first. Versions that
-// come with an error are those this node knows.
+// versions reads every version of a secret, the first one first. With an error, it still returns
+// the versions that this node knows.
 func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, fresh bool) (list []meta.Version, pos dsv.Position, err error) {
 	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.History), fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
 		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path); len(list) == 0 {

@@ -8,10 +8,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Operation tells what became of a write. Its caller may ask, and who may observe; for
-// anybody else it does not exist. Of an undecided one this node first applies what is in the
-// log, so "pending" means: not decided when the question was asked. The question itself writes
-// nothing: anybody can ask about ids that never were.
+// Operation tells what became of a write. Only the write's caller and callers with the right
+// observe may ask; for anybody else it does not exist. If the write is undecided, this node first
+// applies what is in the log, so "pending" means: not decided when the question was asked. The
+// question itself writes nothing: anybody can ask about ids that never existed.
 func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (dsv.Outcome, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()

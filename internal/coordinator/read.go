@@ -200,11 +200,11 @@ func (r *quorumRead) tooFew(have int) error {
 	return e
 }
 
-// errOldLog refuses what the newest state is needed for.
+// errOldLog refuses a read that needs the newest state.
 var errOldLog = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, RetryAfter: time.Second,
 	Detail: "the log was made anew, and this node does not follow the new one yet; use another node"}
 
-// noFallback returns why the log could not answer in the place of holders, nil if it could.
+// noFallback returns why a barrier in the log cannot replace the holders' answers, nil if it can.
 func (r *quorumRead) noFallback() error {
 	switch {
 	case isDenial(r.failed):

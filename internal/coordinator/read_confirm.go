@@ -31,13 +31,13 @@ func (r *quorumRead) count(a replica.Answer) {
 // confirm makes the match the newest state, in most cases without asking the
 // log.
 //
-// The rule (docs/PROTOCOL.md, "A strict read"): of every k holders, one has the
-// newest acknowledged write, staged or decided. So once this node has applied
-// up to the largest offset that k holders call decided, and knows the decision
-// of every transaction that they have staged, its own state at that moment is
-// the newest. It waits first and looks up afterwards. A transaction that stays
-// undecided is passed by one barrier. So is a change of owners that was applied here
-// since the holders were asked: a store that is replaced by now proves nothing.
+// The rule (docs/PROTOCOL.md, "A strict read"): of every k holders, one has the newest
+// acknowledged write, staged or decided. So once this node has applied up to the largest offset
+// that k holders call decided, and knows the decision of every transaction that they have staged,
+// its own state at that moment is the newest. It waits first and looks up afterwards. If a
+// transaction stays undecided, it waits for one barrier instead. It also needs a barrier if it has
+// applied a change of owners since it asked the holders, because the answer of a replaced store
+// proves nothing.
 func (r *quorumRead) confirm(ctx context.Context) error {
 	simple := len(r.staged) == 0 && r.decided <= r.applied
 	if err := r.settle(ctx); err != nil {
@@ -60,7 +60,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		known := len(undecided) == 0 || r.c.rep.Ended(r.partition) || r.c.awaitDecisions(ctx, undecided) // behind the end nothing is decided
+		known := len(undecided) == 0 || r.c.rep.Ended(r.partition) || r.c.awaitDecisions(ctx, undecided) // after the end nothing is decided
 		if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 			return nil
 		}
@@ -80,9 +80,9 @@ func (r *quorumRead) barrier(ctx context.Context) error {
 	return err
 }
 
-// waitDecided waits until this node has applied the largest offset that a
-// holder has named. It does not wait long, for a holder may name an offset
-// that no log has: a barrier proves as much.
+// waitDecided waits until this node has applied the largest offset that a holder has named. It
+// does not wait long, because a holder may name an offset that no log has: a barrier proves as
+// much.
 func (r *quorumRead) waitDecided(ctx context.Context) error {
 	if r.c.rep.Applied(r.partition) >= r.decided {
 		return nil

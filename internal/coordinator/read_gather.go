@@ -69,7 +69,7 @@ func (r *quorumRead) next(ctx context.Context) error {
 
 func (r *quorumRead) take(reply peer.Reply) {
 	if _, again := r.states[reply.Rank]; again {
-		return // k replies are those of k holders
+		return // the k replies must come from k different holders
 	}
 	answer := reply.Answer
 	newer := max(answer.Decided, answer.OwnersChangedAt) >= r.c.rep.Log().First()+dsv.LogPlaces
@@ -124,7 +124,7 @@ func (r *quorumRead) combine() (dsv.Secret, error) {
 
 // exhausted decides what to do once every holder has answered or failed. A
 // version that was replaced under this read is looked up again, and a
-// read without a value is answered behind a barrier. Anything else is a 503,
+// read without a value is answered after a barrier. Anything else is a 503,
 // never an older version.
 func (r *quorumRead) exhausted(ctx context.Context) error {
 	if !r.confirmed && (!r.q.value || r.match.shareSet().IsZero()) {

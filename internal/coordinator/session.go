@@ -86,8 +86,8 @@ func VerbsOf(kind dsv.OpKind) auth.Verb {
 	return verbs
 }
 
-// CheckWrite refuses a write that the caller may not do or that is not whole. It
-// looks nothing up.
+// CheckWrite refuses a write that the caller may not do or that is incomplete. It looks nothing
+// up.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
 	if err := m.check(); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
 		switch {
 		case err != nil:
 		case seen[op.Key]:
-			err = dsv.Invalid("key", "stands in two operations")
+			err = dsv.Invalid("key", "appears in two operations: use each key once in a batch")
 		case (op.Kind == dsv.OpGet) != (ops[0].Kind == dsv.OpGet):
 			err = dsv.Invalid("op", "mixes gets with writes: send two batches")
 		case size > dsv.MaxBatchBytes:

@@ -26,7 +26,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	defer cancel()
 	set := &metapb.Setting{Type: q.Type, Id: q.ID, Revision: q.Revision, Value: q.Value, Author: q.Author, Signature: q.Signature}
 	revision, err := c.rep.PutSetting(ctx, set)
-	if dsv.KindOf(err) == dsv.KindNotFound { // or another node has made it a moment ago
+	if dsv.KindOf(err) == dsv.KindNotFound { // another node may have made the token a moment ago
 		if err = c.waitEnd(ctx, commitlog.Control); err == nil {
 			revision, err = c.rep.PutSetting(ctx, set)
 		}

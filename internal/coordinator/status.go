@@ -138,14 +138,14 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 		}
 		m.Owns, m.Inherits = conf.Work(m.Node)
 	}
-	// What is not known to be there saves no secret, and what is not known to be lost does not make
-	// the cluster unavailable.
+	// A positive margin counts only members that are known to have all their shards. It turns negative
+	// only for members that do not answer or lack most of their shards.
 	good := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !mostlyEmpty(m) })
 	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
 	st.Margin = max(whole-st.K, min(0, good-st.K))
 }
 
-// fewest is how many of a secret's holders are as said, for the secret that has the fewest.
+// fewest is how many of a secret's holders pass the test is, for the secret that has the fewest.
 func (c *Coordinator) fewest(st *dsv.Status, is func(dsv.MemberStatus) bool) int {
 	var list []dsv.NodeID
 	for _, m := range st.Members {
@@ -259,13 +259,13 @@ func versions(st *dsv.Status) (todo []string) {
 	return todo
 }
 
-// stalled leaves out the case that the log does not answer here either: status says that once.
+// stalled ignores a stalled member if the log is down here too, because status reports the log once.
 func stalled(st *dsv.Status, m dsv.MemberStatus) bool { return m.Stalled && st.Log.Available }
 
 func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
 
-// setMustRun tells which members have to go on: without one of them, of some secret fewer than w
-// holders would have their shard and take writes.
+// setMustRun tells which members must keep running: without such a member, some secret would have
+// fewer than w holders that have their shard and take writes.
 func (c *Coordinator) setMustRun(st *dsv.Status) {
 	bad := map[dsv.NodeID]string{}
 	for _, m := range st.Members {

@@ -41,7 +41,7 @@ func (c *Coordinator) addStolen(st *dsv.Status) error {
 		}
 		todo := fmt.Sprintf("give them new values: dsvctl secret list -n %s --stolen names them", e.NS)
 		if e.Read > 0 {
-			st.Warnings = append(st.Warnings, fmt.Sprintf("treat %d secrets of %s as read, for thieves have %d shards of each or more. Where these values count, change them now, and %s", e.Read, e.NS, st.K, todo))
+			st.Warnings = append(st.Warnings, fmt.Sprintf("treat %d secrets of %s as read, because thieves have %d shards of each or more. Change these values now wherever they are used, and %s", e.Read, e.NS, st.K, todo))
 		}
 		if e.Near > 0 {
 			st.Warnings = append(st.Warnings, fmt.Sprintf("thieves have %d shards of %d secrets of %s, and %d are enough to read them: %s", st.K-1, e.Near, e.NS, st.K, todo))

@@ -70,9 +70,9 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt}
 }
 
-// run runs a transaction, unless its idempotency key is answered already. With compare, an
-// update of the value that the secret has writes nothing, but for the answer that an
-// idempotency key keeps.
+// run runs a transaction, unless its idempotency key is answered already. With compare, an update
+// of the value that the secret has writes nothing, except for the answer that an idempotency key
+// keeps.
 func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, compare bool) ([]dsv.Written, dsv.Position, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
@@ -132,7 +132,7 @@ const compareTimeout = 500 * time.Millisecond
 // unchanged returns the version whose value an update would write again, 0 if the newest one has
 // another value. It is a strict read before the write begins, so that nothing is stored for an
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
-// be rebuilt in time, or is not of the version that if_version names, counts as another: the log
+// be rebuilt in time, or is not of the version that if_version names, counts as different: the log
 // then decides.
 func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op) (uint64, dsv.Position, error) {
 	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {

@@ -25,7 +25,7 @@ type Type[T any] struct {
 // New declares a type. The name has no ":".
 func New[T any](name string, codec Codec[T]) *Type[T] { return &Type[T]{name, codec} }
 
-// key is that of an item; with id "" it is also the prefix of all items.
+// key returns the key of an item; with id "" it is also the prefix of all items.
 func (t *Type[T]) key(id string) []byte { return []byte("d" + t.name + ":" + id) }
 
 // Put writes an item, new or not.

@@ -30,7 +30,7 @@ const (
 	maxAppend = 1 << 57                         // the greatest append time, µs; JSON has no form for years above 9999
 )
 
-// AppendTime is the time that a record counts with: a broker can say any.
+// AppendTime clamps a record's append time to the valid range, because a broker can report any time.
 func AppendTime(said int64) int64 { return min(max(said, 0), maxAppend) }
 
 // Input is one record as it lies in the log.
@@ -49,7 +49,7 @@ type Effects struct {
 	Decided *Decision // a transaction committed or was rejected
 	Join    *Join     // a store id came into force
 	Config  *Config   // the partition was configured
-	Before  Config    // and this was in force before that, the zero Config if nothing was
+	Before  Config    // the CONFIG that was in force before, the zero Config if nothing was
 }
 
 // Join says that a node's store is now StoreID. Replaces is the id before, zero for
@@ -134,7 +134,7 @@ func (r *Run) Apply(in Input) (Effects, error) {
 	return m.eff, nil
 }
 
-// Follows reports whether a record at a place can be the next one behind another place: nothing is
+// Follows reports whether a record at a place can be the next one after another place: nothing is
 // between them, or it begins a log that was made anew.
 func Follows(before, at int64) bool { return at == before+1 || at > before && at%dsv.LogPlaces == 0 }
 

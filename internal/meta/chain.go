@@ -7,8 +7,8 @@ import (
 )
 
 // Chain finds the CONFIGs that count in the control topic of one log. A log that was made anew begins with
-// those of the logs before. Others may have put some among them that the operator has signed and that never
-// counted. So all that can follow each other are kept, until one makes this log.
+// the CONFIGs of the earlier logs. Somebody may have mixed in CONFIGs that the operator signed but that
+// never counted. So Chain keeps every valid sequence, until one reaches the CONFIG that starts this log.
 type Chain struct {
 	ClusterID  string
 	Generation int // of the log

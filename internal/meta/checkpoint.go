@@ -14,12 +14,12 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A checkpoint is the state of a partition as of a MARK, written into the log behind it. Members
+// A checkpoint is the state of a partition as of a MARK, written into the log after it. Members
 // that have this state on their disks confirm its sum. When enough of them agree, one writes the
 // pieces. Once all are there, nobody needs the records before the MARK.
 
-// RowsSum is the SHA-256 of the rows in a piece of a state: of each the key and the value, each behind
-// its length in 4 bytes.
+// RowsSum is the SHA-256 of the rows in a piece of a state: each row's key and value, each
+// preceded by its length in 4 bytes.
 func RowsSum(piece *metapb.State) []byte {
 	h := sha256.New()
 	var size [4]byte
@@ -33,14 +33,14 @@ func RowsSum(piece *metapb.State) []byte {
 	return h.Sum(nil)
 }
 
-// ChainSum is the sum of a piece with such rows, and of all pieces behind it: rest is the sum of the
-// next one, nil for the last. So who knows that of the first can judge each piece as it comes.
+// ChainSum is the sum of a piece with such rows, and of all pieces after it: rest is the sum of the next
+// one, nil for the last. So whoever knows the sum of the first piece can judge each piece as it comes.
 func ChainSum(rows, rest []byte) []byte {
 	sum := sha256.Sum256(append(bytes.Clone(rows), rest...))
 	return sum[:]
 }
 
-// NextPiece returns the sum of the piece behind this one, nil if it is the last. ok is false if this is
+// NextPiece returns the sum of the piece after this one, nil if it is the last. ok is false if this is
 // not the piece with the sum want.
 func NextPiece(piece *metapb.State, want []byte) (rest []byte, ok bool) {
 	if len(want) == 0 || !bytes.Equal(ChainSum(RowsSum(piece), piece.GetRest()), want) {
@@ -109,8 +109,8 @@ func (m *machine) mark(r *metapb.Mark) error {
 	return m.put(checkpointKey(m.p), old, row)
 }
 
-// confirm applies a CONFIRM. Enough owners of the partition agree when k do, so one at least is honest, and
-// when any k of them include one that has the state on its disk.
+// confirm applies a CONFIRM. At least k owners of the partition must agree, so that one is honest,
+// and at least n-k+1, so that any k owners include one with the state on its disk.
 func (m *machine) confirm(r *metapb.Confirm) error {
 	row, old, err := m.checkpoint()
 	if err != nil {
@@ -129,7 +129,7 @@ func (m *machine) confirm(r *metapb.Confirm) error {
 	case len(row.GetWant()) > 0 || row.GetWhole() == row.GetMark():
 		return nil // it comes late
 	case !slices.Contains(c.Owners[m.p], dsv.NodeID(r.GetNode())):
-		return nil // it counts only for who begins with the state
+		return nil // not an owner: it counts only for a node that starts from this state
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
 	row.MovedUs = m.head.GetLastAppendUs()
@@ -145,8 +145,8 @@ func (m *machine) confirm(r *metapb.Confirm) error {
 	return m.put(checkpointKey(m.p), old, row)
 }
 
-// state applies a piece of a state: the next one of the checkpoint, or one that a log made anew begins
-// with, which says nothing here.
+// state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
+// pieces at the start of a log made anew have none here.
 func (m *machine) state(piece *metapb.State) error {
 	row, old, err := m.checkpoint()
 	if err != nil || len(row.GetWant()) == 0 {
@@ -163,7 +163,8 @@ func (m *machine) state(piece *metapb.State) error {
 	return m.put(checkpointKey(m.p), old, row)
 }
 
-// renewCheckpoint has the members make another checkpoint, since others have confirmed the newest one.
+// renewCheckpoint has the members make another checkpoint, because the members or their keys have
+// changed since the newest one.
 func (m *machine) renewCheckpoint() error {
 	row, old, err := m.checkpoint()
 	if err != nil || old == nil {

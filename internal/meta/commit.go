@@ -62,8 +62,8 @@ func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
 	return r, ok
 }
 
-// ReadCommit reads a COMMIT. signed must be Root.Signed, or remember what that said: one root
-// stands under many acknowledgements.
+// ReadCommit reads a COMMIT. signed must be Root.Signed, or a cache of it: many acknowledgements
+// share one root.
 func ReadCommit(c *metapb.Commit, signed func(Root) bool) *Commit {
 	out := &Commit{Prepare: ReadPrepare(c.GetPrepare()), preimage: c.GetPreimage()}
 	for i, a := range c.GetAcks() {
@@ -82,7 +82,7 @@ func ReadCommit(c *metapb.Commit, signed func(Root) bool) *Commit {
 	return out
 }
 
-// transaction is one that is about to be decided.
+// transaction is a transaction that is about to be decided.
 type transaction struct {
 	*Prepare
 	config *Config  // in force

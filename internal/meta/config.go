@@ -27,14 +27,14 @@ type Config struct {
 	Q          dsv.Quorum
 	Partitions int
 	Generation int     // of the log: 0 is the first
-	Places     []Place // where a later generation goes on: of each partition, and behind them of the control topic; else nil
+	Places     []Place // where a later generation goes on: of each partition, and after them of the control topic; else nil
 	Closed     bool    // this generation ends with this CONFIG
-	Level      uint32  // of records that may stand behind it
+	Level      uint32  // of records that may stand after it
 	Software   string  // the version of DSV that raised the level, for people
 
 	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
-	Next      [][]dsv.NodeID // the same once everybody has the shards that he is to take over; nil if nobody is
-	Removed   []dsv.NodeID   // who was a member; sorted, distinct
+	Next      [][]dsv.NodeID // the owners once all heirs have taken over; nil if there are no heirs
+	Removed   []dsv.NodeID   // former members; sorted, distinct
 	Stolen    []dsv.NodeID   // those of Removed whose machine was stolen; sorted, distinct
 	Addresses []Address      // of members that came after the first CONFIG, sorted
 
@@ -111,10 +111,10 @@ func (c Config) sum() []byte {
 	return c.Sum[:]
 }
 
-// Accept reads a CONFIG that follows before, the zero Config if it is the first. void says why
-// it has no effect, "" if it has one. The name, k, n, w and the number of partitions stay, and who
-// has shards of one rank never gets those of another. The level never falls. Of a CONFIG that only a
-// later version understands, void is VoidTooOld, and c.TooOld says which.
+// Accept reads a CONFIG that follows before, the zero Config if it is the first. void says why it
+// has no effect, "" if it has one. The name, k, n, w and the number of partitions stay, and a
+// member never changes its rank. The level never falls. For a CONFIG that only a later version
+// understands, void is VoidTooOld, and c.TooOld says which.
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	c, err := configOf(pb.GetDocument(), before)
 	tooOld := errors.Is(err, ErrTooOld)
@@ -340,9 +340,10 @@ func (m *machine) config() (Config, error) {
 	return c, err
 }
 
-// applyConfig applies a CONFIG. What Accept says decides, and one that makes a log counts in that log alone: that of
-// a log that was given up could divide the partitions here. The control topic counts as the last partition
-// that there can be.
+// applyConfig applies a CONFIG. It is void if Accept refuses it, or if it does not have this partition
+// (the control topic, number maxPartitions, is exempt). A CONFIG that starts a new log is also void in
+// any other log. Otherwise somebody could copy it from an abandoned log into some partitions of this
+// one, and the partitions would disagree.
 func (m *machine) applyConfig(pb *metapb.Config) error {
 	before, _, err := ReadConfig(m.tx, m.p)
 	if err != nil {

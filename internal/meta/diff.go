@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Diff finds the secrets that other states of a partition have otherwise than a base. Give it all pieces
-// of the base first. The zero Diff is ready.
+// Diff finds the secrets that differ between a base state of a partition and other states. Give it
+// all pieces of the base first. The zero Diff is ready.
 type Diff struct {
 	base  map[[sha256.Size]byte]bool
 	paths []string

@@ -9,10 +9,10 @@
 //
 // # Time
 //
-// All times are microseconds. Each partition has two clocks. T is the greatest
-// append time so far, and dates intervals. E decides all deadlines: each record
-// moves it by the time since the record before, by 0 to 5 s. Void records move both
-// clocks too. Append times below 0 count as 0, those above 2^62 as 2^62.
+// All times are microseconds. Each partition has two clocks. T is the greatest append time so far,
+// and dates intervals. E decides all deadlines: each record moves it by the time since the record
+// before, by 0 to 5 s. Void records move both clocks too. Append times below 0 count as 0, those
+// above 2^57 as 2^57.
 //
 // So E is never faster than real time, unless the broker's clock jumps ahead, and
 // slower while records come less often than every 5 s. Outcomes are kept for 24 h
@@ -38,15 +38,15 @@
 //   - writes it only where that level is in force,
 //   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
 //
-// A node stops in front of a CONFIG that the operator has signed and whose level is above its own
-// (ErrTooOld), and goes on from there once a later version runs. Nobody else can stop it so.
+// A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
+// goes on from there once a later version runs. Only the operator can stop a node in this way.
 //
 // # How a COMMIT is decided
 //
-// It is void if it is malformed, if its preimage does not give the txid, if its epoch is
-// not that of the CONFIG in force, if E is more than 10 s above T0, if the transaction has an outcome, or if fewer than w holders have acknowledged,
-// each under its current store id. A void COMMIT leaves no row. Otherwise it is final: the
-// transaction commits or is rejected. These are checked in turn:
+// It is void if it is malformed, if its preimage does not give the txid, if its epoch differs from
+// the epoch in force, if E is more than 10 s above T0, if the transaction has an outcome, or if
+// fewer than w holders have acknowledged, each under its current store id. A void COMMIT leaves no
+// row. Otherwise it is final: the transaction commits or is rejected. These are checked in turn:
 //
 //  1. Its idempotency key has no kept outcome. If it has, the code is CodeDuplicate,
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version

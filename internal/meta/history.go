@@ -196,7 +196,7 @@ func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Versi
 	return s.versionOf(tx, p, path, n, it.Key, row)
 }
 
-// ShareSets returns those of the versions of a secret above one, limit at most.
+// ShareSets returns the share sets of a secret's versions whose numbers exceed after, limit at most.
 func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit int) (sets []dsv.ShareSet, err error) {
 	items, _, err := tx.Scan(versionPrefix(p, path), store.Page{After: versionKey(p, path, after), Limit: limit})
 	for _, it := range items {

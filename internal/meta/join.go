@@ -35,7 +35,7 @@ func NewJoin(cluster string, p dsv.Partition, node dsv.NodeID, number uint64, s 
 	return j
 }
 
-// GoOn says in a JOIN that the new store has the directory of the one before, which signs that.
+// GoOn says in a JOIN that the new store continues in the directory of the previous store, which signs this.
 func GoOn(cluster string, p dsv.Partition, j *metapb.Join, before proof.Store) {
 	j.FormerSignature = proof.Sign(before.Sign, proof.Join, cluster, joinFields(p, j)...)
 }

@@ -56,9 +56,9 @@ type OpResult struct {
 	Unchanged bool   // the value was current already
 }
 
-// LookupTx returns the status of a transaction in the applied prefix of its
-// partition. One that no record has decided is TxNone until E > T0 + 10 s, then
-// TxExpired; every one is TxForgotten once E > T0 + 24 h.
+// LookupTx returns the status of a transaction in the applied prefix of its partition. A
+// transaction that no record has decided is TxNone until E > T0 + 10 s, then TxExpired; every one
+// is TxForgotten once E > T0 + 24 h.
 func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 	e, err := logClock(tx, id.Partition)
 	if err != nil {

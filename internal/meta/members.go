@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// An operator's tool changes the members in two steps. Appoint makes others the heirs of who leaves.
-// Once they have their shards, Retire gives them its place.
+// An operator's tool changes the members in two steps. Appoint names heirs for the member that
+// leaves. Once they have their shards, Retire gives them its place.
 
 // Add returns c with one more member, which owns nothing.
 func (c Config) Add(id dsv.NodeID, key []byte) Config {
@@ -18,8 +18,8 @@ func (c Config) Add(id dsv.NodeID, key []byte) Config {
 	return c
 }
 
-// Appoint returns c with heirs of a member, and of how many partitions each is one. With only, that one
-// inherits everything, else those who have the least.
+// Appoint returns c with heirs of a member, and how many partitions each inherits. If only is set,
+// that member inherits everything. Otherwise the members with the fewest partitions do.
 func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
 	if !slices.Contains(c.Members, old) {
 		return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s is no member of the cluster", old))
@@ -64,7 +64,7 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 	return next, heirs, nil
 }
 
-// Retire returns c without a member, in whose place its heirs are.
+// Retire returns c without a member. Its heirs take its ranks.
 func (c Config) Retire(old dsv.NodeID) Config {
 	c.Owners, c.Next = cloneTable(c.Owners), cloneTable(c.Next)
 	moves := false

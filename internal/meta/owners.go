@@ -7,7 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Owners stand in a table that an operator signs. Who owns a rank of a partition keeps it until he
+// Owners stand in a table that an operator signs. A member keeps its rank in a partition until it
 // leaves the cluster, and never comes back under that name. So no member ever has two ranks in a
 // partition, and with them two shards of one version.
 
@@ -109,8 +109,8 @@ func (c Config) checkOwners() error {
 	return nil
 }
 
-// keepsRanks reports whether all that have a rank in before keep it, or are removed for good. Who is
-// removed was stolen then or never.
+// keepsRanks reports whether every member keeps the ranks it has in before, or is removed for
+// good. Only the CONFIG that removes a member may mark it as stolen.
 func (c Config) keepsRanks(before Config) bool {
 	removed := slices.Clone(before.Removed)
 	for _, m := range before.Members {

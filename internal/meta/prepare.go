@@ -70,7 +70,7 @@ func (p *Prepare) Void(c Config) string {
 	return ""
 }
 
-// Path is that of an operation.
+// Path returns the path of an operation.
 func (p *Prepare) Path(op int) dsv.Path { return dsv.Path{NS: p.NS, Key: p.Keys[op]} }
 
 func validTexts(p *metapb.Prepare) bool {

@@ -9,9 +9,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// Level is the highest level of records that this version of DSV understands. A record's version is its
-// level, and it counts only behind a CONFIG that has this level or a higher one. Until then it is void to
-// those who know it as to those who do not. See doc.go.
+// Level is the highest level of records that this version of DSV understands. A record's version
+// is its level, and it counts only after a CONFIG that has this level or a higher one. Until then
+// it is void on every node, whether or not the node understands it. See doc.go.
 const Level = 1
 
 // ErrTooOld stops a node in front of a CONFIG with a higher level.

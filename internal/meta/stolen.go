@@ -8,8 +8,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Who steals a member's machine has the shards of its rank, of all versions until then. Who takes over
-// that rank has the same shards, so a second theft there tells nothing more about these versions.
+// Whoever steals a member's machine has the shards of its rank, of all versions until then. The member that takes
+// over that rank has the same shards, so a second theft there tells nothing more about these versions.
 
 // thefts has for each rank the place of the newest theft in a partition, 0 before one. It is nil before
 // the first.
@@ -62,8 +62,9 @@ type Exposed struct {
 	Read int // they have k or more
 }
 
-// ListExposed returns the namespaces of a partition that have such secrets, and the place of the newest
-// theft. Once there are none, only another theft makes some: it does not look again if that place is clean.
+// ListExposed returns the namespaces of a partition that have such secrets, and the place of the
+// newest theft. clean is the place of a theft for which an earlier call found none. If that is still
+// the newest theft, it skips the scan, because only a new theft can expose a secret.
 func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Exposed, theft int64, err error) {
 	t, err := theftsOf(tx, p)
 	if err != nil || t == nil {

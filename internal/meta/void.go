@@ -20,8 +20,8 @@ const (
 	VoidSeen         = "txid seen"                // COMMIT of a transaction that is decided
 	VoidAcks         = "too few acknowledgements" // COMMIT: fewer than w of stores in force
 	VoidMember       = "not a member"             // JOIN of a node that CONFIG does not name
-	VoidNumber       = "not the next number"      // JOIN: not one above the last; MARK: not behind the last; CONFIRM: of another MARK, or again
-	VoidSignature    = "signature"                // not by whom it must be
+	VoidNumber       = "not the next number"      // JOIN: not one above the last; MARK: not after the last; CONFIRM: of another MARK, or again
+	VoidSignature    = "signature"                // not signed by the required key
 	VoidDoubleKey    = "two operations on a key"  // COMMIT
 	VoidOps          = "number of operations"     // COMMIT: not 1 to 256, or more than 4096 / n
 	VoidDigests      = "shard digests or markers" // COMMIT: a value without n digests, a marker with any

@@ -1,12 +1,12 @@
 // Package proof has the signatures of DSV: who signs what, over which bytes.
 //
-// All are Ed25519 over "dsv/LABEL/1", a zero byte, and then the cluster id and each field
-// behind its length in 4 bytes, big endian. So a signature counts for one label, one cluster
-// and one list of fields only. The cluster id is signed as the text that stands in
-// configurations; numbers have 8 bytes, big endian, unless a label says otherwise.
+// All are Ed25519 over "dsv/LABEL/1", a zero byte, and then the cluster id and each field,
+// preceded by its length in 4 bytes, big endian. So a signature counts for one label, one cluster
+// and one list of fields only. The cluster id is signed as the text that stands in configurations;
+// numbers have 8 bytes, big endian, unless a label says otherwise.
 //
-// The standard library verifies each signature alone. Batch verifiers disagree with it, and
-// with each other, about signatures that are crafted for it; nodes that judge one log must not.
+// The standard library verifies each signature alone. Batch verifiers disagree with it, and with
+// each other, about signatures that are crafted for it; nodes that judge one log must agree.
 package proof
 
 import (
@@ -17,7 +17,7 @@ import (
 // Label says what a signature is for.
 type Label string
 
-// The labels, each with who signs and the fields behind the cluster id.
+// The labels, each with who signs and the fields after the cluster id.
 const (
 	Config  Label = "config"  // an operator's key: SHA-256 of the CONFIG before (empty for the first), this CONFIG
 	Join    Label = "join"    // the member's key and the new store's: partition (2 bytes), node, number, store id, mask key

@@ -5,9 +5,9 @@ import (
 	"math/bits"
 )
 
-// A tree is that of RFC 6962, 2.1: one signature of its size and root signs all its leaves.
-// What proves a leaf is its place and its path: the hashes beside the way to the root, from the
-// leaf up, 32 bytes each.
+// A tree is a Merkle tree as in RFC 6962, 2.1: one signature of its size and root signs all its
+// leaves. What proves a leaf is its place and its path: the hashes beside the way to the root,
+// from the leaf up, 32 bytes each.
 
 // MaxLeaves is the most leaves of a tree.
 const MaxLeaves = 256

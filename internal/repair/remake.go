@@ -54,8 +54,8 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) 
 	return made
 }
 
-// jobs looks up the versions of holes in one partition. A hole without a version is of one that
-// was destroyed just now.
+// jobs looks up the versions of holes in one partition. A hole without a version belongs to a
+// version that was destroyed just now.
 func (r *Repairer) jobs(holes []replica.Hole) (jobs []*job, err error) {
 	err = r.rep.View(func(tx store.Txn) error {
 		for _, h := range holes {
@@ -136,9 +136,9 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	return made
 }
 
-// helpers returns the next k to ask, nil if there are none. Those without a part to give are left
-// out. The first choices differ by one helper each, so a single one that lies does not spoil all of
-// them, and blame finds it. Behind them comes every choice.
+// helpers returns the next k to ask, nil if there are none. Holders without a part to give are
+// left out. The first choices differ by one helper each, so a single one that lies does not spoil
+// all of them, and blame finds it. After them comes every choice.
 func (j *job) helpers(others []int, k int) []int {
 	others = slices.DeleteFunc(slices.Clone(others), func(rank int) bool { return slices.Contains(j.lacks, rank) })
 	n := len(j.wrong)
@@ -158,7 +158,7 @@ func (j *job) helpers(others []int, k int) []int {
 	return nil
 }
 
-// choices yields every k of ranks.
+// choices yields every way to choose k of the ranks.
 func choices(ranks []int, k int) iter.Seq[[]int] {
 	return func(yield func([]int) bool) {
 		var pick func(chosen, rest []int) bool
@@ -215,7 +215,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		parts, lacks := map[int][]byte{}, len(j.lacks)
 		for at, rank := range choice {
 			switch p := answers[at][i]; {
-			case refused[at]: // maybe for another one of the choice, whose store it does not know
+			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
 			case p.State == replica.ShardGood:
 				parts[rank] = p.Bytes

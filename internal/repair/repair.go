@@ -53,7 +53,7 @@ func New(cfg Config) *Repairer {
 	return r
 }
 
-// Start begins to make holes again.
+// Start begins to fill holes.
 func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 
 // Close ends all work.
@@ -102,8 +102,8 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]r
 	}
 }
 
-// doubtful returns the holders that did not show a good shard, none if nothing is lost or it
-// need not hurry, and how many did.
+// doubtful returns the holders that did not show a good shard, and how many holders did. It
+// returns none if nothing is lost or the repair is not urgent.
 func (r *Repairer) doubtful(v meta.Version, states map[int]replica.ShardState) (others []dsv.NodeID, good int) {
 	lost := func(s replica.ShardState) bool { return s == replica.ShardMissing || s == replica.ShardDamaged }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(states)), lost) || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {

@@ -17,7 +17,7 @@ const (
 	fillFor = 5 * time.Minute
 )
 
-// loop makes due holes again. While the disk is full it does not try.
+// loop fills the holes that are due. While the disk is full it does not try.
 func (r *Repairer) loop() {
 	t := time.NewTimer(rand.N(scanEvery)) // the nodes of a cluster that starts as a whole take turns
 	defer t.Stop()
@@ -53,9 +53,9 @@ func (r *Repairer) loop() {
 	}
 }
 
-// scan makes the due holes of one partition again. It returns how many it found and how many it
-// made. After each page it rests for a quarter of the time that it took, so that reads and writes
-// get their turn.
+// scan fills the due holes of one partition. It returns how many it found and how many it made.
+// After each page it rests for a quarter of the time that it took, so that reads and writes get
+// their turn.
 func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
 	for {

@@ -68,9 +68,9 @@ func (r *Replica) applySome(ctx context.Context, records []entry) error {
 	return err
 }
 
-// applyWithRetry tries again every second while the disk is full, or if the transaction
-// of a single record has expired because the process was stopped for a while. In front of a record that
-// only a later version understands it stays for good.
+// applyWithRetry tries again every second while the disk is full, or if the transaction of a
+// single record has expired because the process was stopped for a while. It never gets past a
+// record that only a later version understands.
 func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 	for tries := 0; ; tries++ {
 		err := r.applyLatched(ctx, records)
@@ -168,7 +168,7 @@ type applied struct {
 	heads    map[dsv.Partition]meta.Head
 	confs    map[dsv.Partition]meta.Config
 	digests  []meta.Head     // at offsets divisible by 256
-	joins    []dsv.Partition // where the stores in force may be others
+	joins    []dsv.Partition // where the stores in force may have changed
 	walks    []dsv.Partition // where this node has got a rank
 	epochs   map[dsv.Partition]string
 	unstaged []dsv.TxID // whose row is removed
@@ -337,7 +337,7 @@ func (r *Replica) publish(out *applied) {
 	if err != nil {
 		out.fatal = err
 	}
-	// The stores come before CONFIG and that before the place: learnOwners reads them the other way round.
+	// Publish the stores, then CONFIG, then the head: learnOwners reads them in reverse order.
 	for p, c := range out.confs {
 		r.part(p).conf.Store(&c)
 	}

@@ -54,10 +54,10 @@ func (r *Replica) noteChecked(ctx context.Context) bool {
 }
 
 // audit looks for every shard that this node should have. A missing or damaged one is stored as a
-// hole, which repair fills. What is left of destroyed versions is removed, and with rests also what
-// has belonged to no version for long. Each partition waits until
-// this store has joined it. After each page it rests that many times as long as that took. It
-// reports whether it came to the end.
+// hole, which repair fills. What is left of destroyed versions is removed, and if rest > 0, so are
+// shards that have long belonged to no version. Each partition waits until this store has joined
+// it. After each page it pauses rest times as long as the page took. It reports whether it came to
+// the end.
 func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	for _, p := range r.parts {
 		if !r.untilJoined(ctx, p) {
@@ -128,7 +128,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 		if err == nil && len(gone) > 0 {
 			err = r.dropShards(ctx, gone)
 		}
-		if err != nil || next == nil && rest == 0 { // who is in a hurry looks for holes only
+		if err != nil || next == nil && rest == 0 { // a check at full speed skips the search for strays
 			return err
 		}
 		select {
@@ -159,7 +159,7 @@ func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
 	return err
 }
 
-// ownShard reads this node's shard of a version, and holds it against its digest. The state is
+// ownShard reads this node's shard of a version, and checks it against its digest. The state is
 // ShardNotAsked if this node should have none.
 func (r *Replica) ownShard(tx store.Txn, v meta.Version) (ShardState, []byte, error) {
 	rank, err := r.Rank(v.Path.NS)

@@ -15,18 +15,18 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Members keep the log short. One asks for a checkpoint with a MARK. Each confirms the sum of its state
-// as of there, and who has asked writes the pieces into the log (see package meta). Once that is as old
-// as records have to be, they delete what stands before the MARK, and make the next one.
+// Members keep the log short. One asks for a checkpoint with a MARK. Each confirms the sum of its state at
+// the MARK, and the member that asked writes the pieces into the log (see package meta). Once the
+// checkpoint is older than KeepLog, they delete the records before the MARK and make the next checkpoint.
 
 const (
 	// trimEvery is the longest pause between two looks at the partitions.
 	trimEvery = time.Minute
-	// minNewRecords is how many new records a checkpoint is made for.
+	// minNewRecords is how many new records it takes to justify a checkpoint.
 	minNewRecords = 100
-	// markAgain is after how much time without progress a checkpoint is given up: who was to write it is away.
+	// markAgain is how long a checkpoint may stall before it is given up because its writer is away.
 	markAgain = 5 * time.Minute
-	// pieceRest is how much longer than the work for a piece the pause behind it is.
+	// pieceRest is the pause after a piece, as a multiple of the time that the piece took.
 	pieceRest = 4
 )
 
@@ -76,7 +76,7 @@ func lastMark(row *metapb.CheckpointRow) int64 {
 	return row.GetMark()
 }
 
-// old reports whether an append time is as long ago as records have to stay.
+// old reports whether an append time is at least KeepLog ago.
 func (r *Replica) old(us int64) bool { return time.Since(time.UnixMicro(us)) >= r.cfg.KeepLog }
 
 // trim deletes the records before the newest whole checkpoint once that is old.
@@ -98,7 +98,7 @@ func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow) 
 		return err
 	}
 	if reason := err.Error(); r.mayNotTrim.Swap(&reason) == nil {
-		r.cfg.Logger.Warn("the log grows, for this node may not delete old records", "err", err)
+		r.cfg.Logger.Warn("the log grows, because this node may not delete old records", "err", err)
 	}
 	return nil
 }
@@ -114,8 +114,8 @@ func (r *Replica) MayNotTrim() string {
 	return ""
 }
 
-// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so that
-// not all nodes ask at once. Marks of a log before this one say nothing.
+// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so
+// that not all nodes ask at once. It ignores the MARKs of earlier logs.
 func (r *Replica) markDue(p *part, row *metapb.CheckpointRow) bool {
 	first := r.cfg.Log.First()
 	making := row.GetMark() > max(row.GetWhole(), first) && time.Since(time.UnixMicro(row.GetMovedUs())) < markAgain
@@ -129,7 +129,8 @@ func (r *Replica) cut(p dsv.Partition, row *metapb.CheckpointRow) bool {
 	return begin > r.cfg.Log.First() && row.GetWhole() < begin
 }
 
-// Cut reports whether that is so anywhere: who has read those records goes on, and nobody can begin.
+// Cut reports whether any partition is cut. Nodes that have read the lost records go on, but a node
+// with an empty disk cannot start.
 func (r *Replica) Cut() bool {
 	return slices.ContainsFunc(r.all(), func(p *part) bool {
 		row, err := r.checkpoint(p.id)
@@ -213,7 +214,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 		case err != nil:
 			return err
 		case lastMark(row) != mark:
-			return errors.New("another one has begun")
+			return errors.New("another checkpoint has begun")
 		case bytes.Equal(row.GetWant(), sum):
 			return nil
 		case len(row.GetWant()) > 0:

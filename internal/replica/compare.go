@@ -73,7 +73,7 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 // outvoted stops a partition whose state k other nodes do not share.
 var outvoted = "other nodes have another state at the same place, so this node has read other records than they"
 
-// compare holds a partition against the positions of other nodes in it.
+// compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
 	var offsets []int64
 	k, lost, differ := r.cfg.Quorum.K, 0, 0

@@ -72,7 +72,7 @@ func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after,
 	return tx.Put(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, after), to))
 }
 
-// clearDestroyed ends what records have left.
+// clearDestroyed removes the shards of destroyed versions that dropGone has left.
 func (r *Replica) clearDestroyed(ctx context.Context) error {
 	for r.clearing.Swap(false) {
 		out := &applied{}

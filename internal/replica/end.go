@@ -13,10 +13,10 @@ func (r *Replica) Lost() bool {
 	return r.cfg.Log.Gone() != "" || !slices.ContainsFunc(r.all(), func(p *part) bool { return p.diverged.Load() == nil && !r.ended(p.id, nil) })
 }
 
-// ErrEnded refuses a record behind the end of a closed log: nobody would read it.
+// ErrEnded refuses a record after the end of a closed log: nobody would read it.
 var ErrEnded = errors.New("replica: the log is closed")
 
-// Ended reports whether this node has applied a partition to the end of a closed log. What came behind
+// Ended reports whether this node has applied a partition to the end of a closed log. What came after
 // it is in another log.
 func (r *Replica) Ended(p dsv.Partition) bool { return r.ended(p, nil) }
 

@@ -12,8 +12,8 @@ const (
 	// applyAtOnce is how many records one store transaction applies at most. As many are
 	// applied without a pause.
 	applyAtOnce = 1024
-	// decodeAtOnce is how many bytes of records are decoded at a time, beside the last record.
-	// Whoever has the log key can write some that take seventy times as much memory then.
+	// decodeAtOnce is how many bytes of records are decoded at a time, beside the last record. Whoever
+	// has the log key can write records that take seventy times as much memory once decoded.
 	decodeAtOnce = 1 << 20
 	// maxPause is the longest pause between two transactions. A pause is as long as the
 	// transaction before it took. So a busy machine makes fewer and larger transactions,

@@ -33,8 +33,8 @@ type FetchRequest struct {
 	Version uint64 // that has Set, as the asker knows it
 	// Probe asks for the shard's state only, not its bytes.
 	Probe bool
-	// Local says that only the shard counts, since the asker knows the version already or
-	// may give an older one. Then a store answers that has not joined.
+	// Local says that only the shard counts, since the asker knows the version already or may give an
+	// older one. Then even a store that has not joined answers.
 	Local bool
 }
 
@@ -98,8 +98,8 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	return a, err
 }
 
-// readShard reads this node's shard of a share set that was made for path. One
-// of another path counts as damaged and is not handed out.
+// readShard reads this node's shard of a share set that was made for path. A shard of another path
+// counts as damaged and is not handed out.
 func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int, a *Answer) error {
 	row, err := tx.Get(shardKey(set))
 	if errors.Is(err, store.ErrNotFound) {

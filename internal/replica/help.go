@@ -33,9 +33,9 @@ type Part struct {
 // HelpBytes is how many bytes a helper gives at once, beside one part. Further parts are ShardNotAsked.
 const HelpBytes = 1 << 20
 
-// Help returns this node's parts of shards that the node from has lost, one for each. Only
-// the owner of a rank gets its shards made again, and all helpers must be stores in force:
-// the parts are hidden behind what only these have in common.
+// Help returns this node's parts of shards that the node from has lost, one for each. Only the
+// owner of a rank gets its shards made again, and all helpers must be stores in force: the parts
+// are masked with secrets that only these stores share.
 func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]Part, error) {
 	h, err := shard.NewHelpers(r.cfg.Quorum, q.Rank, q.Stores)
 	if err != nil {
@@ -112,7 +112,7 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 	return Part{ShardGood, part}, err
 }
 
-// secretWith returns what only this store and that of another node know.
+// secretWith returns what only this store and another node's store know.
 func (r *Replica) secretWith(p dsv.Partition, n dsv.NodeID) ([]byte, error) {
 	mask := (*r.part(p).stores.Load())[n].Mask
 	public, err := ecdh.X25519().NewPublicKey(mask[:])

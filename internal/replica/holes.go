@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// maxMissing is how many reports of lost shards can wait. One that does not fit is
-// made again at the next read.
+// maxMissing is how many reports of lost shards can wait. A report that does not fit is repeated
+// at the next read.
 const maxMissing = 256
 
 // reportLost has a shard of this node noted as a hole, which repair fills, unless it is one

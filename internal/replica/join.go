@@ -18,10 +18,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// openStoreKeys reads the keys of the store. It gets new ones, and so a new id, if it has none,
-// if the last close was not clean, if the member has a new key, or if another store of this node took its place. Behind them
-// stay those that may still be in force: with them this node proves who it is to others that
-// have not read its JOIN.
+// openStoreKeys reads the keys of the store. It gets new ones, and so a new id, if it has none, if
+// the last close was not clean, if the member has a new key, or if another store of this node took
+// its place. It keeps the earlier keys that may still be in force, to prove who it is to nodes
+// that have not read its JOIN.
 func (r *Replica) openStoreKeys() error {
 	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
 		seeds, err1 := valueOf(tx, storeSeedKey)
@@ -76,7 +76,7 @@ func valueOf(tx store.Txn, key []byte) ([]byte, error) {
 // maxSeeds is how many stores of this node are remembered.
 const maxSeeds = 4
 
-// renewSeeds draws a new seed. Behind it come those in force, and then the newest others.
+// renewSeeds draws a new seed. After it come the seeds in force, and then the newest others.
 func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	current := map[dsv.StoreID]bool{}
 	for _, p := range r.parts {
@@ -154,8 +154,8 @@ func (r *Replica) joinLoop(ctx context.Context) {
 	}
 }
 
-// caughtUp reports whether a partition is applied up to the end that the log had at the
-// first call. It never is if the log has lost some of that: whoever wrote to it then could hide the loss.
+// caughtUp reports whether a partition is applied up to the end that the log had at the first call. It stays false
+// if the log has lost records that this node has applied, because appending to such a log could hide the loss.
 func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
 	if _, ok := ends[p.id]; !ok {
 		applied := p.headNow().Offset
@@ -235,9 +235,9 @@ func (r *Replica) Ready() error {
 	return nil
 }
 
-// Readable returns nil when this node can answer reads from what it has applied, even if it
-// cannot follow the log now: it knows some tokens, and the configuration of each partition that
-// has not stopped. One of those is enough.
+// Readable returns nil when this node can answer reads from what it has applied, even if it cannot
+// follow the log now: it knows some tokens, and the configuration of each partition that has not
+// stopped. One such partition is enough.
 func (r *Replica) Readable() error {
 	if err := r.Err(); err != nil {
 		return err
@@ -301,8 +301,9 @@ func (r *Replica) Damaged(p dsv.Partition) bool {
 var (
 	// lostElsewhere stops a partition that this node reads without a fault.
 	lostElsewhere = "other nodes have applied records that the log has lost"
-	// trimmed stops one where this node was behind, and knows nothing that the log has lost.
-	trimmed = "the log begins behind what this node has; if it has a state there, this node takes that by itself"
+	// trimmed stops a partition whose next record was trimmed away. This node lagged, and knows nothing
+	// that the log has lost.
+	trimmed = "the log begins after this node's last record; if the log has a checkpoint, this node takes it by itself"
 )
 
 // UnknownToken returns an error if a token that this node does not know may be a new one: it

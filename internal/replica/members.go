@@ -26,7 +26,7 @@ func (r *Replica) Config() (c meta.Config) {
 	return c
 }
 
-// Members are those of the newest CONFIG.
+// Members returns the members of the newest CONFIG.
 func (r *Replica) Members() []dsv.NodeID { return r.Config().Members }
 
 func (r *Replica) tellMembers() {
@@ -67,7 +67,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 // node signs.
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if i := slices.Index(c.Members, r.cfg.Node); i >= 0 && !bytes.Equal(c.MemberKeys[i], r.member.Public().(ed25519.PublicKey)) {
-		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, carry that here", r.cfg.Node)
+		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here", r.cfg.Node)
 	}
 	return nil
 }
@@ -150,7 +150,7 @@ func (r *Replica) membersLoop(ctx context.Context) {
 }
 
 func (r *Replica) walkNew(ctx context.Context, p *part) error {
-	if !p.walk.Load() || !r.joined(p.id) || p.conf.Load().Rank(p.id, r.cfg.Node) < 0 { // publish may be at it
+	if !p.walk.Load() || !r.joined(p.id) || p.conf.Load().Rank(p.id, r.cfg.Node) < 0 { // publish may not have stored CONFIG yet
 		return nil
 	}
 	err := r.auditPartition(ctx, p.id, 0)
@@ -166,7 +166,7 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 	return err
 }
 
-// appendNextConfig appends the CONFIG behind that of an epoch, which the control topic has.
+// appendNextConfig appends the CONFIG of epoch+1, which it takes from the control topic.
 func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
 	return r.View(func(tx store.Txn) error {
 		all, err := Configs(tx)

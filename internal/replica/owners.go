@@ -13,10 +13,10 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// The process of a store that was replaced may go on for a while and answer reads of nodes that do
-// not know it either. So a store acknowledges nothing behind a change of owners before the change
-// is known: at most k-1 of the stores in force before it have not applied it. Then one of any k
-// answers names it.
+// The process of a replaced store may run on for a while, and answer readers that have not seen
+// the replacement either. So after a change of owners a store acknowledges nothing until the
+// change is known. "Known" means that at most k-1 of the stores that were in force before the
+// change have not applied it. Any k answers then include one that names the change.
 
 // Ask asks another member about its copy.
 type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
@@ -78,7 +78,7 @@ func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
 }
 
 // asked is what the others are asked about in one partition: the newest change of owners, and who owns
-// the partition and which stores are in force behind it. An owner that leaves during the question
+// the partition and which stores are in force after it. An owner that leaves during the question
 // still counts in it.
 type asked struct {
 	newest int64
@@ -177,28 +177,34 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.N
 	return err
 }
 
-// knownOwners judges one partition. What one member knows is known. Else those have to be counted
-// whose directories were in force before the first unknown change and are so still: whoever came
-// later cannot speak for the store before it, and is behind itself until it has applied the later
-// changes. If more than k-1 were replaced at once, the others decide alone, for those that are gone
-// may never be asked again.
+// knownOwners returns the place up to which all changes of owners in a partition are known. If any
+// member reports the newest change as known, that is enough. Otherwise it counts the stores that
+// could still answer a read without naming the change:
+//
+// An owner is "behind" if it has not confirmed the newest change. A store is "replaced" if it was
+// ended or replaced after the last known change: its process may still run and cannot be asked,
+// and its successor cannot speak for it. While that successor has not confirmed later changes, the
+// owner counts as behind instead.
+//
+// The change is known if the two counts add up to less than k. It is also known if no owner is
+// behind, or replacing k stores at once would block writes for ever.
 func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.Owners) int64 {
 	known := p.ownersConfirmedAt.Load()
 	for _, m := range r.Members() {
 		known = max(known, said(m).GetKnown())
 	}
-	if known >= about.newest { // no more than this node has applied: who lies could name any place
+	if known >= about.newest { // no more than this node has applied: a lying member could name any place
 		return about.newest
 	}
 	behind, replaced := 0, 0
-	for m, s := range about.stores { // who has not joined answers no read
+	for m, s := range about.stores { // a node that has not joined answers no read
 		if s.Ended { // its process may go on, and cannot be asked any more
 			if s.Since > known {
 				replaced++
 			}
 			continue
 		}
-		if !slices.Contains(about.owners, m) { // no reader asks it, nor an heir
+		if !slices.Contains(about.owners, m) { // readers ask only owners, not even heirs
 			continue
 		}
 		o := said(m)

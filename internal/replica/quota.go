@@ -7,7 +7,7 @@ import (
 )
 
 // quota counts the bytes of staged shards. A coordinator can have as many as it leaves free for
-// others, so none that stages without end keeps them from writing.
+// others, so a coordinator that stages without end cannot keep them from writing.
 type quota struct {
 	mu  sync.Mutex
 	all int64

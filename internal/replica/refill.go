@@ -15,7 +15,7 @@ type Remade struct {
 	Shard   []byte
 }
 
-// Refill stores such shards. One whose version was destroyed meanwhile is left out.
+// Refill stores such shards. A shard whose version was destroyed meanwhile is left out.
 func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 	rows := make([][]byte, len(list))
 	for i, m := range list {

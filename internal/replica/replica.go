@@ -30,11 +30,11 @@ type Config struct {
 	// Clean means that the store is new or was closed cleanly. If not, it gets a new id
 	// and all its rows are checked.
 	Clean bool
-	// Home tells where the store lies. With another one than before, and not Clean, a process may still
-	// have the directory that this one was copied from.
+	// Home tells where the store lies. If it has changed and the store is not Clean, a process may
+	// still have the directory that this one was copied from.
 	Home string
-	// Checked is called when that is done. Until then the store must not pass for Clean, however
-	// often it is opened and closed. nil: nobody has to know.
+	// Checked is called when all rows are checked. Until then the store must not pass for Clean,
+	// however often it is opened and closed. nil: nobody has to know.
 	Checked func()
 	// Changed is called with each newer CONFIG, first of all with the one that the store has. It must
 	// not block. nil: nobody has to know.
@@ -64,7 +64,7 @@ type Replica struct {
 	behind     atomic.Pointer[behind]
 	keys       proof.Store   // of this store
 	former     []proof.Store // earlier ones, which may still be in force at others
-	exclusive  []proof.Store // keys, and those of former that no other process can have
+	exclusive  []proof.Store // the current keys, and the former keys that no other process can have
 	member     ed25519.PrivateKey
 	signer     signer
 	roots      roots

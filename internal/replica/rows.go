@@ -58,15 +58,15 @@ func walkKey(p dsv.Partition) []byte {
 	return binary.BigEndian.AppendUint16([]byte{'r', 'w'}, uint16(p))
 }
 
-// storeSeedKey has the random bytes that the keys of this store are made of, and behind them
-// those of earlier ones; empty once another store of this node has taken its place.
+// storeSeedKey has the random bytes that the keys of this store are made of, followed by the seeds
+// of earlier stores; empty once another store of this node has taken its place.
 var storeSeedKey = []byte{'r', 'i'}
 
 // homeKey has Config.Home, and elsewhereKey what storeSeedKey had when that changed: processes with
 // these keys may go on elsewhere.
 var homeKey, elsewhereKey = []byte{'r', 'l'}, []byte{'r', 'o'}
 
-// uncheckedKey is there until a store that may lack shards has looked for all of them, over any number of starts.
+// uncheckedKey exists until a store that may lack shards has looked for all of them. It survives restarts.
 var uncheckedKey = []byte{'r', 'u'}
 
 // filledKey is there once this store had all its shards.

@@ -46,8 +46,8 @@ func (tokenCodec) Decode(b []byte) (*metapb.Token, error) {
 // and the revision, which is the offset after the newest setting (8 bytes).
 var settingsKey = []byte{'r', 'p'}
 
-// applySetting applies one record of the control topic. One that is not a valid setting
-// only moves the position.
+// applySetting applies one record of the control topic. A record that is not a valid setting only
+// moves the position.
 func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Record, out *applied) error {
 	offset, revision, err := readSettings(tx)
 	if err != nil {
@@ -196,12 +196,12 @@ func (r *Replica) putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *set
 
 // judgeSetting returns the token that a setting makes at a time of the log, or nil if it removes
 // one. A setting that has no effect is a *dsv.Error. All nodes judge alike, by what stands before
-// the setting in the log: it counts if the operator or an administrator signed it whose key is in force, and if
-// its revision follows the last one of its id. So copies of old records do nothing.
+// the setting in the log: it counts if the operator or an administrator signed it with a key in
+// force, and if its revision follows the last one of its id. So copies of old records do nothing.
 func (r *Replica) judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
 	made, err := readSetting(s, at)
 	if err == nil {
-		err = r.judgeSigner(tx, s, made, at) // before all that tells which tokens there are
+		err = r.judgeSigner(tx, s, made, at) // first, because later errors reveal which tokens exist
 	}
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (r *Replica) judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*meta
 	switch {
 	case err != nil:
 		return nil, err
-	case made == nil && old == nil, made != nil && gone != nil: // one that is there can go, whatever a state from a backup says
+	case made == nil && old == nil, made != nil && gone != nil: // an existing token can be revoked, whatever a state from a backup says
 		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token has this id")
 	case old != nil && made != nil:
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeExists, "there is a token with this id already")
@@ -297,8 +297,8 @@ func (r *Replica) judgeAuthor(author *metapb.Token, s *metapb.Setting, at int64)
 	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, func(key []byte) bool { return auth.Signed(key, r.cfg.ClusterID, s) })
 }
 
-// JudgeAdmin returns nil if an administrator's token is in force whose key has signed, which signed
-// reports, and this node may judge that.
+// JudgeAdmin returns nil if this node may check tokens, the administrator's token is in force, and
+// signed accepts its key.
 func (r *Replica) JudgeAdmin(id string, signed func(key []byte) bool) error {
 	if err := r.Judging(); err != nil {
 		return err
@@ -338,7 +338,7 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 }
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the
-// settings with it. One that would have no effect is refused and not appended.
+// settings with it. A setting that would have no effect is refused and not appended.
 func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
 	if err := r.Stuck(); err != nil {
 		return 0, err

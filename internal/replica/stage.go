@@ -52,7 +52,7 @@ var (
 func (r *Replica) Stage(ctx context.Context, q StageRequest) (*metapb.Ack, error) {
 	r.signer.begin()
 	durable, err := r.stage(ctx, q)
-	if durable { // behind the disk: reads must see the stage before this store applies another change
+	if durable { // only once it is on the disk: reads must see the stage before this store applies another change
 		err = r.awaitOwners(ctx, r.part(q.Tx.Partition))
 	}
 	if err != nil || !durable {
@@ -137,10 +137,10 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 		}
 		set := dsv.ShareSet{Tx: q.Tx, Op: uint16(i)}
 		if err := shard.Check(r.cfg.Quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
-			return nil, nil, dsv.Invalid("shard", "is not the one of this holder: "+err.Error())
+			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
 		}
-		if len(q.Shards[i]) != shard.EncodedSize(int(o.GetPaddedSize()), r.cfg.Quorum.K) { // who makes it again takes as much memory
-			return nil, nil, dsv.Invalid("padded_size", "is not that of the shard")
+		if len(q.Shards[i]) != shard.EncodedSize(int(o.GetPaddedSize()), r.cfg.Quorum.K) { // a repair allocates memory by this size
+			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
 		row, err := r.seal.seal(q.Path(i), set, rank, q.Shards[i])
 		if err != nil {
@@ -248,7 +248,7 @@ func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status met
 // coordinator could commit it all the same.
 func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	if int(t.Partition) >= len(r.parts) {
-		return dsv.Invalid("txid", "is of a partition that does not exist")
+		return dsv.Invalid("txid", "names a partition that does not exist")
 	}
 	unlock := r.latch.lock(t)
 	defer unlock()

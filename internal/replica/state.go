@@ -33,8 +33,8 @@ func statePrefixes(p dsv.Partition) [][]byte {
 	return [][]byte{meta.Prefix(p)}
 }
 
-// configsPrefix is that of the CONFIGs that have counted, by epoch (8 bytes): with them a node
-// without a state can check the newest one.
+// configsPrefix is the key prefix of the CONFIGs that have counted, by epoch (8 bytes): with them
+// a node without a state can check the newest one.
 var configsPrefix = []byte{'r', 'c'}
 
 // seenConfigsPrefix has the same for the other partitions, since the control topic can lose a CONFIG that
@@ -130,7 +130,7 @@ func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
 }
 
 // StateSums returns the sum of each piece of a partition's state. All nodes cut a state alike, so they
-// have the same sums if they have the same rows. each is called behind each piece; an error ends it.
+// have the same sums if they have the same rows. each is called after each piece; an error ends it.
 func StateSums(tx store.Txn, p dsv.Partition, each func() error) (sums [][]byte, err error) {
 	err = eachPiece(tx, statePrefixes(p), func(piece *metapb.State) error {
 		sums = append(sums, meta.RowsSum(piece))
@@ -197,7 +197,7 @@ func page(tx store.Txn, prefixes [][]byte, after []byte) (*metapb.State, error) 
 	return out, nil
 }
 
-// GoOn is for who reads a state without a pause.
+// GoOn is the callback of StateSums for reading a state without a pause.
 func GoOn() error { return nil }
 
 // Place returns the place of a partition's next record, and the sum of its state.
@@ -218,8 +218,8 @@ func Place(tx store.Txn, p dsv.Partition) (at meta.Place, err error) {
 	return at, err
 }
 
-// DropState removes the state of a partition and what this node has noted beside it: holes, shards
-// that have to go, and known changes of owners.
+// DropState removes the state of a partition and this node's own notes on it: holes, shards that
+// have to go, and known changes of owners.
 func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {
 	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p)))
 }

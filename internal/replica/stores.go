@@ -63,8 +63,8 @@ func (r *Replica) Prove(binding []byte) (proofs []*wire.StoreProof) {
 	return proofs
 }
 
-// Admit returns the store that a node has now, if it proves that one, and one that is in force
-// as far as this node has read the log.
+// Admit returns a node's present store. The node must prove this store and a store that is in
+// force, as far as this node has read the log. The two may be the same.
 func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {
 	inForce := func(p *wire.StoreProof) bool {
 		return copy(id[:], p.GetStoreId()) == len(id) && slices.ContainsFunc(r.parts, func(p *part) bool { return r.CurrentStore(p.id, node, id) })
@@ -72,7 +72,7 @@ func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StorePro
 	forged := func(p *wire.StoreProof) bool {
 		return !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)
 	}
-	// Signatures come last: who only has the node's certificate is asked about a hundred times a second.
+	// Signatures come last: a peer that has only the node's certificate is asked about a hundred times a second.
 	if !slices.ContainsFunc(proofs, inForce) || slices.ContainsFunc(proofs, forged) {
 		return id, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))
 	}

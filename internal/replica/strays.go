@@ -24,7 +24,7 @@ func tagOf(s dsv.ShareSet) uint64 { return binary.BigEndian.Uint64(s.Tx.Nonce[:]
 
 // dropStrays notes when it first found a shard in a partition that belongs to none of the versions
 // with these tags, and removes it strayFor later. e is the log's clock before the versions were
-// read: what is younger may be newer than they.
+// read: a younger shard may belong to a version that was committed since.
 func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Duration, known []uint64, e int64) error {
 	slices.Sort(known)
 	prefix := binary.BigEndian.AppendUint16([]byte{'r', 's'}, uint16(p))

@@ -16,9 +16,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Whole reports whether this node has all its shards, as far as it knows: it keeps up with the log,
-// has ended the check after an unclean close, and has no holes. If a part of the log is damaged, no
-// node is whole: one that takes the place of another could not read that part again.
+// Whole reports whether this node has all its shards, as far as it knows: it keeps up with the
+// log, has ended the check after an unclean close, and has no holes. If a part of the log is
+// damaged, no node is whole: a replacement node could not read that part again.
 func (r *Replica) Whole() bool {
 	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil && !slices.ContainsFunc(r.parts, (*part).lags)
 }
@@ -36,8 +36,8 @@ func (r *Replica) audited() bool {
 // Filling reports whether this store is new and does not have its shards yet.
 func (r *Replica) Filling() bool { return !r.filled.Load() }
 
-// EndFilling notes that this store had its shards once, but those that could not be made then. It does
-// nothing before this node knows which it lacks.
+// EndFilling notes that this store had its shards once, except for the shards that could not be
+// made then. It does nothing before this node knows which it lacks.
 func (r *Replica) EndFilling() error {
 	if !r.Filling() || !r.audited() {
 		return nil

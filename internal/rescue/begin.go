@@ -16,16 +16,16 @@ import (
 )
 
 // ErrOther means that two tools make the log anew at the same time.
-var ErrOther = errors.New("somebody else makes the log anew at the same time: when only one of you is at it, run this again")
+var ErrOther = errors.New("somebody else makes the log anew at the same time: agree on who goes on, then run this again")
 
-// Ahead is how far the number of a log may be ahead of the newest one that the operator has signed. Numbers
-// end, and whoever makes one up, or topics of that name, must not use them up.
+// Ahead is how far the number of a log may be ahead of the newest one that the operator has signed.
+// Generation numbers are limited, so an invented number or topic name must not use them up.
 const Ahead = 100
 
-// Begin makes the topics of a new generation of the log behind that of cfg, and returns it. Others
-// that are not complete never will be: the tool that began them has stopped, or finds out at its
-// end (see Newer). So there are never two new logs, each with nodes that follow it. now is the newest
-// CONFIG, and key one of the operator's in it.
+// Begin makes the topics of a new generation of the log after cfg.Generation, and returns it. It
+// gives up all other incomplete generations for good: the tool that began them has stopped, or
+// finds out at its end (see Newer). So there are never two new logs, each with nodes that follow
+// it. now is the newest CONFIG, and key is an operator's key in it.
 func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey) (*commitlog.Log, int, error) {
 	later, err := commitlog.Generations(ctx, cfg)
 	if err != nil {
@@ -42,13 +42,13 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		if err != nil {
 			return nil, 0, err
 		}
-		empty := true // but for the control topic, into which others may write
+		empty := true // except for the control topic, into which others may write
 		for p := range dsv.Partition(cfg.Partitions) {
 			end, e := l.EndOffset(ctx, p)
 			empty, err = empty && end == l.First(), errors.Join(err, e)
 		}
 		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g <= cfg.Generation+Ahead {
-			unused = g // who runs Kafka has made its topics for us
+			unused = g // Kafka's administrator has made its topics for us
 		} else if err == nil {
 			err = mark(ctx, l, next, key)
 		}
@@ -88,7 +88,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 // have no such settings.
 const markType = "log"
 
-// mark appends to the control topic that this tool, which the incarnation tells from others, was there.
+// mark records in the control topic that this tool was there. The incarnation tells tools apart.
 func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
 	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: cfg.Incarnation[:]}
 	auth.SignAs(auth.Operator, key, cfg.ClusterID, s)

@@ -68,7 +68,7 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 }
 
 // checkpoints finds a state for each partition in lacks that is whole in the log, that k members have
-// confirmed, and behind which the log has all records. So no member alone can have made it up, and
+// confirmed, and after which the log has all records. So no member alone can have made it up, and
 // none can bring an old one back.
 func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]int64) error {
 	if len(lacks) == 0 {
@@ -83,7 +83,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	ends := map[dsv.Partition]int64{} // what stands before them takes its time to read
+	ends := map[dsv.Partition]int64{} // reading up to these offsets counts as progress
 	for p := range lacks {
 		if ends[p], err = l.EndOffset(ctx, p); err != nil {
 			return err

@@ -42,7 +42,7 @@ func (s *Source) close(conn io.Reader) error {
 		if p == s.Partitions {
 			id = commitlog.Control
 		}
-		for _, c := range append(configs, last) { // one that a partition has already is void there
+		for _, c := range append(configs, last) { // a CONFIG that a partition has already is void there
 			err := s.Append(id, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, func(_ int64, err error) { done <- err })
 			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, replica.ErrEnded) {
 				break // this node reads it no more, and others close it if they do

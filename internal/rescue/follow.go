@@ -19,8 +19,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Newer returns the newest complete generation of the log behind that of cfg, or that of cfg if
-// there is none. One that does not go on from own, the newest CONFIG that the caller knows, is none.
+// Newer returns the newest complete generation of the log after cfg.Generation, or cfg.Generation if there is
+// none. It ignores a generation that does not continue from own, the newest CONFIG that the caller knows.
 func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, error) {
 	later, err := commitlog.Generations(ctx, cfg)
 	if err != nil {
@@ -52,7 +52,7 @@ var errForeign = errors.New("the new log is signed by keys of the operator that 
 type control struct {
 	now   meta.Config // in force
 	made  meta.Config // with which this generation begins; the zero Config for the first
-	whole bool        // it has its whole state, behind that CONFIG
+	whole bool        // it has its whole state, after that CONFIG
 	marks []*auth.Setting
 }
 
@@ -67,9 +67,9 @@ func (c *control) begun(operators [][]byte, cluster string) int {
 	return len(by)
 }
 
-// readControl reads the control topic, which is never trimmed. It is not whole if a second tool of the
-// operator gave it up before it had its state. Records of anybody else say nothing. own is the CONFIG that
-// must be there, if it has an epoch.
+// readControl reads the control topic, which is never trimmed. It is not whole if a second tool of
+// the operator gave it up before it had its state. It ignores the marks of anybody else. own is
+// the CONFIG that must be there, if it has an epoch.
 func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c control, err error) {
 	l, err := commitlog.Open(ctx, cfg)
 	if err != nil {
@@ -172,7 +172,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if newest == now.Number {
 		switch t.settings = now.Whole && newest > 0 && own.Epoch == 0; {
 		case now.Restored:
-			return *now, errors.New("this node was made from a backup, and there is no log behind that of the backup")
+			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's")
 		case now.Whole && !t.settings:
 			if lacks, err := lacking(ctx, st, cfg); err != nil || len(lacks) == 0 { // else the replica will say why
 				return *now, nil
@@ -202,7 +202,7 @@ type taking struct {
 	st       store.Store
 	now      replica.Generation
 	own      meta.Config // in force in the store, the zero Config if it is new
-	settings bool        // are all that the store lacks of the log that it follows
+	settings bool        // the store lacks only the settings of the log that it follows
 
 	next replica.Generation
 	drop []dsv.Partition          // whose rows are replaced

@@ -80,7 +80,7 @@ type Report struct {
 	Lacks      int          `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool         `json:"restored"`   // it was made from a backup and waits for a log
 	Ended      bool         `json:"ended"`      // it has read all partitions to the end of a closed log
-	Places     []meta.Place `json:"places"`     // of each partition, and behind them of the control topic; nil if it reads the log
+	Places     []meta.Place `json:"places"`     // of each partition, and after them of the control topic; nil if it reads the log
 	Undecided  []string     `json:"undecided"`  // secrets with a change that it has staged and whose outcome it does not know
 	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
 	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
@@ -96,8 +96,8 @@ var ErrNotOpen = errors.New("the node has not opened its store yet")
 // ErrNew is the answer of a node with an empty disk.
 var ErrNew = errors.New("the node is new and has nothing yet")
 
-// Serve answers one question, and closes conn. It calls known once who asks may do so. from is nil
-// before the store is open.
+// Serve answers one question, and closes conn. It calls authorized after the signature is
+// verified. from is nil before the store is open.
 func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
@@ -188,7 +188,7 @@ func (s *Source) Report() (r Report, err error) {
 			return err
 		}
 		if r.Generation, r.Restored = g.Number, g.Restored; !g.Whole && !r.Restored {
-			return errors.New("this node has only a part of a state: it has begun to take that of another log")
+			return errors.New("this node has only a part of a state: it has begun to take the state of another log")
 		}
 		configs, err := replica.Configs(tx)
 		if err != nil {
@@ -204,7 +204,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Lacks, err = replica.Lacks(tx); err != nil {
 			return err
 		}
-		if r.Follows { // else reading all of it for nothing would burden a node that serves
+		if r.Follows { // a serving node is spared reading its whole state, which nobody needs then
 			return nil
 		}
 		paths, err := replica.Undecided(tx)

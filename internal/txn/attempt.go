@@ -30,8 +30,8 @@ type ackMsg struct {
 	err  error
 }
 
-// attempt runs one transaction under one txid. Only the goroutine of run uses its fields,
-// but for the last two.
+// attempt runs one transaction under one txid. Only the goroutine of run uses its fields, except
+// for the last two.
 type attempt struct {
 	r        *Runner
 	req      *Request
@@ -189,8 +189,8 @@ func forCaller(err error) bool {
 	return false
 }
 
-// countAcks counts the acknowledgements of holders' current stores. That of another store may
-// count later, if this node has not read its JOIN yet.
+// countAcks counts the acknowledgements of holders' current stores. An acknowledgement of another
+// store may count later, if this node has not read its JOIN yet.
 func (a *attempt) countAcks() {
 	a.good = 0
 	for rank, ack := range a.acked {

@@ -47,14 +47,14 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
 				Detail: "this node is more than 10 s behind in reading the log; nothing took effect", RetryAfter: time.Second}
 		}
-		if _, err := r.rep.Barrier(ctx, r.rep.PartitionOf(req.NS)); err != nil { // for the time and the CONFIG that it did not know
+		if _, err := r.rep.Barrier(ctx, r.rep.PartitionOf(req.NS)); err != nil { // to catch up with the log's clock and CONFIG
 			return res, err
 		}
 	}
 }
 
-// Admit refuses a transaction that cannot succeed now: the log does not answer, this node
-// does not follow it, or too few holders can be reached. Run does so too.
+// Admit refuses a transaction that cannot succeed now: the log does not answer, this node does not
+// follow it, or too few holders can be reached. Run makes the same check.
 func (r *Runner) Admit(req *Request) error {
 	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
 	holders, err := r.rep.Holders(req.NS)
