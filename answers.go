@@ -116,7 +116,7 @@ type Found struct {
 	PaddedSize  int    `json:"padded_size"`
 	State       string `json:"state"`               // VersionCurrent, …
 	NotFinal    bool   `json:"not_final,omitempty"` // the log's time has not passed the instant asked for
-	FromHint    bool   `json:"from_hint,omitempty"` // a local answer that another node has told of
+	FromHint    bool   `json:"from_hint,omitempty"` // a local answer that is based on what another node reported
 
 	Position Position      `json:"-"`
 	Lag      time.Duration `json:"-"` // of the node's reading of the log, for local answers

@@ -1,5 +1,4 @@
-// Package dsv holds the words of the system; every other package speaks in
-// them. It does no I/O and imports nothing of DSV.
+// Package dsv holds the types that all other packages share. It does no I/O and imports nothing of DSV.
 //
 // To read and write secrets from a Go program, start with package client. What
 // it sends is in requests.go, what it returns in answers.go and status.go: the
@@ -157,8 +156,8 @@ func NewIncarnation() (i Incarnation) { _, _ = rand.Read(i[:]); return i }
 // Partition is a partition of the log.
 type Partition uint16
 
-// LogPlaces is how many places each log has. One that is made anew begins at the next multiple of it,
-// so its places are above those of all logs before.
+// LogPlaces is how many offsets each log has. A log that is made anew begins at the next multiple of
+// LogPlaces, so its offsets are higher than the offsets of all earlier logs.
 const LogPlaces = 1 << 40
 
 // Position is a place in the log. Offset -1 is before the first record.
@@ -194,10 +193,9 @@ type TxID struct {
 // TxIDSize is the length of a binary TxID in bytes.
 const TxIDSize = 26
 
-// TxIDOf returns the id of a coordinator's transaction. Its nonce has two bytes of the SHA-256 of
-// the coordinator's name, and 14 of that of preimage. A coordinator draws 32 random bytes for that
-// and shows them with COMMIT. So nobody else can commit its transaction before, nor stage another
-// one under its id.
+// TxIDOf returns the id of a coordinator's transaction. The nonce is 2 bytes of the SHA-256 of the coordinator's
+// name and 14 bytes of the SHA-256 of preimage. The coordinator draws 32 random bytes as preimage and reveals them
+// in COMMIT. So nobody else can commit the transaction first, or stage another transaction under its id.
 func TxIDOf(p Partition, t0 int64, coordinator NodeID, preimage []byte) TxID {
 	t := TxID{Partition: p, T0: t0}
 	name, sum := sha256.Sum256([]byte(coordinator)), sha256.Sum256(preimage)

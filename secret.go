@@ -22,9 +22,9 @@ func SecretOf(b []byte) Secret { return Secret{b} }
 // firstRead is the first buffer of ReadSecret: most secrets fit it.
 const firstRead = 16 << 10
 
-// ReadSecret reads r to its end, at most most bytes. Its buffer grows as the
-// bytes arrive, so that most may be a length that a stranger announced. What
-// the buffer has outgrown, and what came before an error, is wiped.
+// ReadSecret reads r to its end, up to the limit most. The buffer grows only as bytes arrive, so the
+// limit may be a length that an untrusted sender announced. Outgrown buffers are wiped, and so are the
+// bytes read before an error.
 func ReadSecret(r io.Reader, most int) (Secret, error) {
 	b := make([]byte, 0, min(most, firstRead))
 	for len(b) < most {

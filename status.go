@@ -6,9 +6,9 @@ import "time"
 const (
 	Healthy     = "healthy"
 	Degraded    = "degraded"    // it serves everything, but can lose less than it should
-	ReadOnly    = "read-only"   // of some secrets fewer than w holders answer, or the log does not answer
-	KeyAtRisk   = "key-at-risk" // of a node's root key no more keepers hold a share than it takes: one restart, and only people can open that node
-	Unavailable = "unavailable" // of some secrets fewer than k holders answer
+	ReadOnly    = "read-only"   // some secrets have fewer than w holders that answer, or the log does not answer
+	KeyAtRisk   = "key-at-risk" // no keeper of a node's root key is spare: after one restart, only people can open that node
+	Unavailable = "unavailable" // some secrets have fewer than k holders that answer
 )
 
 // Status is the cluster as one node sees it. A count of -1 and a zero time or

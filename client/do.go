@@ -102,8 +102,8 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	return &answer{resp.StatusCode, resp.Header, b}, nil
 }
 
-// refused is the error that a node answered with. An answer without DSV-Code is that of a
-// proxy, a login page or another server, whatever its status: it tells nothing about a secret.
+// refused returns the error that a node answered with. An answer without DSV-Code comes from a proxy,
+// a login page or another server. Whatever its status, it tells nothing about a secret.
 func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
 	h := resp.Header
 	e := dsv.ErrorOfStatus(resp.StatusCode)
@@ -162,8 +162,8 @@ func readAll(resp *http.Response) ([]byte, error) {
 	return b.Reveal(), err
 }
 
-// source is a body that stops being read for good at stop: the transport may
-// hold on to a body after it has answered, and its owner wipes it then.
+// source is a request body that cannot be read after stop. The transport may still hold the body after
+// the answer has arrived, when the owner wipes it.
 type source struct {
 	mu sync.Mutex
 	b  []byte
@@ -206,13 +206,13 @@ func (c *Client) fetch(ctx context.Context, q *call, v any) (*answer, error) {
 // decode reads a 2xx answer into v.
 func (a *answer) decode(q *call, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return q.strange(err)
+		return q.malformed(err)
 	}
 	return nil
 }
 
-// strange is the error of an answer without what a node answers with.
-func (q *call) strange(cause error) error {
+// malformed returns the error for an answer that does not have the form of the API.
+func (q *call) malformed(cause error) error {
 	return &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: q.op, Path: q.name, Detail: "the answer is not what the API says", Err: cause}
 }
 

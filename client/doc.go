@@ -17,9 +17,9 @@
 // [Client.Status] asks each node once, since it tells how things are now.
 //
 // Errors are *[dsv.Error], decoded from the problem documents of the server by
-// the one table of kinds and statuses. Where several tries failed, the error is that
-// of the last one that was answered; but dsv.KindUnknownOutcome, if one of them may
-// have had its effect. An error without an answer has the code [CodeUnreachable].
+// the one table of kinds and statuses. Where several tries failed, the error comes
+// from the last try that was answered, or is dsv.KindUnknownOutcome if any try may have taken effect.
+// An error without an answer has the code [CodeUnreachable].
 //
 // Values are base64 on the wire and leave this package as [dsv.Secret].
 package client

@@ -68,14 +68,13 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 		if ctx.Err() != nil || !again {
 			return nil, false
 		}
-		more = more || !lasting(err)
+		more = more || !permanent(err)
 	}
 	return nil, more
 }
 
-// pause waits for d, or for half of the time that is left if that is less. It
-// reports whether there is time for another try that needs so much: a write that is
-// cut off in its middle may have had its effect.
+// pause waits for d, or for half of the remaining time if that is less. It reports whether there is
+// time for another try that takes as long as need. A write that is cut off may have taken effect.
 func pause(ctx context.Context, d, need time.Duration) bool {
 	end, _ := ctx.Deadline()
 	d = min(d, (time.Until(end)-need)/2)
@@ -110,8 +109,8 @@ func (f *failures) add(err *dsv.Error, again bool) {
 	}
 }
 
-// err is what the caller is told. That a write may have had its effect goes first,
-// then what was answered: it says more than that the time was over.
+// err picks the error for the caller. An unknown outcome of a write comes first. Next comes an answer,
+// because it says more than a timeout.
 func (f *failures) err() error {
 	switch {
 	case f.unknown != nil && f.answered != nil && f.unknown != f.answered:
@@ -143,8 +142,8 @@ func harmless(q *call, err *dsv.Error) bool {
 	return err.Kind == dsv.KindUnavailable || err.Kind == dsv.KindTooMany
 }
 
-// lasting reports a fault of an address that time does not mend.
-func lasting(err error) bool {
+// permanent reports a fault of an address that time does not mend.
+func permanent(err error) bool {
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return true
 	}

@@ -157,7 +157,7 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 		r.Found = append(r.Found, f.found())
 	}
 	if len(r.Written)+len(r.Found) != len(ops) {
-		return dsv.BatchResult{}, q.strange(errors.New("it has another length"))
+		return dsv.BatchResult{}, q.malformed(errors.New("it has another length"))
 	}
 	return r, nil
 }

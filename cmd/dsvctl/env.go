@@ -25,8 +25,8 @@ type envFile struct {
 	name string
 	was  []byte // the text that was read
 	file *dotenv.File
-	ns   dsv.Namespace // of references without one; zero where there is no such
-	made bool          // by dsvctl, of the names in ns
+	ns   dsv.Namespace // for references that name no namespace; zero if all name one
+	made bool          // dsvctl generated the file from the names in ns
 	only []string      // names to pass, if not all; file has those they need too
 }
 
@@ -74,9 +74,8 @@ func (e *envFile) stores() bool {
 	return slices.ContainsFunc(e.file.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret })
 }
 
-// faulty is one error for all faults of a file, by line. Its kind is that of
-// the gravest: a file that is wrong in itself, then rights, then what is
-// missing, then what exists.
+// faulty returns one error for all faults of a file, sorted by line. The gravest fault sets its kind:
+// first an invalid file, then missing rights, then a missing secret, then a secret that exists.
 func faulty(name string, faults []dsv.Fault) error {
 	slices.SortStableFunc(faults, func(a, b dsv.Fault) int { return a.Line - b.Line })
 	e := &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults}

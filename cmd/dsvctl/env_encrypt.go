@@ -45,7 +45,7 @@ warning, and so are comments: check that none of it is secret.`,
 			if err != nil {
 				return err
 			}
-			if e.stores() && !t.given() && e.name != "-" && terminal(a.stdout) { // who only looks, would store, and keep the values in the file
+			if e.stores() && !t.given() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
 				return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.name + ", or --template-out FILE")
 			}
 			return a.encrypt(cmd, e, &s, &t, values)
@@ -117,8 +117,8 @@ func trimNames(flag string, names []string) ([]string, error) {
 	return out, nil
 }
 
-// named lists the names in e that have a value and that names ask for, which may be
-// patterns. One that finds none is a fault.
+// named lists the names in e that have a value and match one of names, which may be patterns. A name
+// or pattern without a match is a fault.
 func (e *envFile) named(flag string, names []string) (found []string, faults []dsv.Fault) {
 	for _, n := range names {
 		before := len(found)
@@ -140,10 +140,9 @@ func (e *envFile) named(flag string, names []string) (found []string, faults []d
 
 const withoutIt = "; to go on without it, leave it out of "
 
-// notStored has a fault for each of the names found of which something would stay in
-// the file as it is. left are the plain values that cannot be stored: of a pattern
-// such a one is no fault. NAME=secret(NAME) is none either, so that a command can be
-// run again.
+// notStored returns a fault for each found name whose value would stay in the file, whole or in part.
+// left lists the plain values that cannot be stored; they are no fault if only a pattern matched them.
+// NAME=secret(NAME) is no fault either, so that a command can be run again.
 func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault {
 	var faults []dsv.Fault
 	for _, f := range left {

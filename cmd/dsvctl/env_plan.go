@@ -78,10 +78,9 @@ func (a *app) fits(e *envFile, plan dotenv.Plan) error {
 	return nil
 }
 
-// mayStore looks whether the names to store are free, and returns a fault for each that
-// is not. One that has this very value is stored already, by a run that was cut off or by
-// a colleague with the same file: the plan goes on without it. A caller who may not read
-// the names hears it from the batch.
+// mayStore returns a fault for each name to store that is taken. A secret that already has the same
+// value is dropped from the plan: an interrupted run or a colleague with the same file has stored it.
+// A caller who may not read the names learns of a conflict from the batch.
 func (a *app) mayStore(ctx context.Context, c *client.Client, e *envFile, plan *dotenv.Plan) ([]dsv.Fault, error) {
 	const free, same, taken = 0, 1, 2
 	states := make([]int, len(plan.Stores))

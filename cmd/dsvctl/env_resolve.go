@@ -90,8 +90,8 @@ func (w *want) settle(err error) error {
 
 // fetch reads the values of all wants: one strict batch per namespace (more
 // where one name is asked for in several versions, or where there are more
-// than 256), and a read for each that is asked for by time. Each is read by itself, too,
-// where how is given, and while the log is away, which a batch needs and a read does not.
+// than 256), and a single read for each secret that is asked for by time. All secrets are read singly
+// if how is set, or while the log is unavailable: only a batch needs the log.
 func fetch(ctx context.Context, c *client.Client, list []*want, how dsv.Consistency) error {
 	batches, single := batchesOf(list)
 	if how != "" {

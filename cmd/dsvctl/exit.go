@@ -61,8 +61,8 @@ func exitCode(err error) int {
 	return exitServer
 }
 
-// report tells err on standard error and returns its exit code. What Ctrl-C ended,
-// it tells only where a write may have had its effect.
+// report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
+// if a write may have taken effect.
 func (a *app) report(ctx context.Context, err error) int {
 	code := exitCode(err)
 	_, quiet := errors.AsType[exitError](err)

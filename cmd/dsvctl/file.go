@@ -19,14 +19,14 @@ import (
 // room is taken. Until commit the file is as it was.
 type target struct {
 	name string
-	temp *renameio.PendingFile // lies beside the file, behind all links, and takes its place; nil: f is written itself
+	temp *renameio.PendingFile // lies beside the file, after links are resolved, and takes its place; nil: f is written itself
 	f    *os.File
 	size int64       // of f before; -1 for a device or a pipe
 	mode fs.FileMode // for f; 0 leaves it
 }
 
-// prepare makes ready what name stands for, for size bytes. A new file gets mode, or
-// 0600 where that is 0; one that is there keeps its owner, and its mode where that is 0.
+// prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
+// existing file keeps its mode. An existing file always keeps its owner.
 // - is standard output.
 func prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*target, error) {
 	if name == "-" {
@@ -128,7 +128,7 @@ func (t *target) keepOwner(was fs.FileInfo) bool {
 	return a.Uid == b.Uid && a.Gid == b.Gid || t.temp.Chown(int(a.Uid), int(a.Gid)) == nil
 }
 
-// follow returns what name stands for behind links, whether or not it exists, and
+// follow returns the path of name with all links resolved, whether or not it exists, and
 // whether that is an open file of a process, like /dev/stdout.
 func follow(name string) (path string, process bool) {
 	path = name

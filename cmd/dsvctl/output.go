@@ -23,8 +23,8 @@ func (a *app) note(format string, list ...any) {
 	fmt.Fprintln(a.stderr, shown(fmt.Sprintf(format, list...)))
 }
 
-// shown is text without what a terminal would obey: some of it comes from nodes, and one of
-// them may be hostile.
+// shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
+// node may be hostile.
 func shown(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) || r == '\n' {

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// consistencyFlag is that of every read.
+// consistencyFlag adds --consistency to a command that reads.
 func consistencyFlag(cmd *cobra.Command, how *dsv.Consistency) {
 	cmd.Flags().StringVar((*string)(how), "consistency", "", "strict (default), index or local")
 }
@@ -88,7 +88,7 @@ func secretHistory(a *app) *cobra.Command {
 		}
 		return a.print(h, func(w io.Writer) {
 			names := map[string]string{}
-			if tokens, err := c.ListTokens(cmd.Context()); err == nil { // who may not ask for names sees the ids
+			if tokens, err := c.ListTokens(cmd.Context()); err == nil { // a caller who may not list tokens sees only their ids
 				for _, t := range tokens {
 					names["token:"+t.ID] = " (" + t.Name + ")"
 				}

@@ -168,7 +168,7 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, names []strin
 	return e, nil
 }
 
-// refuse is faulty for a file to run with.
+// refuse returns the error for the faults of a file that run was to use.
 func (e *envFile) refuse(faults []dsv.Fault) error {
 	for i := range faults {
 		if e.made {
@@ -178,7 +178,7 @@ func (e *envFile) refuse(faults []dsv.Fault) error {
 	return faulty(e.name, faults)
 }
 
-// environment is that of the program: ours without DSV_*, and the variables of e.
+// environment returns the program's environment: ours without DSV_*, and the variables of e.
 func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, how dsv.Consistency) ([]string, error) {
 	list := e.wants(nil)
 	if err := fetch(ctx, c, list, how); err != nil {

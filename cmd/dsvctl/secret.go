@@ -24,7 +24,7 @@ func secretCommand(a *app) *cobra.Command {
 		secretDestroy(a), secretList(a), secretHistory(a))
 }
 
-// writeFlags are those of every write.
+// writeFlags are the flags that all write commands share.
 type writeFlags struct {
 	ifVersion uint64
 	key       string

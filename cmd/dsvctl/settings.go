@@ -121,7 +121,7 @@ func (a *app) load(cmd *cobra.Command) error {
 // on standard output.
 func notBlank(fs *pflag.FlagSet) (err error) {
 	fs.Visit(func(f *pflag.Flag) {
-		if v := f.Value.String(); v == "" || v == "[]" && f.Value.Type() != "stringArray" { // whose commands look at each
+		if v := f.Value.String(); v == "" || v == "[]" && f.Value.Type() != "stringArray" { // commands check the items of an array themselves
 			err = usage("--" + f.Name + " is empty: is a variable not set? Leave it out if nothing is meant")
 		}
 	})
@@ -140,7 +140,7 @@ func (a *app) configFile() string {
 	return filepath.Join(dir, "dsv", "config.yaml")
 }
 
-// readSettings reads the file; one that does not exist says nothing.
+// readSettings reads the file. A missing file gives empty settings.
 func readSettings(path string) (fileSettings, error) {
 	var s fileSettings
 	if path == "" {

@@ -49,7 +49,7 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 	return v, err
 }
 
-// isText reports one line of text. Bytes that are none may end with a line end by chance.
+// isText reports whether b is one line of text. Binary data may end with a line end by chance.
 func isText(b []byte) bool {
 	return utf8.Valid(b) && bytes.IndexFunc(b, func(r rune) bool { return r != '\t' && unicode.IsControl(r) }) < 0
 }
@@ -223,7 +223,7 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 			return dsv.Secret{}, exitError(exitInterrupted)
 		case control == 'U':
 			line = line[:0]
-		case control == 'W': // the last word, with the blanks behind it
+		case control == 'W': // the last word, with the blanks after it
 			line = line[:1+bytes.LastIndexByte(bytes.TrimRight(line, " "), ' ')]
 		case key[0] == '\b', key[0] == 0x7f: // backspace
 			_, size := utf8.DecodeLastRune(line)

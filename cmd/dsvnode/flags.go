@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/node"
 )
 
-// envOr is a variable's value, or else where it is unset.
+// envOr returns the value of a variable, or otherwise if it is not set.
 func envOr(name, otherwise string) string {
 	if v, ok := os.LookupEnv(name); ok {
 		return v
@@ -17,7 +17,7 @@ func envOr(name, otherwise string) string {
 	return otherwise
 }
 
-// identityFlags reads no variables: DSV_CA is that of dsvctl, and is often set in the shell
+// identityFlags reads no variables: DSV_CA belongs to dsvctl, and is often set in the shell
 // that starts a keeper.
 func identityFlags(c *cobra.Command, f *identity.Files) {
 	c.Flags().StringVar(&f.CA, "ca", f.CA, "certificate of the CA (PEM)")

@@ -11,9 +11,8 @@ import (
 // that ends loses what it holds in memory only.
 type hangups <-chan os.Signal
 
-// catchHangups does so from now on. What reads the output may end as well, with
-// the terminal or by itself: writing to it fails then and does not end the
-// process.
+// catchHangups starts to catch SIGHUP. It also ignores SIGPIPE: if the reader of the output ends, with
+// the terminal or by itself, writes fail but the process goes on.
 func catchHangups() hangups {
 	signal.Ignore(syscall.SIGPIPE)
 	c := make(chan os.Signal, 1)

@@ -50,7 +50,7 @@ func Bootstrap(ctx context.Context, cfg Config, world World) error {
 }
 
 // BootstrapLimits reads how long a node without a root key tries to reach each keeper. Where
-// a name of DSV is not set, that of SPIKE (github.com/spiffe/spike) counts.
+// a DSV_ variable is not set, the matching variable of SPIKE (github.com/spiffe/spike) is used.
 func BootstrapLimits(env Env) (keeper.Limits, error) {
 	f, l := &Faults{}, keeper.DefaultLimits
 	read := func(names []string, parse func(string) bool, want string) {

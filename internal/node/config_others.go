@@ -17,8 +17,8 @@ const (
 // workloadAPI stands for the files of an identity that comes from the SPIFFE Workload API.
 var workloadAPI = identity.Files{CA: identity.SocketVar, Cert: identity.SocketVar, Key: identity.SocketVar}
 
-// ownFiles returns the identity of the SPIFFE Workload API, if there is one, or in the folder where the process is started, if there is one,
-// or else that in /etc/dsv.
+// ownFiles returns the first identity that exists: from the SPIFFE Workload API, in the working
+// directory, or else in /etc/dsv.
 func ownFiles() identity.Files {
 	if os.Getenv(identity.SocketVar) != "" {
 		return workloadAPI

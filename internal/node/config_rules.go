@@ -40,7 +40,7 @@ func checkFiles(f *Faults, path string, x identity.Files) {
 	required(f, path+".key", x.Key)
 }
 
-// checkName holds v to 1 to limit characters of [a-z0-9-].
+// checkName checks that v is 1 to limit characters of [a-z0-9-].
 func checkName(f *Faults, path, v string, limit int) {
 	switch {
 	case v == "":
@@ -52,7 +52,7 @@ func checkName(f *Faults, path, v string, limit int) {
 	}
 }
 
-// checkDial holds v to an address that others can dial: host:port with both.
+// checkDial checks that v is an address that others can dial: host:port with both.
 // With seen, no two may be equal.
 func checkDial(f *Faults, path, v string, seen map[string]string) {
 	host, port, err := net.SplitHostPort(v)
@@ -73,7 +73,7 @@ func checkDial(f *Faults, path, v string, seen map[string]string) {
 	}
 }
 
-// checkListen holds v to an address to listen on: an empty host is every
+// checkListen checks that v is an address to listen on: an empty host is every
 // interface.
 func checkListen(f *Faults, path, v string) {
 	host, port, err := net.SplitHostPort(v)

@@ -14,10 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// checks returns the checks that /readyz shows. They speak of this node alone, and only of what
-// ends its reads, or what must end before another machine is replaced. The log and other nodes
-// are away for all nodes, and all disks can fill up at once; a load balancer must not drop them
-// all then.
+// checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, or
+// must finish something before another machine is replaced. A missing log, missing nodes and full
+// disks can affect all nodes at once. They fail no check, or a load balancer would drop every node.
 func (n *Node) checks(context.Context) []api.Check {
 	o := n.opened.Load()
 	if o == nil {

@@ -41,8 +41,8 @@ func (n *Node) newLog(g replica.Generation) (*commitlog.Log, error) {
 	return commitlog.New(lc)
 }
 
-// generation returns which log the store follows. A store without a state takes the newest one. One
-// that was changing to another log when the node stopped is good for nothing before it has that
+// generation returns which log the store follows. A store without a state takes the newest log. If the
+// node stopped while it was changing to another log, the store is unusable until it has that log's
 // state, so the node waits for it.
 func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Generation, err error) {
 	tx, err := st.Begin(ctx, store.ReadOnly)
@@ -80,7 +80,7 @@ var errNewLog = errors.New("the log has another beginning than this node knows: 
 const (
 	// lookForLog is how often a node that lost the log looks for one that was made anew.
 	lookForLog = 5 * time.Second
-	// lookAnyway is how often others do. One that was off may find the old log, and cannot tell.
+	// lookAnyway is how often other nodes look. A node that was off may find the old log and not know that it is old.
 	lookAnyway = time.Minute
 )
 
@@ -95,7 +95,7 @@ func (n *Node) turn(now time.Time) time.Duration {
 	return at.Sub(now)
 }
 
-// watchGenerations ends the node with errNewLog when that is so.
+// watchGenerations ends the node with errNewLog if the log was made anew, or trimmed past what the node has.
 func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Generation) {
 	for looked := (time.Time{}); ; {
 		select {
@@ -279,7 +279,7 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var said []*wire.Info
-	for _, m := range n.members() { // together: one that hangs must not hide the others
+	for _, m := range n.members() { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			continue
 		}
@@ -297,8 +297,8 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	n.compareDigests(rep)
 }
 
-// keepHearing asks again and again: the log may fall silent for this node alone, and who knows
-// more may answer later.
+// keepHearing calls hear every second. The log may fall silent for this node alone, and a node that
+// knows more may answer later.
 func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica, followed <-chan struct{}) {
 	t := time.NewTicker(time.Second)
 	defer t.Stop()

@@ -36,7 +36,7 @@ type Node struct {
 	log       *slog.Logger
 	id        *identity.Identity
 	apiID     *identity.Identity
-	ids       []*identity.Identity // these two, and that towards a Kafka that others run; each once
+	ids       []*identity.Identity // id, apiID and the identity for an external Kafka, without duplicates
 	logClient commitlog.Config
 	logKey    dsv.Secret
 	gossipKey dsv.Secret
@@ -65,13 +65,13 @@ type Node struct {
 	restarts    bool        // Serve starts another Node when this one asks for that
 	newLogThere bool        // the log was made anew, as an earlier Node of this process has seen
 
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	ready  chan struct{} // closed when the node serves
-	failed chan struct{}
-	cause  error
-	fail1  sync.Once
-	closed sync.Once
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	ready    chan struct{} // closed when the node serves
+	failed   chan struct{}
+	cause    error
+	failOnce sync.Once
+	closed   sync.Once
 }
 
 // New checks the configuration and reads the certificates and keys. The error lists every
@@ -322,7 +322,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 }
 
 func (n *Node) fail(err error) {
-	n.fail1.Do(func() {
+	n.failOnce.Do(func() {
 		n.cause = err
 		n.seal("the node has stopped: " + err.Error())
 		n.api.SetCoordinator(nil)

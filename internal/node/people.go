@@ -23,8 +23,9 @@ func (n *Node) newGate() *people.Gate {
 	return &people.Gate{File: n.sharesFile(), Cluster: n.cfg.Cluster.ID, Keepers: n.keepers, Log: n.log}
 }
 
-// apiTLS is that of the API. Who asks for the conversation of people sees the certificate of
-// the node: the API may show another one. Of two, it is that of the files.
+// apiTLS returns the TLS configuration of the API port. A client that asks for the people or rescue
+// protocol gets the node's certificate, because the API may use a different one. If both identities
+// name this node, it gets the certificate from the files.
 func (n *Node) apiTLS() *tls.Config {
 	api, own := n.apiID.HTTPServerTLS(), n.id.HTTPServerTLS()
 	if n.cfg.foreign(n.apiID.ID()) == "" {

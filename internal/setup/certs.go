@@ -164,7 +164,7 @@ func existing(dir string, out io.Writer) (*run, error) {
 	return r, r.lockDir()
 }
 
-// owner is who has a certificate.
+// owner is a process, or the operator, that has a certificate.
 type owner struct {
 	dir   string
 	role  identity.Role

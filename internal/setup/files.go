@@ -82,8 +82,8 @@ func (r *run) ca() (*identity.CA, error) {
 	return ca, nil
 }
 
-// takeBack brings a file back that all nodes have the same and that was deleted here: from the
-// folder of a node. Without one it refuses a new file for a cluster that has lived.
+// takeBack restores a deleted file that all nodes share from the folder of a node. If no folder has it
+// and the log has had its first records, it fails: the nodes would not know a new file.
 func (r *run) takeBack(path string) error {
 	if exists(path) {
 		return nil

@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/node"
 )
 
-// kafkaFiles are the names in the folders of nodes and of the operator, who is init, of what
-// node.KafkaConfig.Files lists.
+// kafkaFiles are the names that the files of node.KafkaConfig.Files have in the folders of the nodes
+// and of the operator. Init uses the operator's.
 var kafkaFiles = [...]string{"kafka-ca.crt", "kafka.crt", "kafka.key", "kafka.password"}
 
 // kafkaIn returns k with its files in dir.
@@ -31,7 +31,7 @@ func (t *Topology) checkKafka() error {
 	return f.Err("topology", "")
 }
 
-// copyKafka makes the files that dir lacks. Those that are there may be its own.
+// copyKafka copies the files that dir lacks. Existing files stay, because dir may have its own.
 func (r *run) copyKafka(dir string) error {
 	from, to := r.t.Log.Kafka, kafkaIn(dir, r.t.Log.Kafka)
 	for i, p := range to.Files() {

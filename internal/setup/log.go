@@ -32,9 +32,9 @@ type LogOptions struct {
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
-// returns the text of the everyday token, which is stored nowhere; the caller wipes it. That of
-// the administrator is dropped: nobody can change the tokens of such a cluster. A log that has a
-// first token already is KindConflict. Other errors are those of Run.
+// returns the text of the everyday token, which is stored nowhere; the caller wipes it. The
+// administrator's token is dropped, so nobody can change the tokens of such a cluster. A log that has
+// a first token already is KindConflict. Other errors are as in Run.
 func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
 	if err := o.Topology.Check(); err != nil {
 		return dsv.Secret{}, err
@@ -162,7 +162,7 @@ func (w *logWork) open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log
 	return l, found, err
 }
 
-// logConfig is that of the newest log.
+// logConfig returns the client configuration for the newest log.
 func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 	t := &w.Topology
 	c := node.Config{Cluster: t.Cluster, Log: t.Log}

@@ -29,9 +29,9 @@ type MemberChange struct {
 
 // ChangeMembers changes who the members of a cluster are. with is the file of a key of the operator.
 //
-// Who comes in the place of another becomes its heir first: it gets the shards of new versions, and
-// makes those of the old ones. Until it has them all, the other goes on as before. So no secret ever
-// has fewer shards than before. It can be stopped and run again at any time.
+// A node that replaces another first becomes its heir: it gets the shards of new versions, and
+// rebuilds the shards of old versions. The old node keeps working until the heir has them all, so no
+// secret ever has fewer shards than before. The call can be stopped and run again at any time.
 func ChangeMembers(ctx context.Context, dir, with string, ch MemberChange, out io.Writer) error {
 	ch.Gone = ch.Gone || ch.Stolen
 	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.changeMembers(ctx, key, ch) })
@@ -44,7 +44,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	}
 	defer l.close()
 	if slices.Contains(l.found.config.Removed, ch.Old) {
-		return r.goOn(ctx, l, ch, key)
+		return r.finishRemoval(ctx, l, ch, key)
 	}
 	next, heirs, err := plan(l.found.config, ch)
 	if err != nil {
@@ -78,7 +78,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	case ch.Dry:
 		return nil
 	}
-	if err := r.comes(&next, ch.New); err != nil {
+	if err := r.addMember(&next, ch.New); err != nil {
 		return err
 	}
 	switch {
@@ -113,17 +113,17 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 			return err
 		}
 	}
-	return r.leaves(ch.Old)
+	return r.dropMember(ch.Old)
 }
 
-// trusted returns the nodes to ask. A thief must not be able to hold up his removal.
+// trusted returns the nodes to ask. It leaves out a stolen node, which must not delay its own removal.
 func (r *run) trusted(key ed25519.PrivateKey, ch MemberChange) ([]*reported, error) {
 	nodes, err := r.nodes(key)
 	return slices.DeleteFunc(nodes, func(n *reported) bool { return ch.Stolen && n.ID == ch.Old }), err
 }
 
-// goOn does what an earlier run has left that removed the old member.
-func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
+// finishRemoval finishes an earlier run that has already removed the old member.
+func (r *run) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
 	switch {
 	case ch.Stolen && !slices.Contains(l.found.config.Stolen, ch.Old):
 		return conflict(string(ch.Old), "was removed before without --stolen, and the cluster cannot tell any more what thieves have: give new values to all secrets that matter")
@@ -132,7 +132,7 @@ func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed255
 	case ch.Dry:
 		return nil
 	}
-	if err := errors.Join(r.comes(&l.found.config, ch.New), l.spread(ctx)); err != nil {
+	if err := errors.Join(r.addMember(&l.found.config, ch.New), l.spread(ctx)); err != nil {
 		return err
 	}
 	if ch.New.ID != "" {
@@ -144,18 +144,18 @@ func (r *run) goOn(ctx context.Context, l *configLog, ch MemberChange, key ed255
 			return err
 		}
 	}
-	return r.leaves(ch.Old)
+	return r.dropMember(ch.Old)
 }
 
-// plan returns the CONFIG in which the one who comes is a member, and others are heirs of who leaves: of
-// how many partitions each.
+// plan returns the CONFIG in which the new node is a member and the leaving node has heirs. heirs says
+// how many partitions each of them takes over.
 func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
 	next = now
 	if id := ch.New.ID; id != "" && !slices.Contains(now.Members, id) {
 		if slices.Contains(now.Removed, id) {
 			return next, nil, dsv.Invalid("ID", fmt.Sprintf("%s was a member before: give the new one another name", id))
 		}
-		next = now.Add(id, nil) // see comes
+		next = now.Add(id, nil) // see addMember
 	}
 	if ch.Old == "" {
 		return next, nil, nil
@@ -163,8 +163,8 @@ func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.Nod
 	return next.Appoint(ch.Old, ch.New.ID)
 }
 
-// comes makes the files of a new member, and puts its key and addresses into CONFIG.
-func (r *run) comes(c *meta.Config, n Node) error {
+// addMember makes the files of a new member, and puts its key and addresses into CONFIG.
+func (r *run) addMember(c *meta.Config, n Node) error {
 	if n.ID == "" {
 		return nil
 	}
@@ -203,8 +203,8 @@ func (r *run) comes(c *meta.Config, n Node) error {
 	return r.node(n)
 }
 
-// leaves takes who was removed out of the topology.
-func (r *run) leaves(old dsv.NodeID) error {
+// dropMember takes a removed node out of the topology.
+func (r *run) dropMember(old dsv.NodeID) error {
 	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == old })
 	if err := r.writeTopology(); err != nil {
 		return err
@@ -216,7 +216,7 @@ func (r *run) leaves(old dsv.NodeID) error {
 	return nil
 }
 
-// look asks all nodes once what they have. Who has not applied the CONFIG of an epoch says nothing.
+// look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
 func (r *run) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
@@ -239,7 +239,7 @@ func wholeOf(nodes []*reported) (out []dsv.NodeID) {
 	return out
 }
 
-// awaitHeirs returns when all heirs have their shards, and writes go on without who leaves.
+// awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
 func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
 	for said := ""; len(heirs) > 0; {
 		var wait []string
@@ -270,8 +270,8 @@ func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, 
 	return nil
 }
 
-// writesGoOn reports whether the cluster takes writes without old, if of the others only these are there.
-// Behind the removal of an owner k-1 others that have not read it keep everybody from writing.
+// writesGoOn reports whether the cluster takes writes without old, if only the nodes in whole run.
+// After an owner is removed, all writes wait while k-1 other nodes have not read the removal.
 func writesGoOn(c meta.Config, old dsv.NodeID, whole []dsv.NodeID) bool {
 	if !slices.Contains(c.Members, old) {
 		return c.Fewest(whole) >= c.Q.W

@@ -264,8 +264,8 @@ func (l *configLog) close() {
 	l.w.Key.Wipe()
 }
 
-// enforce puts next in force after the newest CONFIG. The control topic is first: of two operators at
-// once one wins there, and the nodes complete what one of them has begun.
+// enforce puts next in force after the newest CONFIG. It writes to the control topic first. If two
+// operators act at once, that topic decides who wins, and the nodes complete the change.
 func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
 	pb, err := next.Sign(key, l.found.config)
 	if err != nil {
@@ -274,7 +274,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
 		return err
 	}
-	again, after, err := l.w.open(ctx, commitlog.Control) // no more: until the others have it, the keys before count there
+	again, after, err := l.w.open(ctx, commitlog.Control) // only this topic, to be quick: the old keys count in the others until spread
 	if err != nil {
 		return err
 	}
@@ -285,7 +285,8 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	return l.spread(ctx)
 }
 
-// spread gives the partitions the CONFIGs of the control topic. Those that one has already are void there.
+// spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that
+// it has already.
 func (l *configLog) spread(ctx context.Context) error {
 	for _, pb := range l.found.configs[1:] {
 		if err := appendConfig(ctx, l.Log, pb, dataPartitions(l.Log)...); err != nil {

@@ -22,7 +22,7 @@ import (
 // DefaultPeople is who can open the nodes of a new cluster after everything was off.
 const DefaultPeople = "2/3"
 
-// people makes the keys of the people, or holds those that are there to what was asked for.
+// people makes the keys of the people, or checks that the existing keys match what was asked for.
 func (r *run) people() error {
 	if err := r.takeBack(r.lay.People()); err != nil {
 		return err

@@ -190,7 +190,7 @@ func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	return out, nil
 }
 
-// ask has all nodes report. With patience it waits for those that start, or that may just have lost the log.
+// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
 func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
 	var wg sync.WaitGroup
 	for _, n := range nodes {
@@ -217,7 +217,7 @@ func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
 	}
 }
 
-// following are the nodes that read the log, or may do so again.
+// following are the nodes that read the log, or may read it again.
 func (r *run) following(nodes []*reported) []*reported {
 	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
 }
@@ -273,10 +273,10 @@ func closedChain(nodes []*reported, cluster string, key ed25519.PrivateKey) (con
 	return append(configs, last), now, err
 }
 
-// newestChain returns the newest CONFIGs that most nodes can follow. Each is signed by keys of the one
-// before. So a node can leave out the last ones, or go on with one that the operator has signed and that
-// never counted, as for a new log that was given up. Nodes that have another one in its place follow neither
-// that nor what comes behind it.
+// newestChain returns the newest chain of CONFIGs that most nodes can follow. Each CONFIG is signed
+// with a key that the previous CONFIG names. So a node can only omit the last CONFIGs, or add a CONFIG
+// that the operator signed but that never took effect, such as for a new log that was given up. Nodes
+// that have a different CONFIG at that place do not count as followers of that chain.
 func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now meta.Config, err error) {
 	most := 0
 	for _, n := range nodes {

@@ -32,7 +32,7 @@ type Options struct {
 	People string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
-	// Restore are backups of nodes: the cluster that they are of is made again, with new keys.
+	// Restore lists backups of nodes. Their cluster is made again, with new keys.
 	Restore []string
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
@@ -120,7 +120,7 @@ func (r *run) note(path string) {
 	r.made++
 }
 
-// write makes or replaces a file, and reports it. One that has this text is left as it is. Its
+// write makes or replaces a file, and reports it. A file that has this text is left as it is. Its
 // folder may be gone: it was carried to its machine.
 func (r *run) write(path string, text []byte, mode fs.FileMode) error {
 	old, err := os.ReadFile(path)

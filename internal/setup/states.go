@@ -61,8 +61,9 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 	return places, from, false, err
 }
 
-// ended returns the nodes that have read a closed log to its end, nil if there are fewer than k that tell
-// the same, or a later log. Nobody knows more than they do, but k nodes that have what the log had lost before.
+// ended returns the nodes that have read a closed log to its end and report the same state. It returns
+// nil if they are fewer than k, or if there is a later log. It also returns nil if k nodes have
+// records that the log has lost, because only then can others know more.
 func (r *run) ended(nodes []*reported) []*reported {
 	_, now, err := newestChain(nodes, r.t.Cluster.ID)
 	if err != nil || !now.Closed {
@@ -89,7 +90,7 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 	var few, open []string
 	nothing := "nothing is lost"
 	for p := range r.t.Log.Partitions + 1 {
-		same, name := newestOf(inLine(nodes, p, q.K), p, 1), replica.Name(r.partition(p))
+		same, name := newestOf(sameHistory(nodes, p, q.K), p, 1), replica.Name(r.partition(p))
 		if len(same) < q.K {
 			few = append(few, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(same), name))
 			if p == r.t.Log.Partitions { // with settings of its own, a node could make itself an administrator
@@ -150,10 +151,10 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 	return places, from, nil
 }
 
-// inLine returns the nodes whose states of a partition follow from one another. Where the log has lost
-// records, some nodes have those, and others what was written in their place: a later place says nothing
-// then. What k nodes have of the lost ones counts, else what is in the log.
-func inLine(nodes []*reported, p, k int) (line []*reported) {
+// sameHistory returns the nodes that share one history of a partition. If the log has lost records, some nodes have
+// applied the lost records and others the records written in their place, so their offsets cannot be compared. The
+// lost history counts if k nodes (or all) have it; otherwise the log's history counts.
+func sameHistory(nodes []*reported, p, k int) (line []*reported) {
 	var damaged []*reported
 	for _, n := range nodes {
 		if slices.Contains(n.Damaged, p) {
@@ -187,7 +188,7 @@ func (r *run) partition(i int) dsv.Partition {
 // listTime bounds the work of listLost: writes wait meanwhile.
 const listTime = time.Minute
 
-// listLost names the secrets that the nodes of aside know otherwise than the states that are taken.
+// listLost names the secrets that differ between the chosen states and the nodes that aside returns.
 func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Place, from [][]*reported) {
 	ctx, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
@@ -212,8 +213,8 @@ func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Pla
 	}
 }
 
-// newestOf returns who has the newest state of a partition that so many nodes have, or the newest of
-// all if there is none. Of two at one place, that of more nodes counts.
+// newestOf returns the nodes with the newest state of a partition that least nodes or more share. If there is no
+// such state, it takes the state that most nodes share. At the same offset, more nodes win.
 func newestOf(nodes []*reported, p, least int) (best []*reported) {
 	for _, n := range nodes {
 		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return o.Places[p] != n.Places[p] })
@@ -224,8 +225,8 @@ func newestOf(nodes []*reported, p, least int) (best []*reported) {
 	return best
 }
 
-// mostHave returns the nodes with the settings that count: the newest that k nodes have, else those that most
-// have. It is an error if as many have others.
+// mostHave returns the nodes whose settings count: the newest settings that k nodes share, or else the
+// settings that most nodes share. A tie below k is an error.
 func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
 	most := newestOf(nodes, p, k)
 	rest := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return slices.Contains(most, n) }), p, k)

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// firstTokens are those that a cluster begins with: one signs changes, the other is for every day.
+// firstTokens are the tokens that a cluster begins with: one signs changes, the other is for every day.
 type firstTokens struct{ admin, everyday auth.Token }
 
 func newTokens() firstTokens { return firstTokens{auth.NewToken(), auth.NewToken()} }
@@ -34,8 +34,8 @@ func (s *surveyed) takeSetting(m *metapb.Setting) {
 	s.made[m.GetId()] = true
 }
 
-// tokens appends those of the first tokens that the log has not had. operator signs them where there
-// were others before; nil is the administrator's first token itself.
+// tokens appends the first tokens that the log has not had yet. If the cluster had tokens before,
+// operator signs them. If operator is nil, the administrator's first token signs.
 func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, operator ed25519.PrivateKey) error {
 	f, ok, err := w.first(found.founder)
 	if err != nil || !ok {

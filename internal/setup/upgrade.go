@@ -26,7 +26,7 @@ func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
 	}
 	defer l.close()
 	if next := l.found.config; next.Level < meta.Level {
-		if err := r.understand(ctx, key, next.Members); err != nil {
+		if err := r.checkLevels(ctx, key, next.Members); err != nil {
 			return err
 		}
 		next.Level, next.Software = meta.Level, node.Software()
@@ -40,8 +40,8 @@ func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
 	return err
 }
 
-// understand returns an error that names each member which does not understand the records of this version.
-func (r *run) understand(ctx context.Context, key []byte, members []dsv.NodeID) error {
+// checkLevels returns an error that names each member which does not understand the records of this version.
+func (r *run) checkLevels(ctx context.Context, key []byte, members []dsv.NodeID) error {
 	nodes, err := r.nodes(key)
 	if err != nil {
 		return err
