@@ -160,7 +160,7 @@ func (a *app) tellTwoWays(f *dotenv.File, to dotenv.Dialect) {
 // tellGlued names what looks filled in and is not.
 func (a *app) tellGlued(f *dotenv.File) {
 	for _, g := range f.Glued() {
-		a.note("WARNING: line %d: %s is not filled in: %s stands behind a letter or digit, where it is text. Write X=%s in a line above, and ${X} here", g.Line, g.Name, g.Detail, g.Detail)
+		a.note("WARNING: line %d: %s is not filled in: %s stands after a letter or digit, where it is text. Write X=%s in a line above, and ${X} here", g.Line, g.Name, g.Detail, g.Detail)
 	}
 }
 
@@ -188,7 +188,7 @@ func (o *outFlags) check(from, template string) error {
 	}
 	switch {
 	case o.name == "" && o.mode != "":
-		return usage("--mode is that of a file: give --out too")
+		return usage("--mode applies to a file: give --out too")
 	case o.name != "" && (sameFile(o.name, from) || template != "" && sameFile(o.name, template)):
 		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
 	}

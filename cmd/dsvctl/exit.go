@@ -114,7 +114,7 @@ func hint(e *dsv.Error) string {
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
 	case e.Code == dsv.CodeDenied:
-		return "who has the right admin can make a token that may: dsvctl token create"
+		return "an administrator can make a token that may do this: dsvctl token create"
 	case e.Kind == dsv.KindUnauthenticated:
 		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file"
 	}

@@ -14,8 +14,8 @@ import (
 // takes 30 KB.
 const maxGuests = 2048
 
-// guest is a connection. It is one of the crowd but while a request of a known caller is under
-// way on it: nobody had to say who he is.
+// guest is a connection. It counts among the unauthenticated connections (the crowd), except while a
+// request of an authenticated caller runs on it.
 type guest struct {
 	net.Conn
 	crowd *crowd.Crowd

@@ -75,7 +75,7 @@ const escaped = "\"\\/\b\f\n\r\t"
 
 // escape appends what the escape at d.i stands for.
 func (d *decoder) escape(field string, out []byte) ([]byte, error) {
-	c := d.b[d.i+1] // there is one: unescape found the end behind it
+	c := d.b[d.i+1] // there is one: unescape found the end after it
 	for k := range len(escapes) {
 		if escapes[k] == c {
 			d.i += 2

@@ -14,7 +14,7 @@ import (
 )
 
 // The texts of refusals are the same whatever the caller sent and whatever exists.
-// That of a 403 is in auth.ErrDenied.
+// The text of a 403 is in auth.ErrDenied.
 const (
 	noIdentity = "no usable identity: send \"Authorization: Bearer TOKEN\" with a token that is valid now"
 	internal   = "an internal error; the node's log has it under the request id"

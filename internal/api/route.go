@@ -131,7 +131,7 @@ func (c *call) run() error {
 	c.restart()
 	defer func() { c.cancel() }()
 	defer func() { s.memory.give(c.caller, c.held) }()
-	if c.route.Guard != Signed { // who signs is a stranger until the coordinator has judged that
+	if c.route.Guard != Signed { // a signed request stays unauthenticated until the coordinator verifies it
 		if err := c.authenticate(); err != nil {
 			s.metrics.refused.WithLabelValues("unauthenticated").Inc()
 			return err

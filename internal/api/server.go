@@ -36,7 +36,7 @@ type Config struct {
 	Log    *slog.Logger // access at debug, internal errors at error
 
 	// Other protocols on the same port, by their name in ALPN. Each function owns its
-	// connection, which is one of the strangers' until it calls known; the TLS settings of Serve
+	// connection, which counts as unauthenticated until it calls known; the TLS settings of Serve
 	// must offer them.
 	Other map[string]func(c *tls.Conn, known func())
 
@@ -91,7 +91,7 @@ func New(cfg Config) *Server {
 		ConnContext:       withGuest,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
-	// That this is set turns HTTP/2 off. Its connections carry hundreds of requests each, and
+	// Setting this turns HTTP/2 off. Its connections carry hundreds of requests each, and
 	// the limits on strangers count connections.
 	s.http.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 	for name, serve := range cfg.Other {

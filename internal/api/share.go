@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// share divides an amount among callers. Nobody gets more than what is left then, so one caller
-// has half of it at most, two have two thirds, and there is always some for the next.
+// share divides an amount among callers. No caller may hold more than remains free. So one caller gets
+// at most half, two get two thirds together, and something is always left for the next.
 type share struct {
 	most int64
 

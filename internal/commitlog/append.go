@@ -135,9 +135,8 @@ func (p *producer) admit(size int) error {
 	return nil
 }
 
-// markSent marks all waiting records as kicked; the caller then calls kick. Those
-// that are marked already stand in front, so it goes from the back to the first of
-// them. Called locked.
+// markSent marks all waiting records as kicked; the caller then calls kick. Marked records are at the
+// front, so it walks from the back until it meets one. Called locked.
 func (p *producer) markSent() {
 	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() {
 		at.Value.(*waiting).kicked = true
@@ -218,7 +217,7 @@ func (l *Log) Blocked(p dsv.Partition) bool {
 	for at := l.producer.waiting.Front(); at != nil; at = at.Next() {
 		switch w := at.Value.(*waiting); {
 		case now().Sub(w.since) < blockedAfter:
-			return false // so are all behind it
+			return false // all later records are younger still
 		case w.to == p:
 			return true
 		}

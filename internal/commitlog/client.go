@@ -24,7 +24,7 @@ const (
 // newClient makes the one client that produces, consumes and asks. Nothing here
 // gives up on a record: a record that is given up makes the client begin a new
 // producer epoch, in which later records may overtake earlier ones. So there is
-// no delivery timeout, no limit of retries and no cancelling; who waits for a
+// no delivery timeout, no limit of retries and no cancelling; whoever waits for a
 // record answers from a timer of its own. After an error that does break the
 // sequence (a broker that lost its memory of this producer) the client goes on
 // by itself.
@@ -89,7 +89,7 @@ func backoff(fails int) time.Duration {
 }
 
 // clientLog hands what the client library says to slog, one level down: an
-// outage is told by who notices it, not by every retry.
+// outage is logged by the code that notices it, not by every retry.
 type clientLog struct{ log *slog.Logger }
 
 func (l clientLog) Level() kgo.LogLevel {

@@ -21,7 +21,7 @@ type Cursor struct {
 	Time    int64    // append time of the record before it; 0: not known
 }
 
-// Oldest is the Next of who reads a partition from the oldest record that is left in it.
+// Oldest, as Cursor.Next, starts at the oldest record that is left in a partition.
 const Oldest = -2 // as in Kafka
 
 // Record is one record of a partition. Records of a partition are delivered in
@@ -41,7 +41,7 @@ type Record struct {
 type Divergence struct {
 	Partition dsv.Partition
 	Reason    string
-	Begin     int64 // of the log now, 0 if it is not known: who has read less was only behind
+	Begin     int64 // the log's first offset now, 0 if unknown: a reader below it was only lagging
 }
 
 // Batch is what one fetch brought: records in order within each partition.

@@ -2,8 +2,8 @@
 // Apache Kafka, and reads them back. It also has the embedded broker that stands
 // in for Kafka on one machine; both are spoken to by the same client code.
 //
-// Init makes the topics of a new cluster. Open connects to them; New and Connect do so in
-// two steps, for who cannot wait. Then Append adds a record, and Start and Poll read every
+// Init makes the topics of a new cluster. Open connects to them; New and Connect do it in
+// two steps, if the caller cannot wait. Then Append adds a record, and Start and Poll read every
 // partition from given positions. Silent and Good tell how the log is doing.
 //
 // A record body is bytes: it goes in, and comes out at every reader of the
@@ -48,7 +48,7 @@
 // "dsv commitlog record v1" || incarnation), 32 bytes. The nonce is one 96-bit
 // big-endian counter over all partitions of the process, begun at a random
 // value. The additional data is, in this order, the version byte, and then each
-// behind its length as 4 bytes big-endian: cluster id, topic name, the Kafka
+// after its length as 4 bytes big-endian: cluster id, topic name, the Kafka
 // partition number as 4 bytes big-endian, incarnation. A record that was
 // altered, comes from another cluster, or was moved to another partition or
 // topic therefore does not open. A copy inside its own partition does open: the

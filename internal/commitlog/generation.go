@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 )
 
-// Generations returns the generations of the log behind that of cfg that have topics, the newest
+// Generations returns the generations of the log after cfg.Generation that have topics, the newest
 // first. It asks once. A generation may not be complete, or be made by others.
 func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 	cl, err := newClient(cfg, nil)

@@ -23,7 +23,7 @@ const (
 	probeAfter  = 300 * time.Millisecond // without an answer a leader is asked
 	probeEvery  = 100 * time.Millisecond
 	probePause  = 250 * time.Millisecond // between two probes of one broker
-	stoodStill  = 500 * time.Millisecond // without a look of the probe this process stood still
+	stoodStill  = 500 * time.Millisecond // a longer gap between probe runs means that this process was paused
 	goneAfter   = 5 * time.Second        // a topic is gone; a broker that has just started may not know it yet
 )
 
@@ -210,7 +210,7 @@ func (l *Log) learnLeaders() {
 		if broker, epoch, _ := l.cl.PartitionLeader(topic, part); epoch >= 0 || broker >= 0 {
 			l.health.lead(p, broker)
 		}
-		if _, _, err := l.cl.PartitionLeader(topic, math.MaxInt32); err != nil { // of the topic, for no partition has this number
+		if _, _, err := l.cl.PartitionLeader(topic, math.MaxInt32); err != nil { // asks about the topic, because no partition has this number
 			l.health.doubt()
 		}
 	}
@@ -284,7 +284,7 @@ func (l *Log) guard() {
 	}
 }
 
-// beginsOf asks where partitions begin that could not be read on. Those whose leader does not answer are left out.
+// beginsOf asks for the first offsets of stopped partitions. It skips a partition whose leader does not answer.
 func (l *Log) beginsOf(suspects map[dsv.Partition]string) map[dsv.Partition]int64 {
 	begins := map[dsv.Partition]int64{}
 	if len(suspects) == 0 {
@@ -332,11 +332,11 @@ func (l *Log) Leave() {
 	}
 }
 
-// Generation is that of the topics.
+// Generation returns the generation of the topics.
 func (l *Log) Generation() int { return l.cfg.Generation }
 
-// Gone names the topics that were closed, deleted or made anew since this process, or the one that left the
-// places of Start, has read them; "" if there are none. It never changes back: this process neither
+// Gone names the topics that were closed, deleted or made anew since they were last read, by this process or by
+// the process that saved the cursors for Start; "" if there are none. It never changes back: this process neither
 // reads nor writes them again. Every partition is Silent then, and none diverges.
 func (l *Log) Gone() string {
 	if names := l.health.gone.Load(); names != nil {

@@ -101,7 +101,7 @@ func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState)
 }
 
 // knownSettings tells which broker settings the brokers report at all; nil is all of them:
-// Kafka knows all, and tells only whom it trusts.
+// Kafka knows all of them, but reports them only to authorized clients.
 func knownSettings(ctx context.Context, adm *kadm.Client) (map[string]bool, error) {
 	brokers, err := adm.ListBrokers(ctx)
 	if err != nil {

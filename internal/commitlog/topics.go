@@ -128,7 +128,7 @@ var needed = []struct {
 	name string
 }{{kadm.OpRead, "Read"}, {kadm.OpWrite, "Write"}, {kadm.OpDescribeConfigs, "DescribeConfigs"}}
 
-// lacking are those of them that this process has not. Brokers before Kafka 2.3 do not tell.
+// lacking lists the needed rights that this process does not have. Brokers before Kafka 2.3 do not tell.
 func lacking(have []kadm.ACLOperation) string {
 	var lacks []string
 	for _, n := range needed {

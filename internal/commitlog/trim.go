@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// FromOldest are the places for Start of who reads all that is left in the log.
+// FromOldest returns the cursors with which Start reads all that is left in the log.
 func (l *Log) FromOldest() map[dsv.Partition]Cursor {
 	from := map[dsv.Partition]Cursor{}
 	for _, p := range l.cfg.all() {
@@ -27,7 +27,7 @@ func (l *Log) LastBegin(p dsv.Partition) int64 {
 	return l.First()
 }
 
-// Trim deletes the records of p before an offset that is behind Begin. Some of them may come back
+// Trim deletes the records of p before an offset that is after Begin. Some of them may come back
 // when a broker is killed.
 //
 // Errors: ErrRefused if this process lacks the right, or those of the brokers.

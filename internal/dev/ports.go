@@ -8,7 +8,7 @@ import (
 
 // FreePorts returns n ports from 10000 to 27999 that nobody listens on now, by TCP or UDP. They
 // lie below the range from which the kernel takes the ports of outgoing connections (32768 on,
-// by default): to one of these a port would be lost while nobody listens on it.
+// by default). In that range an outgoing connection could take a port before its listener starts.
 func FreePorts(n int) ([]int, error) {
 	const first, last = 10000, 28000
 	out := make([]int, 0, n)

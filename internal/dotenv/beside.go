@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Beside other text a secret has only characters that mean something to no program. Else who
-// may write that one secret could change the rest: a host, another parameter, a command.
+// A secret next to other text may only have characters that no program treats specially. Otherwise
+// whoever may write that secret could change the rest: a host, another parameter, a command.
 var fitsText = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // urlencode() takes other secrets too. It stands for a whole part of a URL that programs decode:
@@ -98,7 +98,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 	for len(next) > 0 {
 		r := odd[next[0]]
 		for _, u := range uses[next[0]] {
-			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.goesOn(next[0], u.item, u.at.to, lookup)) {
+			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.extendsURL(next[0], u.item, u.at.to, lookup)) {
 				v, _ := lookup(r)
 				misfits[u.item] = r.misfit(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
 			}
@@ -112,9 +112,9 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 	return byLine(faults)
 }
 
-// goesOn reports an item that is the URL in the variable name, with more text behind it from a place
-// on, like "${DATABASE_URL}?schema=a", if each urlencode() in that URL fits there, too.
-func (f *File) goesOn(name string, item, from int, lookup func(Ref) (dsv.Secret, bool)) bool {
+// extendsURL reports whether an item is the URL in the variable name, followed by more text that starts at
+// from, like "${DATABASE_URL}?schema=a". Each urlencode() in that URL must fit the longer URL too.
+func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Secret, bool)) bool {
 	lines := f.names[name]
 	if len(lines) != 1 || len(f.items[lines[0]].refs) == 0 {
 		return false

@@ -38,15 +38,15 @@
 //
 // and may be, as a whole and unquoted, enc("literal"), which stores the literal
 // (read like any quoted value) under the line's own name. "secret(" and the others
-// behind a letter, digit or "_" are text. There is no escape; a reference that
-// is not well-formed, or stands inside ${...} or behind $(, $[ or a back-tick that
+// after a letter, digit or "_" are text. There is no escape; a reference that
+// is not well-formed, or stands inside ${...} or after $(, $[ or a back-tick that
 // is active, is a fault: a shell that sources the file could run its value. So is ${secret(NAME)}
 // in any quotes, of which the braces would become part of the value.
 //
 // Beside other text a secret() has only letters, digits and . _ - and begins with no . or -.
 // urlencode() takes any text, but stands only for a whole user, password or parameter of a URL,
 // or between two / of an http path. Else Render and Variables have a fault. That holds for
-// ${NAME}, too, where NAME has a secret in its value; a URL in NAME may go on behind it. What a program makes of such a word is
+// ${NAME}, too, where NAME has a secret in its value; a URL in NAME may go on after it. What a program makes of such a word is
 // up to the text around it: in YAML null and 0123 are text only in quotes.
 //
 // # Dialects
@@ -56,7 +56,7 @@
 // what is meant; otherwise it writes the whole value anew, in the first of the
 // dialect's forms that is read so; otherwise the whole line, its comment above it;
 // otherwise that line is a fault. Then the whole file is read once more and compared, but for
-// those that are no .env file.
+// dialects that are no .env file.
 //
 //	smart       bare if it is safe everywhere, also when sourced by a shell;
 //	            else 'x'; else "x" with \ " $ ` and line ends escaped. An

@@ -8,8 +8,8 @@ import (
 )
 
 // safe reports bytes that every reader takes as they are without quotes, a
-// shell that sources the file too. Behind export a shell also expands braces
-// and patterns. zsh puts the path of a command for "=ls", also behind a colon.
+// shell that sources the file too. After export a shell also expands braces
+// and patterns. zsh puts the path of a command for "=ls", also after a colon.
 func safe(b []byte, export bool) bool {
 	for i := 0; i < len(b); {
 		c := b[i]

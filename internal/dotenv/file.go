@@ -178,8 +178,8 @@ func (it *item) fill(text []byte, with func(n int) []byte) (reading, []span) {
 	return reading{value, expansions(value, candidates)}, filled
 }
 
-// opens is what makes a variable or a command of the text behind it, if a program fills in the
-// value once more: HOME behind a $, in single quotes too.
+// opens is what makes a variable or a command of the text after it, if a program fills in the
+// value once more: HOME after a $, in single quotes too.
 var opens = regexp.MustCompile("(\\$[{(]?|`)$")
 
 // swallowed lists the references that stand inside an expansion, or would become one.

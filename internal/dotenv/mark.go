@@ -21,8 +21,8 @@ type Marked struct {
 // (nil takes all), and hands out the values: what `dsvctl env encrypt` does with a
 // file that holds plain values. Parse Marked.Text and go on with Template.
 //
-// Lines with a reference, names alone and those of except are left without a word; with
-// one: empty values, names that no key can have, and, if pick is nil, values that are
+// Lines with a reference, names alone and the names in except are skipped silently. Left reports the
+// other skipped lines: empty values, names that no key can have, and, if pick is nil, values that are
 // made of other variables of the file, like "${APP_NAME}/x". The caller shows Left.
 //
 // Faults are a name that is assigned twice with different values, and a value that
@@ -144,7 +144,7 @@ func (f *File) forShell(it *item, raw []byte) bool {
 // tilde is where a shell puts a home directory.
 var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
 
-// escape is one that not every reader knows in double quotes. Others do not know \" and \$
+// escape matches escapes that not every reader knows in double quotes. Others do not know \" and \$
 // either, but nobody writes these for two characters.
 var escape = regexp.MustCompile(`\\[\\t]`)
 

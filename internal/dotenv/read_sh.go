@@ -130,7 +130,7 @@ func (r *shReader) value(export bool) (reading, string) {
 }
 
 // expansion takes a $ or back-tick and what belongs to it as it stands. It does
-// not look at quotes inside: Parse lets no reference stand behind a command, so
+// not look at quotes inside: Parse lets no reference stand after a command, so
 // the worst is a line of the template that is refused.
 func (r *shReader) expansion(out *reading, places *[]int) {
 	*places = append(*places, len(out.value))
@@ -149,7 +149,7 @@ func (r *shReader) expansion(out *reading, places *[]int) {
 	r.pos = end
 }
 
-// nestEnd is behind the bracket that closes the one at i, or the end.
+// nestEnd returns the index after the bracket that closes the one at i, or the end.
 func nestEnd(b []byte, i int) int {
 	open, shut := b[i], byte(')')
 	if open == '{' {

@@ -22,7 +22,7 @@ type grammar struct {
 	dollarPair   bool   // $$ outside single quotes is one $
 	noTicks      bool   // back-ticks are never active
 	keepsCR      bool   // CR LF in quotes is not read as LF
-	escapes      string // pairs: the byte behind a back-slash in double quotes, what it stands for
+	escapes      string // pairs: the byte after a back-slash in double quotes, what it stands for
 }
 
 const (
@@ -39,7 +39,7 @@ var (
 // statement is one NAME=value or NAME.
 type statement struct {
 	line   int    // of the name
-	all    span   // from the start of its line to behind its last line end
+	all    span   // from the start of its line through its last line end
 	name   string // never empty
 	export bool
 	equals bool // it has a =
@@ -123,7 +123,7 @@ func (s *scanner) statement() {
 	}
 	if text != "" {
 		s.faults = append(s.faults, invalid(st.line, faultName(st), text))
-		if s.line == st.line { // else it is behind a value of many lines that was read
+		if s.line == st.line { // else it is after a value of many lines that was read
 			s.pos = st.all.from
 		}
 	}
@@ -158,7 +158,7 @@ func (s *scanner) name() (name string, export bool) {
 	return name, false
 }
 
-// assignment reads from behind the name up to the line end; "" or the fault.
+// assignment reads from the end of the name up to the line end; "" or the fault.
 func (s *scanner) assignment(st *statement) string {
 	name := s.pos
 	s.blanks()
@@ -217,12 +217,12 @@ func (s *scanner) quoted(st *statement) string {
 	}
 	st.outer.to = s.pos
 	if s.line > st.line {
-		return s.behind("the closing quote, on line " + strconv.Itoa(s.line))
+		return s.onlyCommentAfter("the closing quote, on line " + strconv.Itoa(s.line))
 	}
-	return s.behind("the closing quote")
+	return s.onlyCommentAfter("the closing quote")
 }
 
-// quotes reads from a quote to behind the one that closes it.
+// quotes reads from a quote through its closing quote.
 func (s *scanner) quotes(st *statement) string {
 	st.quote = s.text[s.pos]
 	escapes := st.quote == '"' || s.singleEscape
@@ -240,8 +240,8 @@ func (s *scanner) quotes(st *statement) string {
 	return "has a quote that is never closed"
 }
 
-// behind returns a fault unless only blanks and a comment follow.
-func (s *scanner) behind(what string) string {
+// onlyCommentAfter returns a fault unless only blanks and a comment follow.
+func (s *scanner) onlyCommentAfter(what string) string {
 	s.blanks()
 	if s.atEnd() || s.text[s.pos] == '#' {
 		return ""
@@ -267,7 +267,7 @@ func (s *scanner) literal(st *statement) string {
 	}
 	s.pos++
 	st.outer.to = s.pos
-	return s.behind("enc(...)")
+	return s.onlyCommentAfter("enc(...)")
 }
 
 func blank(c byte) bool { return c == ' ' || c == '\t' }

@@ -105,7 +105,7 @@ func expansionEnd(b []byte, i int) int {
 	return i
 }
 
-// braceEnd is behind the } that ends a plain ${...}, else the end.
+// braceEnd returns the index after the } that ends a plain ${...}, else the end.
 func braceEnd(b []byte, i int) int {
 	for ; i < len(b); i++ {
 		switch {

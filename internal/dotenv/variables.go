@@ -18,9 +18,8 @@ const maxFilled = 16 << 20
 
 // WithVariables is f with a reference in the place of each variable that programs fill in,
 // like "${APP_NAME}", and lookup for it: all that holds for secrets in a value
-// holds for them. Their values are those of the lines above and, for what f does not
-// assign, of getenv. A value with one that has none stays as it is written, and so does one
-// where the $ may be part of a password.
+// holds for them. Their values come from the lines above, or from getenv if f does not assign them. A value stays
+// as it is written if one of its variables is not set, or if its $ may be part of a password.
 func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) (*File, func(Ref) (dsv.Secret, bool)) {
 	values, faults := f.lookup(lookup)
 	if len(faults) > 0 {
@@ -76,7 +75,7 @@ func (f *File) fillIn(values [][][]byte, lookup func(Ref) (dsv.Secret, bool), ge
 	return &out, all
 }
 
-// Needs lists names and those of the variables that their values are made of.
+// Needs lists names and the variables that their values are made of.
 func (f *File) Needs(names []string) []string {
 	out := slices.Clone(names)
 	for i := range slices.Backward(f.items) {

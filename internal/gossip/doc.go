@@ -7,8 +7,8 @@
 //
 // Memberlist seals all packets and streams with AES-256-GCM under the cluster's
 // gossip key. Whoever has that key can say who is alive, and replay old packets. What
-// a node says of itself is sealed once more, under a key that is derived from that of
-// the log: who has the gossip key alone is not believed. All nodes share both keys.
+// a node says of itself is sealed once more, under a key that is derived from the key of
+// the log: whoever has the gossip key alone is not believed. All nodes share both keys.
 // Therefore a State is taken only if it names a configured member, and its text is short.
 //
 // Memberlist keeps what a stream brings before it decrypts it, so the port bounds the

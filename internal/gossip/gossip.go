@@ -43,7 +43,7 @@ type Config struct {
 	// Bind's, or a private address of the machine if that is 0.0.0.0.
 	Advertise string
 	Key       dsv.Secret // 32 bytes, the same on all nodes
-	LogKey    dsv.Secret // seals what nodes say: only who has it, too, is believed
+	LogKey    dsv.Secret // seals what nodes say: a sender without it is not believed
 	Transport Transport  // nil is UDP and TCP
 	Logger    *slog.Logger
 }
@@ -96,7 +96,7 @@ func (g *Gossip) toJoin() []string {
 }
 
 // Start opens the port and begins to spread and to join, until Close. The error
-// is that of the port or of an address that does not resolve. It is called once.
+// comes from the port or from an address that does not resolve. It is called once.
 func (g *Gossip) Start(ctx context.Context) error {
 	mc, err := g.memberlistConfig(ctx)
 	if err != nil {

@@ -16,7 +16,7 @@ const (
 	maxStream  = 1 << 20 // bytes that come over one; a list of 255 members has less than half of it
 )
 
-// transport is that of memberlist, which alone takes connections without end from anybody.
+// transport wraps memberlist's transport, which by itself accepts unlimited connections from anybody.
 type transport struct {
 	*memberlist.NetTransport
 	streams chan net.Conn

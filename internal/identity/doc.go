@@ -26,7 +26,7 @@
 //
 // Watch reads the files every 5 s, Reload at once; FromWorkloadAPI is told. New
 // material with a fault is refused, and the old stays in use. All TLS settings use the
-// newest. Who keeps a connection open asks VerifyConnection again every 10 s, so an
+// newest. Code that keeps a connection open asks VerifyConnection again every 10 s, so an
 // authority that was dropped, or a certificate that ends, counts for 15 s more at most.
 // ForRootKeys is the one place where certificates from files count for Grace after
 // their end.

@@ -78,8 +78,8 @@ func ReadPasswordFile(path string) (dsv.Secret, error) {
 }
 
 // WriteFiles writes the three files of an identity (each PEM), the key with mode 0600, and
-// replaces those that are there. Who reads them meanwhile, or after a crash, finds one of the
-// two identities whole.
+// replaces existing files. A concurrent reader, or a reader after a crash, finds either the old or the
+// new identity, complete.
 func WriteFiles(f Files, ca, cert, key []byte) error {
 	if err := WriteWhole(f.CA, ca, 0o644); err != nil {
 		return err
@@ -132,7 +132,7 @@ func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	return cannotWrite(path, err)
 }
 
-// cannotWrite names the file itself: err may name one that was to take its place.
+// cannotWrite names the file itself: err may name the temporary file.
 func cannotWrite(path string, err error) error {
 	if err == nil {
 		return nil

@@ -40,7 +40,7 @@ type material struct {
 // Load reads and checks an identity. Every fault of the three files is
 // reported at once, each with its file: missing, unreadable, not PEM, a key
 // open to group or others, a key of another certificate, a certificate
-// without SPIFFE ID, not yet valid, or of another CA. One that has ended is a
+// without SPIFFE ID, not yet valid, or of another CA. An expired certificate is a
 // fault as well, but not for a node or a keeper within Grace.
 func Load(f Files) (*Identity, error) { return load(f.read) }
 
@@ -172,7 +172,7 @@ func checkOwn(f Files, m *material, certs []*x509.Certificate) (ID, error) {
 // ID is the identity itself.
 func (i *Identity) ID() ID { return i.id }
 
-// What a peer may show, in certificates and in bytes. Strangers show what takes longest to
+// Limits of a peer's chain, in certificates and in bytes. An attacker sends what takes longest to
 // check: without these limits, 30 KB cost a second of processor time.
 const (
 	maxChain      = 4
@@ -198,7 +198,7 @@ func verifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.Ext
 		Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 	if bad, ok := errors.AsType[x509.CertificateInvalidError](err); ok && bad.Reason == x509.Expired {
-		// The text of x509 has the time of day, and logs leave out only what was said before.
+		// The x509 error includes the current time, so logs could not suppress its repeats.
 		err = fmt.Errorf("it has expired, is not yet valid, or the clock here is wrong: %s to %s", bad.Cert.NotBefore.Format(time.RFC3339), bad.Cert.NotAfter.Format(time.RFC3339))
 	}
 	if err != nil {

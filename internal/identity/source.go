@@ -17,8 +17,8 @@ const (
 	// and keepers give each other root-key shares (see ForRootKeys).
 	Grace = 90 * 24 * time.Hour
 
-	// warnBefore is how long before its end a certificate is warned of; one that lives
-	// for less than three times as long, in the last third of its life.
+	// warnBefore is how long before a certificate ends the warnings begin. For a short-lived certificate
+	// they begin in the last third of its life, if that is later.
 	warnBefore = 30 * 24 * time.Hour
 
 	// LookEvery is how often files are looked at that may have changed.
@@ -61,7 +61,7 @@ func (m *material) own() End {
 // Reload reads the files again. If they have changed and are good, every new
 // connection uses them, and it returns true. After an error, which names the file
 // and the fault, what was in use stays in use: a file that cannot be read, a key that
-// does not fit yet, a certificate of another ID, or one that has ended and ended sooner.
+// does not fit yet, a certificate of another ID, or an expired one that ends before the current one.
 func (i *Identity) Reload() (changed bool, err error) {
 	s := i.source
 	if s.read == nil {

@@ -23,7 +23,7 @@ func (i *Identity) ForRootKeys() *Identity {
 // wrapped in ErrNotAllowed). A nil allow refuses everyone. In TLS 1.3 a client
 // learns of a refusal only when it first reads.
 //
-// Who keeps a connection for long calls VerifyConnection of these settings again, with
+// Code that keeps a connection for long calls VerifyConnection of these settings again, with
 // the state of the connection: an error says that the peer is not trusted any more.
 func (i *Identity) ServerTLS(allow func(ID) error) *tls.Config {
 	return &tls.Config{

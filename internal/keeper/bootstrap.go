@@ -18,7 +18,7 @@ type Limits struct {
 	Attempts int           // each has Timeout / Attempts for itself
 }
 
-// DefaultLimits are those of a ClientConfig that has none.
+// DefaultLimits apply if ClientConfig sets none.
 var DefaultLimits = Limits{Timeout: 30 * time.Second, Attempts: 5}
 
 func (l Limits) attempt() time.Duration { return l.Timeout / time.Duration(l.Attempts) }

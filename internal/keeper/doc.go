@@ -46,9 +46,9 @@
 // # Other keepers, or another threshold
 //
 // A node that runs can have the same key split anew, as a later generation:
-// Client.Reshare does so for other keepers, and Run for a threshold that the
+// Client.Reshare splits it for other keepers, and Run for a threshold that the
 // configuration changed. Each new keeper is first given one body with two shares,
-// the old one and behind it the new one of the same x. Once all hold both, each is
+// the old one and after it the new one of the same x. Once all hold both, each is
 // given the new one alone. So the keepers have the key between them at any moment.
 //
 // # The protocol of a keeper

@@ -8,10 +8,9 @@ import (
 	"slices"
 )
 
-// Generations grow by one. A root key's is at most maxAhead above the one that its node
-// remembers, and below maxGeneration for a node that remembers none: higher ones come from a
-// thief of the node's identity or a hostile keeper. Whoever followed them would soon find
-// that no higher one is left.
+// Generations grow by one. A node accepts a generation at most maxAhead above the generation that it
+// remembers, or below maxGeneration if it remembers none. Higher values come from a thief of the
+// node's identity or a hostile keeper. A node that accepted them would run out of generations.
 const (
 	maxAhead      = 1 << 40
 	maxGeneration = 1 << 62
@@ -102,8 +101,8 @@ func (o *obtain) sort(views []view) map[head][]share {
 // together, need how many it takes. A key that this node is just making is left
 // out.
 //
-// A node that does not remember its key takes one only from as many keepers as
-// it is set to, so that fewer cannot talk it into a key of their own.
+// A node that does not remember its key requires its configured threshold of keepers, so that fewer
+// keepers cannot give it a key of their own.
 func (o *obtain) judge(views []view) (found *split, have, need int) {
 	need = o.cfg.Threshold
 	groups := o.sort(views)

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// attemptTimeout bounds one request to a keeper, but for those of a new directory:
+// attemptTimeout bounds one request to a keeper, except for a new directory:
 // see Limits.
 const attemptTimeout = 3 * time.Second
 

@@ -13,7 +13,7 @@ func newBuffer(size int) *buffer {
 	if err != nil {
 		return &buffer{b: make([]byte, size)}
 	}
-	_ = unix.Madvise(b, unix.MADV_DONTDUMP) // an old kernel; Harden stands before it
+	_ = unix.Madvise(b, unix.MADV_DONTDUMP) // fails on old kernels; Harden prevents core files anyway
 	return &buffer{b: b, mapped: true, locked: unix.Mlock(b) == nil}
 }
 

@@ -61,7 +61,7 @@ func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	}
 }
 
-// follow does what Reshare asks for, in Run. ctx is that of Run.
+// follow does what Reshare asks for, in Run. ctx is Run's context.
 func (c *Client) follow(ctx context.Context, o order) error {
 	both, cancel := context.WithCancel(o.ctx)
 	defer cancel()
@@ -131,7 +131,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 }
 
 // settle tends the keepers until each holds what it has to. When ctx ends, the
-// error names those that do not.
+// error names the keepers that do not.
 func (c *Client) settle(ctx context.Context) error {
 	for !c.tend(ctx) {
 		if pause(ctx, jitter(obtainEvery)) {
@@ -148,8 +148,7 @@ func (c *Client) settle(ctx context.Context) error {
 	return nil
 }
 
-// use makes list the keepers of this client. What it knows of those that stay, it
-// keeps.
+// use makes list the keepers of this client. It keeps what it knows of the keepers that stay.
 func (c *Client) use(list []dsv.KeeperAddress) {
 	was, status, alarms := c.cfg.Keepers, c.status, c.alarms
 	if slices.Equal(was, list) {

@@ -35,7 +35,7 @@ type ServerConfig struct {
 	// For simulations only.
 	Insecure bool
 	// InsecurePersistDir makes the keeper write shares to a folder and read
-	// them at start. That undoes what a keeper is for: who copies that folder
+	// them at start. That undoes what a keeper is for: whoever copies that folder
 	// from a threshold of keepers has the root keys. For keepers on the machine
 	// of all their nodes, which protect nothing; every start logs a warning.
 	InsecurePersistDir string

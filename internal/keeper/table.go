@@ -48,12 +48,11 @@ func (r *row) answer() answer {
 	return a
 }
 
-// put keeps a share. With a claim it does so only under that very claim;
-// without one the sender vouches that the generation is in use. It answers
-// errConflict and changes nothing if a higher generation or other bytes of the
-// same one are held. The answer is without the share. From maxGeneration on, which only
-// a thief of the node's identity reaches, what is held gives way to any other
-// generation: else the node could not put its own share back.
+// put stores a share. If claim is set, it must match the current claim; without a claim the sender
+// vouches that the generation is in use. put returns errConflict and changes nothing if it holds a
+// higher generation, or other bytes of the same generation. The answer omits the share. Only a thief
+// of the node's identity reaches maxGeneration, so any other generation may replace a share at or
+// above it. Otherwise the node could not put its own share back.
 func (t *table) put(node string, generation uint64, claim string, share []byte) (answer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

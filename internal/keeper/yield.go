@@ -7,9 +7,9 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// awayAfter is how long a process may miss its keepers and still put its shares
-// back over those of another one. A new key over the remains of an old one takes
-// longer: see patient. If the keepers have restarted, a missed look is enough.
+// awayAfter is how long a process may be out of touch with its keepers and still overwrite the shares
+// of another process. Making a new key over the remains of an old key takes longer: see patient. If
+// the keepers have restarted, one missed poll counts as away.
 const awayAfter = 2 * attemptTimeout
 
 // yields reports whether the keepers have gone over to another split since this
@@ -17,8 +17,7 @@ const awayAfter = 2 * attemptTimeout
 // the key split anew, while this process was paused or cut off. The shares of
 // the new machine stay. If the log confirms it, the replica ends this process.
 //
-// Shares that somebody puts over those of a process which is there are not
-// spared: see fill.
+// A process that was never away does not yield. It overwrites foreign shares: see fill.
 func (c *Client) yields(seen []sight) bool {
 	votes, most, silent, away := map[[32]byte]int{}, 0, 0, awayAfter
 	for _, s := range seen {

@@ -171,7 +171,7 @@ func (p probe) Warnings() (list []string) {
 		}
 	}
 	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
-		list = append(list, "the log grows, for this node may not delete old records: "+o.rep.MayNotTrim())
+		list = append(list, "the log grows because this node may not delete old records: "+o.rep.MayNotTrim())
 	}
 	return list
 }

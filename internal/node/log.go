@@ -125,7 +125,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		switch {
 		case err != nil || !other:
 		case n.lacksKeepers() > 0:
-			n.alarms.set("new log", "the log was made anew, or trimmed behind what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
+			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
 		default:
 			n.fail(errNewLog)
 		}
@@ -162,7 +162,7 @@ func logGone(topics string) string {
 	if topics == "" {
 		return ""
 	}
-	return "the log is gone, for these topics were deleted, made anew or closed: " + topics + ". Reads go on, and nothing is written until `dsvctl log rebuild` makes a new log"
+	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". Reads go on, and nothing is written until `dsvctl log rebuild` makes a new log"
 }
 
 // follow connects to the log and lets the replica read it. It returns when the replica has

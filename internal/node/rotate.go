@@ -22,7 +22,7 @@ import (
 func (n *Node) retiredDir() string { return filepath.Join(n.cfg.Node.DataDir, "retired") }
 func (n *Node) movingDir() string  { return n.retiredDir() + ".part" }
 
-// errNewKey ends a node that has to start again for that.
+// errNewKey ends a node that has to start again to get a new root key.
 var errNewKey = errors.New("an administrator has asked for a new root key: this node starts again with an empty store")
 
 // rotate begins the change. mustRun tells why the cluster cannot do without this node now.
@@ -33,7 +33,7 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if !n.restarts {
 		return refuse("only a node of `dsvnode serve` can change it")
 	}
-	// From here on others count this node as not whole. So of two that are asked at once, one sees the other.
+	// From here on, others count this node as not whole. If two nodes are asked at once, one sees the other.
 	if _, err := os.Stat(n.retiredDir()); err == nil || n.rotating.Swap(true) {
 		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
@@ -79,7 +79,7 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory != nil {
 		return
 	}
-	for rep.Filling() || !rep.Whole() { // the end of filling is written behind all shards, and waits for the disk
+	for rep.Filling() || !rep.Whole() { // the end of filling is written after all shards, and waits for the disk
 		select {
 		case <-ctx.Done():
 			return

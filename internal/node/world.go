@@ -16,8 +16,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// World has the network, the disk and the logger that a node uses. The zero World is that
-// of production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
+// World has the network, the disk and the logger that a node uses. The zero World is the one
+// for production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
 type World struct {
 	Logger *slog.Logger
 	// Listen opens the listeners of the API and of the port between nodes; nil

@@ -30,7 +30,7 @@ func encodeError(err error) []byte {
 	return wire.Marshal(m)
 }
 
-// clip bounds a text of another node or for one. It has no control characters: texts
+// clip bounds a text sent to or from another node. It leaves no control characters: texts
 // reach headers, logs and terminals.
 func clip(s string) string {
 	return strings.Map(func(r rune) rune {
@@ -47,7 +47,7 @@ func isCode(s string) bool {
 }
 
 // decodeError never fails: what it cannot read becomes an internal error, and so
-// does a kind that it does not know. It believes no limit to be kept.
+// does a kind that it does not know. It does not trust the sender to keep the limits.
 func decodeError(p []byte) *dsv.Error {
 	m := new(wire.Error)
 	if err := wire.Unmarshal(p, m, 2*maxList); err != nil || !isCode(m.Code) {

@@ -34,7 +34,7 @@ type Gathering struct {
 	late    atomic.Pointer[func(Reply)] // set by Leave
 }
 
-// Gather prepares to ask holders: this node first if it is one, then those that are
+// Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
 	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders,

@@ -13,8 +13,8 @@ import (
 // can tell which one another speaks.
 const (
 	helloMagic = "DSVP"
-	// Nodes of two wireVersions do not connect. So it grows only with a change that the other side
-	// cannot miss, and such a cluster cannot be upgraded node by node.
+	// Nodes with different wireVersions do not connect, so a cluster cannot be upgraded node by node
+	// across them. Raise it only for a change that the other side must not ignore.
 	wireVersion = 8
 )
 

@@ -20,7 +20,7 @@ const (
 // MaxLost is how many lost shards one request may name.
 const MaxLost = 512
 
-// maxPartitions is of how many partitions a member may tell.
+// maxPartitions is the most partitions that a member may report.
 const maxPartitions = 1 << 16
 
 var errMessage = dsv.Invalid("message", "is not well-formed")

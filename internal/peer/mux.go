@@ -52,7 +52,7 @@ var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of t
 // and sends everything that was queued during its last write at once.
 //
 // Invariant: a request's entry in pending is removed once: by its answer, by
-// forget or by fail. Only who removes it calls done. So done runs at most once,
+// forget or by fail. Only the one that removes it calls done. So done runs at most once,
 // and never after a forget that returned true.
 type mux struct {
 	pool   *Pool
@@ -253,7 +253,7 @@ func (m *mux) queued(few bool) {
 	m.writing = true
 	if !few || m.eager == nil || len(m.out) > maxEager {
 		m.mu.Unlock()
-		m.wake <- struct{}{} // never blocks: only who has set writing sends
+		m.wake <- struct{}{} // never blocks: only the goroutine that set writing sends
 		return
 	}
 	buf := m.takeOut()

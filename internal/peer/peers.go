@@ -35,7 +35,7 @@ func (p *Peers) Use(pool *Pool) { p.pool = pool }
 // Connect lets the pool connect in the name of the store that rep has.
 func (p *Peers) Connect(rep *replica.Replica) { p.stores.Store(rep) }
 
-// Stores is the pool's.
+// Stores is the function for PoolConfig.Stores.
 func (p *Peers) Stores() Stores {
 	if rep := p.stores.Load(); rep != nil {
 		return rep

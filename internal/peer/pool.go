@@ -26,7 +26,7 @@ type Handler func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) (
 type PoolConfig struct {
 	Self    dsv.NodeID
 	Members map[dsv.NodeID]string // addresses; Self may be among them and is ignored
-	// Listener is where smaller nodes connect; the pool closes it.
+	// Listener is where nodes with a smaller id connect; the pool closes it.
 	Listener net.Listener
 	// Dial opens a plain connection; nil is net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
@@ -58,19 +58,19 @@ const (
 
 // Pool holds one connection to each other member and calls over it.
 type Pool struct {
-	cfg       PoolConfig
-	process   uint64 // random, tells this process from a former one
-	log       *slog.Logger
-	tooMany   []byte // the encoded answer
-	maxQueued int    // bytes waiting for one peer
-	ctx       context.Context
-	cancel    context.CancelFunc
-	wg        sync.WaitGroup // everything the pool started
-	work      chan job       // to an idle worker
-	idle      atomic.Int32
-	hands     crowd.Crowd // connections not authenticated yet
-	bufs      buffers
-	waiters   sync.Pool
+	cfg        PoolConfig
+	process    uint64 // random, tells this process from a former one
+	log        *slog.Logger
+	tooMany    []byte // the encoded answer
+	maxQueued  int    // bytes waiting for one peer
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup // everything the pool started
+	work       chan job       // to an idle worker
+	idle       atomic.Int32
+	handshakes crowd.Crowd // connections not authenticated yet
+	bufs       buffers
+	waiters    sync.Pool
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
@@ -132,7 +132,7 @@ func (p *Pool) SetMembers(members map[dsv.NodeID]string) {
 	}
 }
 
-// dial keeps a connection to a larger node. The others dial this one.
+// dial keeps a connection to a node with a larger id. The others dial this one.
 func (p *Pool) dial(r *remote) {
 	if p.cfg.Self < r.id {
 		p.wg.Go(func() { p.dialLoop(r) })

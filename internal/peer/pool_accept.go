@@ -33,10 +33,10 @@ func (p *Pool) acceptLoop() {
 // admit starts the handshake of a new connection, one of maxHandshakes.
 func (p *Pool) admit(raw net.Conn) {
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	p.hands.Enter(raw, host, maxHandshakes)
+	p.handshakes.Enter(raw, host, maxHandshakes)
 	p.wg.Go(func() {
 		m, err := p.receive(raw)
-		p.hands.Leave(raw)
+		p.handshakes.Leave(raw)
 		if err != nil {
 			_ = raw.Close()
 			p.logRefusal(raw.RemoteAddr().String(), err)

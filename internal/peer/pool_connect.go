@@ -72,13 +72,13 @@ func (r *remote) close() {
 	}
 }
 
-// dialLoop keeps one connection to a larger node.
+// dialLoop keeps one connection to a node with a larger id.
 func (p *Pool) dialLoop(r *remote) {
 	backoff, said := backoffMin, ""
 	for n := uint64(1); p.ctx.Err() == nil && !r.left(); n++ {
 		began := time.Now()
 		m, err := p.connect(r, n)
-		if errors.Is(err, errSealed) { // here
+		if errors.Is(err, errSealed) { // this node is sealed
 			p.pause(backoffMin)
 			continue
 		}
@@ -96,7 +96,7 @@ func (p *Pool) dialLoop(r *remote) {
 			said = err.Error()
 			p.log.Warn("peer: no connection", "peer", r.id, "addr", r.addr, "err", err)
 		}
-		if m == nil && time.Since(began) >= admitFor { // it has waited at the other's door
+		if m == nil && time.Since(began) >= admitFor { // the attempt has already waited to be admitted
 			backoff = backoffMin
 		}
 		p.pause(backoff/2 + rand.N(backoff/2+1))

@@ -95,7 +95,7 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	return wire.Marshal(ack), nil
 }
 
-// wipe ends the copies that decodeStage made.
+// wipe zeroes the copies that decodeStage made.
 func wipe(m *wire.Stage) {
 	for _, s := range m.Shards {
 		clear(s)

@@ -9,9 +9,9 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Stores proves to other nodes which store this node has, and judges what they prove. So who
-// only has a node's configuration folder, with its certificate and keys, can connect to nobody.
-// *replica.Replica is one.
+// Stores proves to other nodes which store this node has, and checks their proofs. So a thief who has
+// only a node's configuration folder, with its certificate and keys, can connect to nobody.
+// *replica.Replica implements it.
 type Stores interface {
 	// Prove signs binding, which belongs to one connection, with the keys of the store.
 	Prove(binding []byte) []*wire.StoreProof
@@ -39,7 +39,7 @@ func (p *Pool) stores() (Stores, error) {
 	return nil, errSealed
 }
 
-// admitFor is how long a node waits at the door: its JOIN, or that of this node, may be on its way.
+// admitFor is how long a peer may wait to be admitted: its JOIN, or this node's, may be on its way.
 const admitFor = time.Second
 
 func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {

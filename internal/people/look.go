@@ -116,8 +116,8 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ended ti
 }
 
 // TLS demands the certificate of that node, from the cluster's authority, for a protocol that is
-// not HTTP. One that has ended counts as long as a node starts with it: whoever finds an older one
-// cannot pose as the node and pass its shares on.
+// not HTTP. An expired certificate is accepted for as long as a node can still start with it. So
+// whoever finds an older certificate cannot pose as the node and pass its shares on.
 func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(c.Authority)) {

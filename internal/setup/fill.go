@@ -79,7 +79,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, at meta.Place, 
 	return from.State(ctx, p, func(piece *metapb.State) error {
 		var ok bool
 		if want, ok = meta.NextPiece(piece, want); !ok {
-			return errors.New("it is another one than it had told of")
+			return errors.New("it differs from the state that the node reported")
 		}
 		ids, err := replica.JudgeState(p, piece, l.configs, l.now)
 		if err != nil {

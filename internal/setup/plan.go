@@ -46,9 +46,9 @@ func (r *run) tellMachines() {
 	_ = w.Flush()
 	for _, host := range slices.Sorted(maps.Keys(keepers)) {
 		if keepers[host] >= r.t.Keepers.Threshold && slices.ContainsFunc(r.t.Nodes, func(n Node) bool { return n.Host == host }) {
-			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: who holds this machine reads its shards.", host, keepers[host], r.t.Keepers.Threshold)
+			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: whoever holds this machine reads its shards.", host, keepers[host], r.t.Keepers.Threshold)
 		}
 	}
-	r.say("%s stays off the cluster: who has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
+	r.say("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
 		filepath.Join(r.lay.CA(), "ca.key"), r.lay.Node(""), memberKeyFile)
 }

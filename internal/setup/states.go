@@ -44,7 +44,7 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 		if _, now, err := newestChain(have, r.t.Cluster.ID); err == nil && now.Closed {
 			todo = "It is closed already: run this again when they have read it to its end, or stop those that stay behind, and add --newest"
 		}
-		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. Nothing was done, for what they write there would be lost. %s", ids(there), todo))
+		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. Nothing was done, because what they write there would be lost. %s", ids(there), todo))
 	}
 	own := slices.DeleteFunc(slices.Clone(have), func(n *reported) bool { return n.Restored })
 	if len(own) < len(have) && len(own) < r.t.Quorum.K { // fewer than k could lie

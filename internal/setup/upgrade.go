@@ -60,7 +60,7 @@ func (r *run) checkLevels(ctx context.Context, key []byte, members []dsv.NodeID)
 		}
 	}
 	if len(lack) > 0 {
-		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("nothing was done, for not all nodes understand records of level %d:\n  %s\nStart %s on them, and run this again",
+		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("nothing was done, because not all nodes understand records of level %d:\n  %s\nStart %s on them, and run this again",
 			meta.Level, strings.Join(lack, "\n  "), node.Software()))
 	}
 	return nil

@@ -54,8 +54,8 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 	return value, bad, nil
 }
 
-// agree makes the shards of all other ranks from k, and holds them against their digests. Else
-// whoever wrote the version could have given k others another value.
+// agree computes the shards of all other ranks from k shards, and checks them against their digests.
+// Otherwise the writer of the version could make different sets of k holders give different values.
 func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
 	code, err := codeOf(q)
 	if err != nil {

@@ -43,7 +43,7 @@
 //	    68      f  fragment, f = ceil((padded size + 16) / k)
 //
 // A shard has one encoding: no field is optional, nothing may follow. The x of
-// a key share is neither stored nor sent: who could name one could name 0, where
+// a key share is neither stored nor sent: a sender could name 0, where
 // the key lies. Fragments of rank 0 to k-1 are the ciphertext itself, cut into k
 // equal pieces with zeros after its end; rank k to n-1 are parity rows of the
 // systematic Vandermonde matrix over GF(2^8) mod 0x11D.

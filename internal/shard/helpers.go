@@ -11,9 +11,9 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Helpers are k holders that together make the shards of another one again. Each
-// gives a part: its own fragment, and its key share times what that counts at the
-// lost one's place. With all k parts the owner has its shard, byte for byte.
+// Helpers are k holders that together rebuild the shards of another holder. Each gives a part: its own
+// fragment, and its key share times its Lagrange coefficient at the lost shard's x. With all k parts
+// the owner has its shard, byte for byte.
 //
 // The owner must not see a single helper's key share, so each pair of helpers
 // hides its parts behind a mask that only the two know. Both add it, so all masks
@@ -49,9 +49,9 @@ func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, e
 	return h, err
 }
 
-// mask is what the helpers of two ranks hide their parts of one shard with. secret is known to
-// them alone. A store can claim the public mask key of another one as its own. Without the ranks a third
-// helper would then have the same mask with both, and the two would be gone from its part.
+// mask returns the mask with which the helpers of ranks a and b hide their parts of one shard. Only they know
+// secret. The mask depends on the ranks because a store can claim another store's public mask key. A third helper
+// would otherwise have the same mask with both, and the two masks would cancel in its part.
 func (h *Helpers) mask(secret []byte, set dsv.ShareSet, a, b int) []byte {
 	m := hmac.New(sha256.New, secret)
 	_, _ = m.Write(append(set.AppendBinary([]byte("dsv mask 2")), byte(min(a, b)), byte(max(a, b))))
@@ -82,7 +82,7 @@ func (h *Helpers) Part(own Shard, secrets map[int][]byte) ([]byte, error) {
 }
 
 // Remake puts the lost shard together, of the parts of all helpers by rank, and
-// holds it against its digest. With ErrDamaged at least one part is wrong, and
+// checks it against its digest. With ErrDamaged at least one part is wrong, and
 // nobody can say which.
 func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[int][]byte) ([]byte, error) {
 	size := fragmentSize(padded, h.q.K)

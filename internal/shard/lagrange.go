@@ -7,10 +7,9 @@ import (
 
 var errShares = errors.New("shard: key shares that do not belong together")
 
-// factors returns what the value at each of xs counts in the value at another
-// place, of a polynomial that as many values determine (Shamir, "How to share a
-// secret", 1979; the Lagrange basis). Places are no secret, so this need not take
-// the same time for all of them. A place that comes twice is an error.
+// factors returns the Lagrange coefficients: the weight of the value at each of xs in the polynomial's
+// value at the place at (Shamir, "How to share a secret", 1979). Places are not secret, so this need
+// not run in constant time. A place that comes twice is an error.
 func factors(xs []byte, at byte) ([]byte, error) {
 	out := make([]byte, len(xs))
 	for i, x := range xs {

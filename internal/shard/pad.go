@@ -33,7 +33,7 @@ func bucket(n int) int {
 	return power
 }
 
-// pad returns length, value and zeros, with room behind for the tag.
+// pad returns length, value and zeros, with room at the end for the tag.
 func pad(value []byte) []byte {
 	size := PaddedSize(len(value))
 	b := make([]byte, size, size+tagSize)

@@ -146,8 +146,8 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 // that stays so over any number of starts until Checked is called.
 func (s *Badger) Whole() bool { return s.whole.Load() }
 
-// Home tells where the directory lies: of two copies, or of one volume on two machines, only one has
-// it, as far as the system can tell them apart.
+// Home identifies where the directory lies. Two copies of it, or one volume on two machines, have
+// different homes, as far as the system can tell them apart.
 func (s *Badger) Home() string { return s.home }
 
 // Checked says that the caller has looked for all its rows, and knows which are missing.

@@ -11,7 +11,7 @@ const SyncWithin = 250 * time.Millisecond
 // sync returns when a commit and all before it are on the disk. Calls that come while a sync
 // is under way share the next one. Where several wait, the next sync comes after a rest of
 // twice what the last one took, 8 ms at most, so that more of them share it: a sync costs processor time
-// as well. One that waits alone never rests.
+// as well. A call that waits alone never rests.
 func (s *Badger) sync(at uint64) error {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
