@@ -16,6 +16,7 @@ func newSeal(logKey dsv.Secret) cipher.AEAD {
 	if err != nil {
 		panic(err) // the length is right
 	}
+	defer clear(key)
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		panic(err)
