@@ -25,8 +25,8 @@ type thief struct {
 
 func (f thief) Prove(binding []byte) []*wire.StoreProof { return f.prove(binding) }
 
-func (thief) Admit(dsv.NodeID, []byte, []*wire.StoreProof) (id dsv.StoreID, err error) {
-	return id, nil
+func (thief) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
+	return nil
 }
 
 // Who has a node's configuration folder, and not its store, gets no connection to any other

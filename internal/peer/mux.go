@@ -66,7 +66,6 @@ type mux struct {
 
 	eager *eagerConn   // raw; nil: every write may block
 	good  func() error // see recheck
-	store dsv.StoreID  // that the peer has proved
 
 	mu      sync.Mutex
 	room    sync.Cond // out was emptied, or the connection ended
@@ -89,9 +88,9 @@ type mux struct {
 	born     time.Time
 }
 
-func newMux(p *Pool, r *remote, h *wire.Hello, nc, raw net.Conn, br *bufio.Reader, store dsv.StoreID, good func() error) *mux {
+func newMux(p *Pool, r *remote, h *wire.Hello, nc, raw net.Conn, br *bufio.Reader, good func() error) *mux {
 	m := &mux{
-		pool: p, remote: r, hello: h, nc: nc, raw: raw, r: br, store: store, good: good,
+		pool: p, remote: r, hello: h, nc: nc, raw: raw, r: br, good: good,
 		pending: map[uint64]func([]byte, error){},
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),

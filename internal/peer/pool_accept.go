@@ -106,11 +106,10 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	var store dsv.StoreID
 	var stores Stores
 	r, err := p.judge(h, name)
 	if err == nil {
-		store, err = p.letIn(ctx, r.id, binding, h.Stores)
+		err = p.letIn(ctx, r.id, binding, h.Stores)
 	}
 	if err == nil {
 		stores, err = p.stores()
@@ -126,7 +125,7 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	if !stop() {
 		return nil, ctx.Err()
 	}
-	m := newMux(p, r, h, nc, raw, br, store, p.stillGood(good, r.id, binding, h))
+	m := newMux(p, r, h, nc, raw, br, p.stillGood(good, r.id, binding, h))
 	if err := r.install(m); err != nil {
 		m.cancel()
 		return nil, err

@@ -173,11 +173,10 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	store, err := p.letIn(ctx, r.id, binding, theirs.Stores)
-	if err != nil {
+	if err := p.letIn(ctx, r.id, binding, theirs.Stores); err != nil {
 		return nil, err
 	}
-	return newMux(p, r, mine, nc, raw, br, store, p.stillGood(good, r.id, binding, theirs)), nil
+	return newMux(p, r, mine, nc, raw, br, p.stillGood(good, r.id, binding, theirs)), nil
 }
 
 func (p *Pool) checkName(tc *tls.Conn, want dsv.NodeID) error {

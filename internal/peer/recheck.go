@@ -38,7 +38,7 @@ func (p *Pool) stillGood(good func() error, node dsv.NodeID, binding []byte, the
 		}
 		stores, err := p.stores()
 		if err == nil {
-			_, err = stores.Admit(node, binding, theirs.Stores)
+			err = stores.Admit(node, binding, theirs.Stores)
 		}
 		return err
 	}

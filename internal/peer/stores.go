@@ -15,8 +15,8 @@ import (
 type Stores interface {
 	// Prove signs binding, which belongs to one connection, with the keys of the store.
 	Prove(binding []byte) []*wire.StoreProof
-	// Admit returns the store of a node that has proved to be the one in force.
-	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (dsv.StoreID, error)
+	// Admit returns an error unless the node proves that it has the store in force.
+	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error
 }
 
 // trusting believes every hello.
@@ -24,8 +24,8 @@ type trusting struct{}
 
 func (trusting) Prove([]byte) []*wire.StoreProof { return nil }
 
-func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) (id dsv.StoreID, err error) {
-	return id, nil
+func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
+	return nil
 }
 
 // stores returns errSealed while this node has no open store.
@@ -42,14 +42,14 @@ func (p *Pool) stores() (Stores, error) {
 // admitFor is how long a peer may wait to be admitted: its JOIN, or this node's, may be on its way.
 const admitFor = time.Second
 
-func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {
+func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error {
 	for end := time.Now().Add(admitFor); ; {
 		stores, err := p.stores()
 		if err == nil {
-			id, err = stores.Admit(node, binding, proofs)
+			err = stores.Admit(node, binding, proofs)
 		}
 		if err == nil || ctx.Err() != nil || !time.Now().Before(end) {
-			return id, err
+			return err
 		}
 		p.pause(10 * time.Millisecond)
 	}
@@ -60,14 +60,4 @@ func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proof
 func bindingOf(tc *tls.Conn) ([]byte, error) {
 	cs := tc.ConnectionState()
 	return cs.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
-}
-
-// Store returns the store that a connected node has proved.
-func (p *Pool) Store(n dsv.NodeID) (dsv.StoreID, bool) {
-	if r := p.remote(n); r != nil {
-		if m := r.cur.Load(); m != nil {
-			return m.store, true
-		}
-	}
-	return dsv.StoreID{}, false
 }

@@ -122,9 +122,6 @@ func TestHelloOfAnEarlierStore(t *testing.T) {
 			n.Ready()
 			c.Eventually(10*time.Second, connected)
 		}
-		if id, ok := blind.Pool.Store(n.ID); !ok || id != n.Rep.StoreID() {
-			t.Errorf("%s has proved %s, but its store is %s", n.ID, id, n.Rep.StoreID())
-		}
 		n.Wipe()
 		n.Start()
 		time.Sleep(10 * time.Second)

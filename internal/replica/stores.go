@@ -63,10 +63,11 @@ func (r *Replica) Prove(binding []byte) (proofs []*wire.StoreProof) {
 	return proofs
 }
 
-// Admit returns a node's present store. The node must prove this store and a store that is in
-// force, as far as this node has read the log. The two may be the same.
-func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) (id dsv.StoreID, err error) {
+// Admit returns an error unless all proofs of a node are genuine, and one of them is for a store
+// that is in force as far as this node has read the log.
+func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error {
 	inForce := func(p *wire.StoreProof) bool {
+		var id dsv.StoreID
 		return copy(id[:], p.GetStoreId()) == len(id) && slices.ContainsFunc(r.parts, func(p *part) bool { return r.CurrentStore(p.id, node, id) })
 	}
 	forged := func(p *wire.StoreProof) bool {
@@ -74,7 +75,7 @@ func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StorePro
 	}
 	// Signatures come last: a peer that has only the node's certificate is asked about a hundred times a second.
 	if !slices.ContainsFunc(proofs, inForce) || slices.ContainsFunc(proofs, forged) {
-		return id, dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))
+		return dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))
 	}
-	return dsv.StoreID(proofs[0].GetStoreId()), nil
+	return nil
 }

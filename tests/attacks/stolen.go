@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
@@ -31,6 +32,7 @@ type stolen struct {
 	rows  dsv.Secret  // the key that seals shards
 	keys  proof.Store // with which the store proves itself and acknowledges
 	pool  *peer.Pool
+	shown sync.Map // by node: the dsv.StoreID in its hello
 }
 
 func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
@@ -99,9 +101,9 @@ func (n *stolen) Prove(binding []byte) []*wire.StoreProof {
 	return []*wire.StoreProof{{StoreId: n.keys.ID[:], Signature: proof.Sign(n.keys.Sign, proof.Hello, n.top.Cluster.ID, binding)}}
 }
 
-func (n *stolen) Admit(_ dsv.NodeID, _ []byte, theirs []*wire.StoreProof) (id dsv.StoreID, err error) {
-	copy(id[:], theirs[0].GetStoreId())
-	return id, nil
+func (n *stolen) Admit(node dsv.NodeID, _ []byte, theirs []*wire.StoreProof) error {
+	n.shown.Store(node, dsv.StoreID(theirs[0].GetStoreId()))
+	return nil
 }
 
 // connect dials the other nodes.
@@ -258,7 +260,8 @@ func (n *stolen) ask(ctx context.Context, v meta.Version, shards map[int][]byte)
 	}
 	caller := auth.NewSigner(n.top.Cluster.ID, token)
 	for _, id := range running {
-		to, _ := n.pool.Store(id)
+		shown, _ := n.shown.Load(id)
+		to, _ := shown.(dsv.StoreID)
 		for _, ns := range []string{free, v.Path.NS.String()} { // the share set is of the second one
 			b, err := n.pool.Call(ctx, id, fetch, wire.Marshal(&wire.Fetch{Namespace: ns, Key: v.Path.Key.String(), ShareSet: v.ShareSet.Bytes(),
 				Proof: &wire.Proof{Token: token.ID, Verbs: uint32(auth.Read), Statement: caller.Statement(to)}}))
