@@ -40,9 +40,10 @@ func (c *Client) Run(ctx context.Context) {
 // tend looks at all keepers before it gives a share to any: see yields. It reports
 // whether each held what it has to already.
 func (c *Client) tend(ctx context.Context) bool {
+	began := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
 	seen := make([]sight, len(c.links))
 	c.each(func(i int) { seen[i] = c.look(ctx, i) })
-	if ctx.Err() != nil || c.yields(seen) {
+	if ctx.Err() != nil || c.yields(began, seen) {
 		return false
 	}
 	c.newest = c.split.generation
@@ -65,6 +66,7 @@ func (c *Client) each(f func(i int)) {
 
 // sight is what a look at a keeper showed.
 type sight struct {
+	at         time.Time // when the answer came
 	err        error
 	generation uint64 // under which it holds something; 0 = it is empty
 	digest     string
@@ -83,7 +85,7 @@ func (c *Client) look(ctx context.Context, i int) sight {
 		a, err = c.links[i].get(ctx)
 		defer clear(a.body)
 	}
-	s := sight{err: err, generation: a.generation, digest: a.digest}
+	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest}
 	switch {
 	case err != nil || a.generation == 0:
 	case a.digest == digestOf(due):

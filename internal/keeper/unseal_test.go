@@ -114,3 +114,21 @@ func TestRetiredKey(t *testing.T) {
 		w.sealed(w.client("n1"), w.old(old), time.Minute) // no keeper has the old one any more
 	})
 }
+
+// A process is paused between the keepers' answers and its look at them. When it wakes, these old answers
+// must not pass for a recent meeting: it would put its shares over those of its successor.
+func TestPausedInALook(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		check, _, _ := w.dayZero()
+		c := w.client("n1")
+		w.obtain(c, w.old(check))
+		own := sight{at: time.Now(), holds: true}
+		time.Sleep(time.Minute)
+		c.yields(own.at, []sight{own, own, own})
+		other := sight{at: time.Now(), other: [32]byte{1}, generation: 1}
+		if !c.yields(other.at, []sight{other, other, other}) {
+			t.Error("it does not yield")
+		}
+	})
+}

@@ -18,13 +18,17 @@ const awayAfter = 2 * attemptTimeout
 // the new machine stay. If the log confirms it, the replica ends this process.
 //
 // A process that was never away does not yield. It overwrites foreign shares: see fill.
-func (c *Client) yields(seen []sight) bool {
+//
+// The answers speak of the time from began on: the process may have been paused since they came.
+func (c *Client) yields(began time.Time, seen []sight) bool {
+	var gap time.Duration // from c.met until another split was seen
 	votes, most, silent, away := map[[32]byte]int{}, 0, 0, awayAfter
 	for _, s := range seen {
 		switch {
 		case s.err != nil:
 			silent++
 		case s.other != [32]byte{}:
+			gap = max(gap, s.at.Sub(c.met))
 			votes[s.other]++
 			most = max(most, votes[s.other])
 			if s.generation <= c.split.generation { // it has restarted: else it takes no lower one
@@ -32,11 +36,10 @@ func (c *Client) yields(seen []sight) bool {
 			}
 		}
 	}
-	now := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
 	if most+silent < c.split.threshold {
-		c.met, c.insist = now, false
+		c.met, c.insist = began, false
 	}
-	if most < c.split.threshold || c.insist || now.Sub(c.met) < away {
+	if most < c.split.threshold || c.insist || gap < away {
 		return false
 	}
 	for i, s := range seen {

@@ -40,6 +40,6 @@
 // count, or with an error frame of id 0 that says why not. With TLS the names in
 // the certificates and in the hellos must agree; without TLS (simulation) the
 // hellos are believed. A hello of another version is refused, and both sides log
-// the two versions. A hello has at most 512 bytes, any other frame at most
+// the two versions. A hello has at most 1024 bytes, any other frame at most
 // MaxFrame. A frame that breaks these rules ends the connection.
 package peer

@@ -163,6 +163,12 @@ func (p *Process) Exited() <-chan struct{} {
 	return p.done
 }
 
+// Said reports whether it has ever printed these words.
+func (p *Process) Said(words string) bool {
+	b, _ := os.ReadFile(p.out)
+	return bytes.Contains(b, []byte(words))
+}
+
 // Output is the end of what it has printed.
 func (p *Process) Output() string {
 	b, err := os.ReadFile(p.out)

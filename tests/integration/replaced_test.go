@@ -54,8 +54,8 @@ func TestOldProcessOfAReplacedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	until(t, "the old process sees that its keepers have another share", func() error {
-		if out := old.Output(); !strings.Contains(out, "got a share from another process of n5") {
-			return errors.New(out)
+		if !old.Said("got a share from another process of n5") {
+			return errors.New(old.Output())
 		}
 		return nil
 	})
