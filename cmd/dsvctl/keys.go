@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 )
 
@@ -54,7 +55,7 @@ func (a *app) rotate(ctx context.Context, c *client.Client, node string) error {
 		now := node + " starts again"
 		switch s, err := c.Status(ctx); {
 		case err != nil:
-			now = err.Error()
+			now = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:
 		case s.Members[0].Whole:
 			a.note("Make a new backup of %s, and delete the earlier ones: the old key opens them.", node)

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -16,17 +17,41 @@ func (n *Node) members() []Member {
 	return n.cfg.Members
 }
 
+// roster has the two sources of the members' addresses.
+type roster struct {
+	mu   sync.Mutex
+	conf meta.Config
+	file []Member // as the last SIGHUP has read them
+}
+
+// setAddresses takes the members of a configuration file that was read again.
+func (n *Node) setAddresses(file []Member) {
+	n.roster.mu.Lock()
+	defer n.roster.mu.Unlock()
+	if n.roster.file = file; n.roster.conf.Epoch > 0 {
+		n.useRoster()
+	}
+}
+
 // setMembers takes the members of a CONFIG. The addresses in the file go before those in CONFIG: a
 // machine may have moved.
 func (n *Node) setMembers(c meta.Config) {
+	n.roster.mu.Lock()
+	defer n.roster.mu.Unlock()
+	n.roster.conf = c
+	n.useRoster()
+}
+
+func (n *Node) useRoster() {
 	var now []Member
+	c, file := n.roster.conf, slices.Concat(n.roster.file, n.cfg.Members)
 	for _, id := range c.Members {
 		m := Member{ID: id}
 		if i := slices.IndexFunc(c.Addresses, func(a meta.Address) bool { return a.Member == id }); i >= 0 {
 			m.Peer, m.Gossip, m.API = c.Addresses[i].Peer, c.Addresses[i].Gossip, c.Addresses[i].API
 		}
-		if i := slices.IndexFunc(n.cfg.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
-			m = n.cfg.Members[i]
+		if i := slices.IndexFunc(file, func(m Member) bool { return m.ID == id }); i >= 0 {
+			m = file[i]
 		}
 		if m.Peer != "" { // else it left long ago, and this node is reading an old CONFIG
 			now = append(now, m)

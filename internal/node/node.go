@@ -51,6 +51,7 @@ type Node struct {
 	keepers   *keeper.Client
 	gate      *people.Gate
 
+	roster      roster
 	inForce     atomic.Pointer[[]Member]      // the members as CONFIG has them; nil before one is known
 	fileKeepers atomic.Pointer[dsv.KeeperSet] // as the configuration file has them now
 

@@ -11,8 +11,8 @@ import (
 )
 
 // Reload looks at the files that have changed, without waiting for the next look. What has a
-// fault stays as it was, and the error names it. The configuration counts from the next start;
-// now is the time to learn that it would fail.
+// fault stays as it was, and the error names it. The configuration counts from the next start,
+// but for the addresses of other members; now is the time to learn that it would fail.
 func (n *Node) Reload() error {
 	err := reload(n.ids...)
 	if n.world.Config == nil {
@@ -24,8 +24,9 @@ func (n *Node) Reload() error {
 	}
 	keepers := file.Keepers
 	n.fileKeepers.Store(&keepers)
+	n.setAddresses(file.Members)
 	if file.Keepers = n.cfg.Keepers; !reflect.DeepEqual(file, n.cfg) {
-		n.log.Warn("the configuration file has changed: this node goes by it from its next start")
+		n.log.Warn("the configuration file has changed: the addresses of other members count now, and all else from the next start")
 	}
 	return err
 }

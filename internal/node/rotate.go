@@ -48,6 +48,9 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if free, floor := n.disk(); free < floor+disk.Used(n.storeDir()) {
 		why = append(why, "its disk has no room for a second store")
 	}
+	if err := n.Reload(); err != nil {
+		why = append(why, "it could not start again: "+err.Error())
+	}
 	if len(why) > 0 {
 		return refuse(why...)
 	}
@@ -90,5 +93,5 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 		n.alarms.set("retired", fmt.Sprintf("the store under the old root key is still there, delete it: %v", err))
 		return
 	}
-	n.log.Info("the store under the new root key is whole, and the old one is deleted")
+	n.log.Info("the store has all its shards, and the retired one is deleted")
 }

@@ -126,8 +126,8 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	}
 	if len(lost) > 0 {
 		for _, h := range lost {
-			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day. "+
-				"If nobody can read that version, destroy it", "secret", h.Path, "version", h.Version)
+			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day, and at its next start. "+
+				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", h.Path, "version", h.Version)
 		}
 		if err := r.rep.PutOff(ctx, unfixable, lost...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)

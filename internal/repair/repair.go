@@ -25,10 +25,11 @@ type Config struct {
 
 // Repairer makes the lost shards of one node again.
 type Repairer struct {
-	cfg   Config
-	rep   *replica.Replica
-	tasks *replica.Tasks
-	first chan struct{} // full while maxFirst shards are made again for reads
+	cfg     Config
+	rep     *replica.Replica
+	tasks   *replica.Tasks
+	started time.Time
+	first   chan struct{} // full while maxFirst shards are made again for reads
 
 	doubted sync.Map // nodes that gave no answer, or a wrong one, when they were asked for help last: others come first
 
@@ -48,7 +49,7 @@ func New(cfg Config) *Repairer {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), first: make(chan struct{}, maxFirst)}
+	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
 	cfg.Peers.Remake = r.remakeFirst
 	return r
 }

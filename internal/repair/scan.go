@@ -67,7 +67,8 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 		}
 		due := holes[:0]
 		for _, h := range holes {
-			if wait := h.Due.Sub(began); wait <= 0 || wait > unfixable { // more: the clock was set back
+			earlier := h.Due.Sub(began) > time.Minute && h.Due.Before(r.started.Add(unfixable)) // an earlier process has put it off
+			if wait := h.Due.Sub(began); earlier || wait <= 0 || wait > unfixable {             // more: the clock was set back
 				due = append(due, h)
 			}
 		}

@@ -251,6 +251,7 @@ func (r *run) openLog(ctx context.Context) (*configLog, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
 	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
 	if l.Log, l.found, err = l.w.open(ctx); err != nil {
 		o.Key.Wipe()

@@ -64,7 +64,7 @@ func TestInitRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer unlock()
-		refuse(t, Options{Dir: l.Dir}, dsv.KindConflict, "in use by another init")
+		refuse(t, Options{Dir: l.Dir}, dsv.KindConflict, "in use by another dsvctl")
 	})
 	t.Run("another key in a node's folder", func(t *testing.T) {
 		path := filepath.Join(l.Node("n3"), "log.key")

@@ -236,7 +236,7 @@ const lockFile = ".lock"
 func (r *run) lockDir() (err error) {
 	r.unlock, err = disk.Lock(filepath.Join(r.Dir, lockFile))
 	if errors.Is(err, disk.ErrInUse) {
-		return conflict(r.Dir, "is in use by another init")
+		return conflict(r.Dir, "is in use by another dsvctl. If that one only waits, stop it, and run it again later")
 	}
 	if err != nil {
 		return local(r.Dir, err)

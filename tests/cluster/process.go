@@ -65,6 +65,9 @@ func (p *Process) Use(bin string) { p.path = filepath.Join(bin, "dsvnode") }
 // With adds arguments for later starts.
 func (p *Process) With(args ...string) { p.args = append(p.args, args...) }
 
+// Setenv sets a variable for later starts.
+func (p *Process) Setenv(name, value string) { p.env = append(p.env, name+"="+value) }
+
 func (p *Process) signal(s syscall.Signal) (<-chan struct{}, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

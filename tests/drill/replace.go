@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"time"
+
+	"github.com/dsvault/dsv/tests/cluster"
 )
 
 // replace: three of five machines get empty disks, one after the other, each as soon as
@@ -48,6 +51,23 @@ func (d *drill) replace() {
 	d.Step("n4 may stop", func(ctx context.Context) error { return d.mayStop(ctx, 3) })
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)
+	d.Step("n5 starts at another address, and the others take it at a SIGHUP", func(ctx context.Context) error {
+		ports, err := cluster.FreePorts(1)
+		if err := errors.Join(err, d.c.Node(4).Stop()); err != nil {
+			return err
+		}
+		from, to := fmt.Appendf(nil, "127.0.0.1:%d", d.c.Topology().Nodes[4].Ports.Peer), fmt.Appendf(nil, "127.0.0.1:%d", ports[0])
+		for i := range d.c.Nodes() {
+			file := d.c.Layout().NodeConfig(d.c.NodeID(i))
+			text, e := os.ReadFile(file)
+			err = errors.Join(err, e, os.WriteFile(file, bytes.ReplaceAll(text, from, to), 0o600))
+		}
+		d.c.Node(4).Setenv("DSV_PEER_LISTEN", string(to))
+		for i := range 4 {
+			err = errors.Join(err, d.c.Node(i).Hangup())
+		}
+		return errors.Join(err, d.c.Node(4).Start(), d.healthy(ctx))
+	})
 }
 
 // readThree reads every secret with the shards of the first three nodes.

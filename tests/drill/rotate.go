@@ -41,7 +41,7 @@ func (d *drill) rotate() {
 		part := filepath.Join(d.c.DataDir(2), "retired.part")
 		return errors.Join(d.c.Node(2).Kill(), os.Mkdir(part, 0o700), os.Rename(filepath.Join(d.c.DataDir(2), "store"), filepath.Join(part, "store")), d.c.Node(2).Start())
 	}))
-	d.Step("everything is off, and on again", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.c.On(ctx), d.sealed(ctx)) })
+	d.Step("everything is off, and on again", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.sealed(ctx)) })
 	d.unseal()
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)

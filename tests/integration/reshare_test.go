@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/cluster"
 )
 
 // TestReshare: keeper k3 moves to another address, under writes, while a node is killed
@@ -111,12 +112,11 @@ func TestReshare(t *testing.T) {
 // freeAddr is an address that nobody listens on.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	ports, err := cluster.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close()
-	return l.Addr().String()
+	return fmt.Sprint("127.0.0.1:", ports[0])
 }
 
 // TestKeepersThatLeadAstray: a stolen administrator's token sends all nodes to their own

@@ -96,6 +96,12 @@ func TestHolesThatStay(t *testing.T) {
 		if victim.Rep.Whole() {
 			t.Error("the node has all its shards")
 		}
+		victim.Stop()
+		victim.Start()
+		time.Sleep(20 * time.Second)
+		if tried := victim.Repair.Stats().Failed; tried != 2 {
+			t.Errorf("after a restart it tries %d times, want once for each", tried)
+		}
 		for _, key := range keys {
 			_, err := c.Nodes[0].Coord.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, coordinator.Meta{})
 			c.Must(err)
