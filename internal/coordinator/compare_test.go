@@ -1,13 +1,7 @@
 package coordinator_test
 
 import (
-	"encoding/binary"
 	"fmt"
-	"hash/crc32"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,28 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
-
-// hear has each node ask all others once, as the whole node does every second.
-func hear(c *core.Cluster) {
-	for _, n := range c.Nodes {
-		var said []*wire.Info
-		for _, o := range c.Nodes {
-			if o != n {
-				c.Eventually(time.Minute, func() error {
-					info, err := n.Peers.Info(ctx, o.ID)
-					if err == nil {
-						said = append(said, info)
-					}
-					return err
-				})
-			}
-		}
-		n.Rep.HeardOf(said)
-	}
-}
 
 // One bit of an old revocation is changed on the broker's disk. A node with an empty disk misses the
 // revocation, and learns from the others that its settings are wrong.
@@ -48,23 +22,7 @@ func TestSpoiledRevocation(t *testing.T) {
 		at := c.Append(commitlog.Control, c.Signed(auth.Revocation(id)))
 		c.Grant("later", auth.Read, "x")
 		time.Sleep(time.Second)
-		c.CutShort(func() {
-			c.Must(filepath.WalkDir(filepath.Dir(t.TempDir()), func(path string, d fs.DirEntry, err error) error {
-				if err != nil || d.IsDir() || !strings.Contains(path, "/old/") || !strings.Contains(path, "control") {
-					return err
-				}
-				all, _ := os.ReadFile(path)
-				for b, be := all, binary.BigEndian; len(b) > 61 && b[16] == 2; {
-					n := 12 + int(be.Uint32(b[8:]))
-					if int64(be.Uint64(b)) == at {
-						b[n-3] ^= 1
-						be.PutUint32(b[17:], crc32.Checksum(b[21:n], crc32.MakeTable(crc32.Castagnoli)))
-					}
-					b = b[n:]
-				}
-				return os.WriteFile(path, all, 0o600)
-			}))
-		})
+		c.Spoil("control", at)
 		n := c.Nodes[0]
 		n.Wipe()
 		n.Start()
@@ -72,7 +30,7 @@ func TestSpoiledRevocation(t *testing.T) {
 		if !n.Rep.Book().Has(id) {
 			t.Fatal("the revocation was not spoiled")
 		}
-		hear(c)
+		c.Hear(3)
 		if _, err := n.Coord.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
@@ -92,8 +50,7 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 		is := func(state string, margin int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				time.Sleep(time.Second)
-				hear(c)
+				c.Hear(1)
 				s, err := coord.Status(ctx, n.Session())
 				if mayStop := len(s.Members[1].MustRun) == 0; s.State != state || s.Margin != margin || mayStop != (state == dsv.Healthy) {
 					return fmt.Errorf("%s, margin %d, %q, n2 may stop: %v", s.State, s.Margin, s.Why, mayStop)
@@ -111,4 +68,33 @@ func TestNodeWithoutLogSavesNothing(t *testing.T) {
 		c.HealLog(4)
 		is(dsv.Healthy, 2)
 	})
+}
+
+// The broker spoils a write for a node with an empty disk, and shows it records that the others do not
+// get, so that the heads never meet. The node must not count as whole.
+func TestSpoiledAndPadded(t *testing.T) {
+	for _, pad := range []int{1, 300} {
+		synctest.Test(t, func(t *testing.T) {
+			c := core.New(t, core.Options{Disk: true, Repair: true})
+			n := c.Nodes[0]
+			w, err := n.Put(core.Path("app", "K"), "v")
+			c.Must(err)
+			c.Tick(0)
+			time.Sleep(time.Second)
+			c.Spoil("test.log", w.Position.Offset)
+			n.Wipe()
+			n.Start()
+			n.Ready()
+			time.Sleep(10 * time.Second)
+			for i := 1; i < 5; i++ {
+				c.CutLog(i)
+			}
+			for range pad {
+				c.Tick(0)
+			}
+			if c.Hear(1); n.Rep.Whole() || pad == 1 && !n.Rep.Outvoted(0) || !c.Nodes[1].Rep.Whole() {
+				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.Outvoted(0), c.Nodes[1].Rep.Whole())
+			}
+		})
+	}
 }

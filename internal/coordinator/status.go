@@ -210,7 +210,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
 		case !m.Whole:
-			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged", m.Node)
+			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
 		}
 		if m.StaleKeepers {
 			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file, and send SIGHUP to its process", m.Node)

@@ -65,8 +65,7 @@ func placeFields(p dsv.Partition, place int64) [][]byte {
 
 // signedBy reports whether a node is a member and has signed these fields.
 func (c Config) signedBy(node string, signature []byte, l proof.Label, fields [][]byte) bool {
-	i := slices.Index(c.Members, dsv.NodeID(node))
-	return i >= 0 && proof.Verify(c.MemberKeys[i], signature, l, c.ClusterID, fields...)
+	return proof.Verify(c.KeyOf(dsv.NodeID(node)), signature, l, c.ClusterID, fields...)
 }
 
 // Confirmed reports whether a member has signed a CONFIRM.

@@ -110,7 +110,9 @@ func (m *machine) endStores(before, now Config) error {
 	stores.Stores = slices.DeleteFunc(stores.Stores, func(s *metapb.StoreEntry) bool {
 		node := dsv.NodeID(s.GetNode())
 		stays := slices.Contains(now.Members, node)
-		if !stays && slices.Contains(before.Members, node) || renewed(node) {
+		// The state of a new log may come from one node, which may know keys that were replaced.
+		forged := now.Generation > before.Generation && len(s.GetStoreId()) > 0 && !now.signedStore(m.p, s)
+		if !stays && slices.Contains(before.Members, node) || renewed(node) || forged {
 			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset
 			return restored || !stays && !slices.Contains(before.Owners[m.p], node)
 		}
@@ -153,9 +155,13 @@ func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
 
 // joined reports whether the member of a store has signed its JOIN, with a key that one of configs names.
 func joined(p dsv.Partition, s *metapb.StoreEntry, configs []*metapb.Config, cluster string) bool {
-	fields := joinFields(p, &metapb.Join{Node: s.GetNode(), Number: s.GetNumber(), StoreId: s.GetStoreId(), MaskKey: s.GetMaskKey()})
 	return slices.ContainsFunc(configs, func(pb *metapb.Config) bool {
 		c, err := configOf(pb.GetDocument(), Config{ClusterID: cluster, Epoch: 1})
-		return err == nil && c.signedBy(s.GetNode(), s.GetMemberSignature(), proof.Join, fields)
+		return err == nil && c.signedStore(p, s)
 	})
+}
+
+func (c Config) signedStore(p dsv.Partition, s *metapb.StoreEntry) bool {
+	j := &metapb.Join{Node: s.GetNode(), Number: s.GetNumber(), StoreId: s.GetStoreId(), MaskKey: s.GetMaskKey()}
+	return c.signedBy(s.GetNode(), s.GetMemberSignature(), proof.Join, joinFields(p, j))
 }

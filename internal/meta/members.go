@@ -37,7 +37,7 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 	for p, owners := range next.Owners {
 		rank := slices.Index(owners, old)
 		if i := slices.Index(next.Next[p], old); rank < 0 && i >= 0 && only != "" {
-			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s, then replace %[2]s", old, owners[i]))
+			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s (with --stolen if it was), then replace %[2]s", old, owners[i]))
 		}
 		if rank < 0 {
 			continue
@@ -110,4 +110,12 @@ func cloneTable(table [][]dsv.NodeID) (out [][]dsv.NodeID) {
 		out = append(out, slices.Clone(owners))
 	}
 	return out
+}
+
+// KeyOf returns the public key of a member, nil for any other node.
+func (c Config) KeyOf(node dsv.NodeID) []byte {
+	if i := slices.Index(c.Members, node); i >= 0 {
+		return c.MemberKeys[i]
+	}
+	return nil
 }

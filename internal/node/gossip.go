@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -71,19 +72,14 @@ func (n *Node) leave() {
 // position. One of the two then has wrong data, or a member lies. So people must look at it. A node
 // stops a partition only if k others differ from it.
 func (n *Node) compareDigests(rep *replica.Replica) {
+	var found []string
 	for _, m := range n.members() {
-		for _, p := range n.said(m.ID).GetPositions() {
-			differs, ok := rep.Differs(p)
-			if !ok {
-				continue // nothing to compare: what was found before stands
-			}
-			alarm := ""
-			if differs {
-				alarm = fmt.Sprintf("%s: the state digest differs between %s and %s", replica.Name(dsv.Partition(p.Partition)), n.cfg.Node.ID, m.ID)
-			}
-			n.alarms.set(fmt.Sprintf("digest %d %s", dsv.Partition(p.Partition), m.ID), alarm)
+		list := n.said(m.ID).GetPositions()
+		if i := slices.IndexFunc(list, rep.Differs); i >= 0 {
+			found = append(found, fmt.Sprintf("%s: the state digest differs between %s and %s", replica.Name(dsv.Partition(list[i].Partition)), n.cfg.Node.ID, m.ID))
 		}
 	}
+	n.alarms.set("digests", strings.Join(found, "; "))
 }
 
 // alarms are the problems that there are now, by their causes.

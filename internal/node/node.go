@@ -286,7 +286,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 		return n.damaged(fmt.Errorf("read the store in %s: %w", n.storeDir(), err))
 	}
 	source.LacksKeepers = n.lacksKeepers
-	source.Damaged, source.Whole = o.rep.Damaged, o.rep.Whole
+	source.Damaged, source.Outvoted, source.Whole, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Whole, o.rep.Config
 	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
 	n.source.Store(&source)
 	n.peers.Connect(o.rep)
@@ -297,7 +297,6 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	n.opened.Store(o)
 	n.wg.Go(func() { n.watchReplica(ctx, o.rep) })
 	n.wg.Go(func() { n.watchGenerations(ctx, o, generation) })
-	n.wg.Go(func() { n.dropRetired(ctx, o.rep) })
 	n.wg.Go(func() { n.watchTopics(ctx, o.log) })
 	n.seal("reading the log and joining the cluster")
 	followed := make(chan struct{})
@@ -313,8 +312,10 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	}
 	n.wg.Go(func() { n.keepHearing(ctx, o.rep, followed) })
 	n.peers.Open(o.rep)
-	o.repair.Start()
 	n.untilConnected(ctx)
+	n.hear(ctx, o.rep) // before this node trusts what it has read
+	o.repair.Start()
+	n.wg.Go(func() { n.dropRetired(ctx, o.rep) })
 	n.sealed.Store(nil)
 	n.api.SetCoordinator(o.coord)
 	n.log.Info("open", "store", o.rep.StoreID().String())

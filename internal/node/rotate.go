@@ -54,7 +54,8 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if len(why) > 0 {
 		return refuse(why...)
 	}
-	if err := os.Mkdir(n.movingDir(), 0o700); err != nil {
+	if err := errors.Join(os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
+		_ = os.Remove(n.movingDir())
 		return refuse(err.Error())
 	}
 	n.wg.Go(func() {

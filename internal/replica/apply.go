@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// digestEvery is the distance of the offsets at which nodes compare their state
-	// digests.
+	// digestEvery is the distance of the offsets at which nodes that are far apart compare their
+	// state digests. As many of the newest digests are kept for nodes that are near.
 	digestEvery = 256
 	// keepDigests is how many digests of a partition are remembered, so that a node that
 	// is behind can still be compared.
@@ -167,7 +167,7 @@ func (r *Replica) decode(rec commitlog.Record) entry {
 type applied struct {
 	heads    map[dsv.Partition]meta.Head
 	confs    map[dsv.Partition]meta.Config
-	digests  []meta.Head     // at offsets divisible by 256
+	digests  []meta.Head     // after each record
 	joins    []dsv.Partition // where the stores in force may have changed
 	walks    []dsv.Partition // where this node has got a rank
 	epochs   map[dsv.Partition]string
@@ -302,9 +302,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 
 func (out *applied) setHead(h meta.Head) {
 	out.heads[h.Partition] = h
-	if h.Offset%digestEvery == 0 {
-		out.digests = append(out.digests, h)
-	}
+	out.digests = append(out.digests, h)
 }
 
 // publish updates the state in memory and informs those who wait, after the commit.

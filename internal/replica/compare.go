@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -73,40 +72,106 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 // outvoted stops a partition whose state k other nodes do not share.
 var outvoted = "other nodes have another state at the same place, so this node has read other records than they"
 
-// compare checks a partition against the positions of other nodes in it.
-func (r *Replica) compare(p *part, others []*wire.Position) {
-	var offsets []int64
-	k, lost, differ := r.cfg.Quorum.K, 0, 0
-	for _, at := range others {
-		if at.GetOffset()/dsv.LogPlaces != int64(r.cfg.Log.Generation()) {
-			continue // it follows another log
-		}
-		offsets = append(offsets, at.GetOffset())
-		if at.GetLost() {
-			lost++
-		} else if differs, _ := r.Differs(at); differs {
-			differ++
-		}
-	}
-	// If k nodes have lost records, nobody can write there, and this node does not read the newest state.
-	if lost >= k && p != r.control && p.diverged.CompareAndSwap(nil, &lostElsewhere) || differ >= k && p.diverged.CompareAndSwap(nil, &outvoted) {
-		r.leaveEnded()
-		r.cfg.Logger.Error("a partition of the log stops", "partition", p.id, "why", r.Diverged(p.id))
-	}
-	slices.Sort(offsets)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if len(offsets) >= k && (p.targetAt.IsZero() || p.head.Offset >= p.target) {
-		p.target, p.targetAt = offsets[len(offsets)-k], time.Now()
+// Outvoted reports whether that has happened to a partition.
+func (r *Replica) Outvoted(p dsv.Partition) bool { return r.part(p).diverged.Load() == &outvoted }
+
+// goal is an offset that has to be reached by some time. The zero goal is never missed.
+type goal struct {
+	offset int64
+	by     time.Time
+}
+
+// renew sets the next goal, if the present one is reached.
+func (g *goal) renew(reached, next int64, within time.Duration) {
+	if g.by.IsZero() || reached >= g.offset {
+		*g = goal{next, time.Now().Add(within)}
 	}
 }
 
-// lags reports whether this node lacks records that k others had applied some seconds ago. It does not
-// know then which shards it lacks.
-func (p *part) lags() bool {
+func (g goal) missed(reached int64) bool {
+	return !g.by.IsZero() && reached < g.offset && !time.Now().Before(g.by)
+}
+
+// comparison is what a partition knows of the copies of other nodes.
+type comparison struct {
+	last    []*wire.Position // what they said last time; this node may have caught up with that since
+	agreed  int64            // k-1 of them had this node's state at this offset
+	toApply goal             // an offset that k of them have applied
+	toAgree goal             // an offset that this node has applied
+}
+
+// compare checks a partition against the positions of other nodes in it.
+func (r *Replica) compare(p *part, others []*wire.Position) {
+	others = slices.DeleteFunc(others, func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces != int64(r.cfg.Log.Generation()) })
+	var offsets []int64
+	k, lost := r.cfg.Quorum.K, 0
+	for _, at := range others {
+		offsets = append(offsets, at.GetOffset())
+		if at.GetLost() {
+			lost++
+		}
+	}
+	p.mu.Lock()
+	c := &p.others
+	wrong := p.vote(c.last, k) || p.vote(others, k)
+	c.last = others
+	c.toApply.renew(p.head.Offset, nthLargest(offsets, k), maxBehind)
+	if c.toAgree.by.IsZero() && p.head.OwnersChangedAt > 0 { // this store may be new, and it has read the log later than the others
+		c.toAgree.renew(0, p.head.Offset, 0)
+	}
+	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
+	p.mu.Unlock()
+	// If k nodes have lost records, nobody can write there, and this node does not read the newest state.
+	if lost >= k && p.diverged.CompareAndSwap(nil, &lostElsewhere) || wrong && p.diverged.CompareAndSwap(nil, &outvoted) {
+		r.leaveEnded()
+		r.cfg.Logger.Error("a partition of the log stops", "partition", p.id, "why", r.Diverged(p.id))
+	}
+}
+
+// vote notes how far others share this node's state. It reports whether k or more have another one, and
+// fewer the same. The caller holds p.mu.
+func (p *part) vote(others []*wire.Position, k int) (wrong bool) {
+	var same []int64
+	differ := 0
+	for _, o := range others {
+		if at, differs := p.match(o); differs {
+			differ++
+		} else if at >= 0 {
+			same = append(same, at)
+		}
+	}
+	p.others.agreed = max(p.others.agreed, nthLargest(same, k-1))
+	return differ >= k && differ > len(same)
+}
+
+// nthLargest returns -1 if there are fewer than n.
+func nthLargest(list []int64, n int) int64 {
+	if len(list) < n {
+		return -1
+	}
+	slices.Sort(list)
+	return list[len(list)-n]
+}
+
+// match compares the digests at the newest offset for which both nodes have one, -1 if there is none. The
+// caller holds p.mu.
+func (p *part) match(o *wire.Position) (at int64, differs bool) {
+	at, own, theirs := o.GetDigestOffset(), p.digests[o.GetDigestOffset()], o.GetDigest()
+	if d := p.recent[uint64(o.GetOffset())%digestEvery]; d.offset == o.GetOffset() {
+		at, own, theirs = d.offset, d.digest, o.GetHeadDigest()
+	}
+	if none := [32]byte{}; own == none || len(theirs) != len(none) || [32]byte(theirs) == none {
+		return -1, false
+	}
+	return at, [32]byte(theirs) != own
+}
+
+// doubtful reports whether this node lacks records that k others had applied some seconds ago, or has a
+// state that too few others confirm. It cannot know then which shards it lacks.
+func (p *part) doubtful() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.targetAt.IsZero() && p.head.Offset < p.target && time.Since(p.targetAt) >= maxBehind
+	return p.others.toApply.missed(p.head.Offset) || p.others.toAgree.missed(p.others.agreed)
 }
 
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few
@@ -122,28 +187,25 @@ func (r *Replica) Positions() (out []*wire.Position) {
 		p.mu.Lock()
 		head, at, digest := p.head, p.digestAt, p.digests[p.digestAt]
 		p.mu.Unlock()
+		if p.diverged.Load() != nil { // a partition that has stopped has no vote
+			head.Digest, digest = [32]byte{}, [32]byte{}
+		}
 		out = append(out, &wire.Position{Partition: uint32(p.id), Offset: head.Offset, HeadDigest: head.Digest[:], DigestOffset: at, Digest: digest[:], Lost: r.Damaged(p.id)})
 	}
 	return out
 }
 
-// Differs reports whether another node has another state than this one at the same offset. ok is false if
-// they have no digest at a common offset.
-func (r *Replica) Differs(at *wire.Position) (differs, ok bool) {
+// Differs reports whether another node has another state than this one at the same offset.
+func (r *Replica) Differs(at *wire.Position) bool {
 	id := dsv.Partition(at.GetPartition())
 	if id != commitlog.Control && int(id) >= len(r.parts) {
-		return false, false
+		return false
 	}
 	p := r.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	own, theirs := p.digests[at.GetDigestOffset()], at.GetDigest()
-	if p.head.Offset == at.GetOffset() {
-		own, theirs = p.head.Digest, at.GetHeadDigest()
-	}
-	var none [32]byte
-	ok = own != none && len(theirs) == len(none) && !bytes.Equal(theirs, none[:])
-	return ok && !bytes.Equal(own[:], theirs), ok
+	_, differs := p.match(at)
+	return differs
 }
 
 // Name is what messages call a partition.

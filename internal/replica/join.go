@@ -295,7 +295,7 @@ func (r *Replica) Diverged(p dsv.Partition) string {
 // Damaged reports whether the log has lost records of a partition that this node has applied.
 func (r *Replica) Damaged(p dsv.Partition) bool {
 	d := r.part(p).diverged.Load()
-	return d != nil && d != &lostElsewhere && d != &trimmed
+	return d != nil && d != &lostElsewhere && d != &trimmed && d != &outvoted
 }
 
 var (

@@ -38,10 +38,15 @@ type part struct {
 	head     meta.Head
 	at       time.Time // when head was applied (monotonic)
 	waiting  []posWaiter
-	target   int64              // k other nodes had applied this offset
-	targetAt time.Time          // at this time
-	digestAt int64              // newest applied offset divisible by digestEvery
-	digests  map[int64][32]byte // state digests by offset, the newest keepDigests
+	others   comparison
+	recent   [digestEvery]digestAt // of the newest offsets, each at its remainder
+	digestAt int64                 // newest applied offset divisible by digestEvery
+	digests  map[int64][32]byte    // state digests by offset, the newest keepDigests
+}
+
+type digestAt struct {
+	offset int64
+	digest [32]byte
 }
 
 type posWaiter struct {
@@ -54,6 +59,7 @@ func (p *part) setHead(h meta.Head) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.head, p.at = h, time.Now()
+	p.recent[uint64(h.Offset)%digestEvery] = digestAt{h.Offset, h.Digest}
 	p.waiting = slices.DeleteFunc(p.waiting, func(w posWaiter) bool {
 		if w.offset > h.Offset {
 			return false
@@ -65,13 +71,17 @@ func (p *part) setHead(h meta.Head) {
 
 func (p *part) setDigest(offset int64, d [32]byte) {
 	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.recent[offset%digestEvery] = digestAt{offset, d}
+	if offset%digestEvery != 0 {
+		return
+	}
 	p.digestAt = offset
 	if p.digests == nil {
 		p.digests = map[int64][32]byte{}
 	}
 	p.digests[offset] = d
 	delete(p.digests, offset-keepDigests*digestEvery)
-	p.mu.Unlock()
 }
 
 // headNow returns the newest applied head.

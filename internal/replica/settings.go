@@ -2,8 +2,6 @@ package replica
 
 import (
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -46,6 +44,10 @@ func (tokenCodec) Decode(b []byte) (*metapb.Token, error) {
 // and the revision, which is the offset after the newest setting (8 bytes).
 var settingsKey = []byte{'r', 'p'}
 
+// settingsTimeKey holds the append time of that record. With it the next start notices if another record
+// has taken its place. SetGeneration removes it, with the other rows 'e'.
+var settingsTimeKey = append(epochKey(commitlog.Control), 't')
+
 // applySetting applies one record of the control topic. A record that is not a valid setting only
 // moves the position.
 func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Record, out *applied) error {
@@ -86,6 +88,9 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	}
 	row := binary.BigEndian.AppendUint64(nil, uint64(rec.Offset))
 	row = binary.BigEndian.AppendUint64(row, revision)
+	if err := tx.Put(settingsTimeKey, binary.AppendVarint(nil, rec.AppendTime)); err != nil {
+		return err
+	}
 	head, err := settingsHead(tx, rec.Offset)
 	head.T = rec.AppendTime
 	out.setHead(head)
@@ -97,7 +102,9 @@ func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
 	head := meta.Head{Partition: commitlog.Control, Offset: offset}
 	sum, err := valueOf(tx, settingsDigestKey)
 	copy(head.Digest[:], sum)
-	return head, err
+	at, err2 := valueOf(tx, settingsTimeKey)
+	head.At, _ = binary.Varint(at)
+	return head, errors.Join(err, err2)
 }
 
 func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
@@ -112,63 +119,6 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 		return 0, 0, errRow
 	}
 	return int64(binary.BigEndian.Uint64(row)), binary.BigEndian.Uint64(row[8:]), nil
-}
-
-// settingsDigestKey holds the settingsSum of all settings.
-var settingsDigestKey = []byte{'r', 'q'}
-
-// settingsSum is the XOR of the SHA-256 of each setting, so a change needs no look at the others:
-// CONFIG, the revision, the tokens and the ids of removed ones. It finds damage and records that Kafka has
-// spoiled. Whoever may sign settings could forge it.
-type settingsSum [sha256.Size]byte
-
-// mix adds a part, or takes it out if it is in.
-func (s *settingsSum) mix(kind byte, part []byte) {
-	h := sha256.Sum256(append([]byte{kind}, part...))
-	subtle.XORBytes(s[:], s[:], h[:])
-}
-
-// mixToken is mix for a token, in force or removed.
-func (s *settingsSum) mixToken(kind byte, t *metapb.Token) error {
-	b, err := tokenCodec{}.Encode(t)
-	s.mix(kind, b)
-	return err
-}
-
-// store changes the sum in the store by this one.
-func (s *settingsSum) store(tx store.Txn) error {
-	old, err := tx.Get(settingsDigestKey)
-	if errors.Is(err, store.ErrNotFound) {
-		first := settingsSum{} // nothing is there yet
-		first.mix('c', make([]byte, sha256.Size))
-		first.mix('r', make([]byte, 8))
-		old, err = first[:], nil
-	}
-	if err != nil {
-		return err
-	}
-	sum := make([]byte, len(s))
-	subtle.XORBytes(sum, old, s[:])
-	return tx.Put(settingsDigestKey, sum)
-}
-
-// sumOfSettings is what must be stored.
-func sumOfSettings(tx store.Txn) (s settingsSum, err error) {
-	_, revision, err := readSettings(tx)
-	if err != nil {
-		return s, err
-	}
-	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	s.mix('c', conf.Sum[:])
-	s.mix('r', binary.BigEndian.AppendUint64(nil, revision))
-	for kind, known := range map[byte]*datastore.Type[metapb.Token]{'t': tokens, 'x': removedTokens} {
-		list, e := known.List(tx)
-		err = errors.Join(err, e)
-		for _, t := range list {
-			err = errors.Join(err, s.mixToken(kind, t))
-		}
-	}
-	return s, err
 }
 
 // putSetting makes or removes a token, and returns false if the setting has no effect.
@@ -342,6 +292,9 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
 	if err := r.Stuck(); err != nil {
 		return 0, err
+	}
+	if r.Diverged(commitlog.Control) != "" {
+		return 0, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, "the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
 	err := r.View(func(tx store.Txn) error {
 		_, err := r.judgeSetting(tx, s, time.Now().UnixMicro())

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -68,7 +69,10 @@ func (r *Replica) Prove(binding []byte) (proofs []*wire.StoreProof) {
 func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error {
 	inForce := func(p *wire.StoreProof) bool {
 		var id dsv.StoreID
-		return copy(id[:], p.GetStoreId()) == len(id) && slices.ContainsFunc(r.parts, func(p *part) bool { return r.CurrentStore(p.id, node, id) })
+		return copy(id[:], p.GetStoreId()) == len(id) && slices.ContainsFunc(r.parts, func(p *part) bool {
+			conf := p.conf.Load() // a partition that has stopped does not learn of a new key
+			return r.CurrentStore(p.id, node, id) && (conf == nil || bytes.Equal(conf.KeyOf(node), r.Config().KeyOf(node)))
+		})
 	}
 	forged := func(p *wire.StoreProof) bool {
 		return !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)

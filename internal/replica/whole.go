@@ -20,7 +20,7 @@ import (
 // log, has ended the check after an unclean close, and has no holes. If a part of the log is
 // damaged, no node is whole: a replacement node could not read that part again.
 func (r *Replica) Whole() bool {
-	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil && !slices.ContainsFunc(r.parts, (*part).lags)
+	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil && !slices.ContainsFunc(r.all(), (*part).doubtful)
 }
 
 // audited reports whether this node knows which shards it lacks.

@@ -67,6 +67,8 @@ type Source struct {
 	Backup     Backup
 
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
+	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
+	Config       func() meta.Config       // the newest of any partition
 	NextBrokers  func() ([]string, error) // see Node.NextBrokers
 	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -170,6 +172,9 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 	if conf.Epoch == 0 {
 		return ErrNew
 	}
+	if s.Config != nil { // a damaged control topic does not show that a key was replaced
+		conf = s.Config()
+	}
 	if !slices.ContainsFunc(conf.Operators, signed) {
 		return errors.New("this is not signed by a key of the operator that is in force on this node")
 	}
@@ -228,6 +233,9 @@ func (s *Source) Report() (r Report, err error) {
 			at, err := replica.Place(tx, id)
 			if err != nil {
 				return err
+			}
+			if s.Outvoted != nil && s.Outvoted(id) {
+				at = meta.Place{} // its state must never be taken
 			}
 			r.Places = append(r.Places, at)
 			if s.Damaged != nil && s.Damaged(id) {

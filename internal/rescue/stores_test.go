@@ -139,3 +139,30 @@ func TestHeirTriesAgain(t *testing.T) {
 		}
 	})
 }
+
+// A state has a store that its member's present key has not signed. It ends where the new log begins.
+func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		tx, err := c.Nodes[0].Store.Begin(ctx, store.ReadWrite)
+		c.Must(err)
+		defer func() { _ = tx.Abort() }()
+		key, row := append(meta.Prefix(0), 'j'), new(metapb.StoresRow)
+		b, _ := tx.Get(key)
+		c.Must(proto.Unmarshal(b, row))
+		row.Stores[3].MaskKey = row.Stores[0].MaskKey
+		b, _ = proto.Marshal(row)
+		c.Must(tx.Put(key, b))
+		next := c.Config()
+		next.Generation, next.Places = 1, []meta.Place{{Next: 1}, {Next: 1}}
+		pb, err := next.Sign(c.Operator, c.Config())
+		c.Must(err)
+		_, err = meta.NewRun(tx).Apply(meta.Input{Offset: dsv.LogPlaces, Record: &metapb.Record{Body: &metapb.Record_Config{Config: pb}}})
+		c.Must(err)
+		if stores, err := meta.Stores(tx, 0); err != nil || !stores["n4"].Ended || stores["n1"].Ended {
+			t.Errorf("%+v, %v", stores, err)
+		}
+	})
+}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"crypto/ed25519"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -21,7 +22,7 @@ import (
 // reportsOf are the answers of all nodes to the tool.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Follows: func() bool { return !n.Rep.Lost() }}
+		s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Outvoted: n.Rep.Outvoted, Follows: func() bool { return !n.Rep.Lost() }}
 		r, err := s.Report()
 		out = append(out, &reported{Node: rescue.Node{ID: n.ID}, Report: r, err: err})
 	}
@@ -47,8 +48,11 @@ func closeCore(c *core.Cluster) (*run, *strings.Builder) {
 	}
 	time.Sleep(20 * time.Second)
 	out := new(strings.Builder)
-	r := &run{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+	r := &run{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
 	r.t.Cluster.ID = c.Config().ClusterID
+	for _, n := range c.Nodes {
+		r.t.Nodes = append(r.t.Nodes, Node{ID: n.ID})
+	}
 	return r, out
 }
 
@@ -81,6 +85,12 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		if text := out.String(); strings.Contains(text, "nothing is lost") || !strings.Contains(text, "may be lost") || len(aside(reportsOf(c), 0, places[0])) == 0 {
 			t.Errorf("it says:\n%s", out)
 		}
+		out.Reset()
+		nodes := reportsOf(c)
+		nodes[0].err, nodes[1].err = rescue.ErrNotOpen, rescue.ErrNotOpen
+		if _, _, _, err := r.states(nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
+			t.Errorf("with these two silent it says %v:\n%s", err, out)
+		}
 		var diff meta.Diff
 		eachPiece(c.Nodes[4], diff.Base)
 		eachPiece(c.Nodes[0], diff.Other)
@@ -94,13 +104,7 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 func TestConfigBesideDamagedControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
-		time.Sleep(time.Second)
-		c.CutShort(func() {
-			time.Sleep(5 * time.Second)
-			c.Grant("x", auth.Read, "")
-			time.Sleep(10 * time.Second)
-		})
-		time.Sleep(30 * time.Second)
+		loseASetting(c)
 		if c.Nodes[0].Rep.Sound() == nil {
 			t.Fatal("the control topic is not damaged")
 		}
@@ -115,5 +119,100 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 			_, err := replica.JudgeState(0, p, configs, now)
 			return err
 		})
+	})
+}
+
+// loseASetting has Kafka lose the last record of the control topic.
+func loseASetting(c *core.Cluster) {
+	time.Sleep(time.Second)
+	c.CutShort(func() {
+		time.Sleep(5 * time.Second)
+		c.Grant("x", auth.Read, "")
+		time.Sleep(10 * time.Second)
+	})
+	time.Sleep(30 * time.Second)
+}
+
+// Three new members read a spoiled log. They neither stop the others nor give the state for a new log.
+func TestOutvotedNodesDoNotWin(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true, Nodes: 8, Strangers: 3})
+		k := core.Path("app", "K")
+		w, err := c.Nodes[0].Put(k, "acknowledged")
+		c.Must(err)
+		c.Tick(0)
+		time.Sleep(time.Second)
+		c.Spoil("test.log", w.Position.Offset)
+		time.Sleep(10 * time.Second)
+		for _, n := range c.Nodes[5:] {
+			c.Enforce(c.Invite(n), commitlog.Control, 0)
+		}
+		for _, n := range c.Nodes[5:] {
+			n.Start()
+			time.Sleep(3 * time.Second)
+			c.Hear(3)
+		}
+		_, err = c.Nodes[0].Coord.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
+		c.Must(err)
+		r, out := closeCore(c)
+		_, from, _, err := r.states(reportsOf(c), true)
+		c.Must(err)
+		if _, ok := c.Newest(int(from[0][0].ID[1]-'1'), k); !ok {
+			t.Errorf("the state of %s is taken, without K; it says: %s", ids(from[0]), out)
+		}
+	})
+}
+
+// A node that was off while settings were lost takes no revocation that a new log would drop.
+func TestRevocationBesideLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		_, id := c.Grant("leaked", auth.Read, "")
+		time.Sleep(time.Second)
+		n := c.Nodes[4]
+		n.Stop()
+		loseASetting(c)
+		n.Start()
+		n.Ready()
+		c.Hear(2)
+		_, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
+		c.Hear(10)
+		r, out := closeCore(c)
+		_, from, _, err2 := r.states(reportsOf(c), false)
+		c.Must(err2)
+		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Book().Has(id) {
+			t.Errorf("the settings of %s are taken, with the token; it says: %s", ids(from[1]), out)
+		}
+	})
+}
+
+// Another record stands in the place of a lost setting. A restart does not skip it and go on.
+func TestRestartNoticesDamagedSettings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		pub, stolen, _ := ed25519.GenerateKey(nil)
+		fresh, _, _ := ed25519.GenerateKey(nil)
+		next := c.Config()
+		next.Operators = [][]byte{next.Operators[0], pub}
+		c.Enforce(next, commitlog.Control, 0)
+		loseASetting(c)
+		next = c.Config()
+		next.Operators = [][]byte{next.Operators[0], fresh}
+		c.Enforce(next, commitlog.Control, 0)
+		for _, n := range c.Nodes {
+			n.Stop()
+			n.Start()
+			n.Ready()
+			c.Hear(3)
+		}
+		tok := auth.NewToken()
+		s, err := auth.Issue(tok, auth.Request{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
+		c.Must(err)
+		auth.SignAs(auth.Operator, stolen, c.Config().ClusterID, s)
+		_, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
+		time.Sleep(time.Second)
+		if err == nil {
+			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Book().Has(tok.ID))
+		}
 	})
 }

@@ -115,6 +115,10 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 		if others := aside(nodes, p, same[0].Places[p]); len(others) > 0 {
 			few = append(few, fmt.Sprintf("%s has changes in %s that the log has lost and the others do not know: they will be lost", ids(others), name))
 		}
+		if p == r.t.Log.Partitions && slices.Contains(same[0].Damaged, p) && len(same) < len(all) {
+			nothing = "nothing else is lost"
+			r.say("may be lost: tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
+		}
 		for _, n := range same {
 			for _, path := range n.Undecided {
 				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) && !slices.Contains(open, path) {
@@ -145,6 +149,8 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 	}
 	if silent > 0 {
 		r.say("more may be lost: %d nodes have not told their state", silent)
+	} else if unheard := r.unheard(all); unheard != "" && now.Closed {
+		r.say("all that the log had is kept. Only if Kafka has lost records, %s may know more", unheard)
 	} else if len(open) == 0 || whole {
 		r.say("%s", nothing)
 	}
@@ -175,6 +181,17 @@ func aside(nodes []*reported, p int, taken meta.Place) []*reported {
 	damaged := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) || p >= len(n.Places) })
 	has := slices.ContainsFunc(damaged, func(n *reported) bool { return n.Places[p] == taken })
 	return slices.DeleteFunc(damaged, func(n *reported) bool { return n.Places[p] == taken || has && n.Places[p].Next < taken.Next })
+}
+
+// unheard names the nodes that have told no state.
+func (r *run) unheard(answered []*reported) string {
+	var names []string
+	for _, t := range r.t.Nodes {
+		if !slices.ContainsFunc(answered, func(n *reported) bool { return n.ID == t.ID && !n.Follows }) {
+			names = append(names, string(t.ID))
+		}
+	}
+	return strings.Join(names, ", ")
 }
 
 // partition is the one at an index of rescue.Report.Places.

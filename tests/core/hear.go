@@ -1,0 +1,56 @@
+package core
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/crc32"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+// Hear has each node ask the others once a second, as a whole node does, for some seconds.
+func (c *Cluster) Hear(seconds int) {
+	for range seconds {
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes {
+			if n.Rep == nil {
+				continue
+			}
+			var said []*wire.Info
+			for _, o := range c.Nodes {
+				if o != n && o.Rep != nil {
+					if i, err := n.Peers.Info(context.Background(), o.ID); err == nil {
+						said = append(said, i)
+					}
+				}
+			}
+			n.Rep.HeardOf(said)
+		}
+	}
+}
+
+// Spoil changes one bit of a record on the broker's disk, and mends the checksum.
+func (c *Cluster) Spoil(topic string, at int64) {
+	c.CutShort(func() {
+		c.Must(filepath.WalkDir(filepath.Dir(c.T.TempDir()), func(path string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() || !strings.Contains(path, "/old/") || !strings.Contains(path, topic) {
+				return err
+			}
+			all, _ := os.ReadFile(path)
+			for b, be := all, binary.BigEndian; len(b) > 61 && b[16] == 2; {
+				n := 12 + int(be.Uint32(b[8:]))
+				if int64(be.Uint64(b)) == at {
+					b[n-3] ^= 1
+					be.PutUint32(b[17:], crc32.Checksum(b[21:n], crc32.MakeTable(crc32.Castagnoli)))
+				}
+				b = b[n:]
+			}
+			return os.WriteFile(path, all, 0o600)
+		}))
+	})
+}
