@@ -74,6 +74,10 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	echo "on Apache Kafka at $$DSV_TEST_KAFKA"; \
 	go test -count=1 -timeout 20m $(KAFKASUITE)
 
+.PHONY: test-s3
+test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it
+	tests/s3.sh
+
 .PHONY: test-compose
 test-compose: build ## docker-compose.yml, and its machine after a power cut (root on Debian; installs Docker)
 	tests/compose/run.sh

@@ -101,9 +101,10 @@ var house = []row{
 	{pkg: "internal/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
 	{pkg: "internal/setup", floor: installation, why: "writes what a node reads: so above node, for its Config"},
 
+	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/people", "internal/auth"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/backup", "internal/people", "internal/auth"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},
@@ -120,6 +121,7 @@ var owners = map[string]string{
 	"github.com/dgraph-io/badger":      "internal/store",
 	"github.com/hashicorp/memberlist":  "internal/gossip",
 	"github.com/go-chi/chi":            "internal/api",
+	"github.com/minio/minio-go":        "internal/backup",
 }
 
 // within names the only packages of an owned module that even its owner uses.

@@ -2,28 +2,29 @@ package main
 
 import (
 	"fmt"
-	"path/filepath"
+	"math"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/setup"
 )
 
 func backupCommand(a *app) *cobra.Command {
-	var cluster, out string
-	var together bool
+	var cluster string
+	o := backup.Options{Note: a.note}
 	c := &cobra.Command{
-		Use: "backup NODE --out DIR", Short: "Copy what one node has into a file", Args: args(1, 1),
+		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Copy what one node has into a file", Args: args(1, 1),
 		Long: "Copy the store of a node into a new file. It is encrypted under the node's root key, which the people can open;\n" +
 			"as many backups as it takes nodes to read a secret, and their keys, are every secret. So keep them in different\n" +
-			"places. dsvctl init --restore makes the cluster again from them.\n\n" +
-			"It needs an administrator's token, and people/cluster.yaml of dsvctl init, in which nothing is secret.",
+			"places. dsvctl restore makes the cluster again from them.\n\n" +
+			"It needs an administrator's token, and people/cluster.yaml of dsvctl init, in which nothing is secret.\n" +
+			"For S3 set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
 		Example: "  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --admin-token-file admin.token",
 		RunE: func(cmd *cobra.Command, list []string) error {
-			if out == "" || cluster == "" {
-				return usage("--out and --cluster are needed: the directory for the backup, and the file people/cluster.yaml that dsvctl init made")
+			if o.Out == "" || cluster == "" {
+				return usage("--out and --cluster are needed: the place for the backup, and the file people/cluster.yaml that dsvctl init made")
 			}
 			info, err := people.ReadCluster(cluster)
 			if err != nil {
@@ -36,29 +37,47 @@ func backupCommand(a *app) *cobra.Command {
 			defer admin.Secret.Wipe()
 			key := admin.Key()
 			defer clear(key)
-			path, lacks, err := setup.Backup(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, filepath.Clean(out), together)
+			path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
 			if err == nil {
 				fmt.Fprintln(a.stdout, path)
-			}
-			if lacks > 0 {
-				a.note("%s lacked %d of its shards: back up one more node than it takes, or this one again when dsvctl status shows no holes", list[0], lacks)
 			}
 			return err
 		},
 	}
 	a.adminFlag(c)
 	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
-	c.Flags().StringVar(&out, "out", "", "directory for the backup")
-	c.Flags().BoolVar(&together, "together", false, "allow backups of so many nodes in one directory that they open every secret")
-	c.AddCommand(&cobra.Command{
-		Use: "verify FILE", Short: "Read a whole backup and find any damage", Args: args(1, 1),
-		RunE: func(_ *cobra.Command, list []string) error {
-			text, err := setup.VerifyBackup(list[0])
+	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
+	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of so many nodes in one directory or bucket that they open every secret")
+	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept")
+	get := &cobra.Command{
+		Use: "get BACKUP --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
+		RunE: func(cmd *cobra.Command, list []string) error {
+			if o.Out == "" {
+				return usage("--out is missing: it names the data directory of the node")
+			}
+			return backup.Get(cmd.Context(), list[0], o.Out)
+		},
+	}
+	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
+	c.AddCommand(get, &cobra.Command{
+		Use: "verify BACKUP", Short: "Read all of a backup, also the one that it builds on, and find any damage", Args: args(1, 1),
+		RunE: func(cmd *cobra.Command, list []string) error {
+			b, err := backup.Verify(cmd.Context(), list[0])
 			if err == nil {
-				fmt.Fprintln(a.stdout, text)
+				fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it lacked %d shards\n", b.File, b.Node, b.Cluster, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
 			}
 			return err
 		},
 	})
 	return c
+}
+
+func restoreCommand(a *app) *cobra.Command {
+	return new(initFlags).command(a, &cobra.Command{
+		Use: "restore BACKUP… --dir DIR --file TOPOLOGY.yaml", Short: "Make a cluster again from backups, on new machines", Args: args(1, math.MaxInt),
+		Long: "Check the backups of at least k nodes, and make the directory of their cluster again, as dsvctl init would: with new\n" +
+			"certificates and keys, for new machines and another Kafka. It then lists the steps that bring the secrets back.\n" +
+			"They need the old keys of enough people, and one of the operator.",
+		Example: "  dsvctl restore --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
+	})
 }

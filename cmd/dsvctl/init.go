@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -20,7 +21,7 @@ type initFlags struct {
 
 func initCommand(a *app) *cobra.Command {
 	var f initFlags
-	c := &cobra.Command{
+	c := f.command(a, &cobra.Command{
 		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
 		Short: "Make a cluster: certificates, keys, configuration files, topics, the first token",
 		Long: "Make everything a cluster starts from in one directory, and its first records in Kafka. It can be run\n" +
@@ -30,13 +31,23 @@ func initCommand(a *app) *cobra.Command {
   dsvctl init --dir prod --cluster prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
       --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
 		Args: args(0, 0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			err := f.topology(slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
-			if f.Timeout = a.set.timeout; err == nil {
-				err = setup.Run(cmd.Context(), f.Options, a.stdout)
-			}
-			return faultsOnce(err)
-		},
+	})
+	c.Flags().BoolVar(&f.Offline, "offline", false, "make files only and leave Kafka alone")
+	return c
+}
+
+// command has c make a cluster. Its arguments are the backups to make it from.
+func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
+	c.RunE = func(cmd *cobra.Command, backups []string) error {
+		err := f.topology(slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		f.Restore = make([]setup.Backup, len(backups))
+		for i := 0; i < len(backups) && err == nil; i++ {
+			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i])
+		}
+		if f.Timeout = a.set.timeout; err == nil {
+			err = setup.Run(cmd.Context(), f.Options, a.stdout)
+		}
+		return faultsOnce(err)
 	}
 	fs := c.Flags()
 	fs.StringVar(&f.Dir, "dir", "", "directory of the cluster; made if it is missing")
@@ -49,9 +60,7 @@ func initCommand(a *app) *cobra.Command {
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (12)")
 	fs.StringVar(&f.People, "people", "", "who can open the nodes after everything was off: N/M, of M people N are needed, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
 	lifeFlag(fs, &f.CertificateLife)
-	fs.StringSliceVar(&f.Restore, "restore", nil, "backups of at least k nodes (dsvctl backup): make their cluster again on other machines, with new keys")
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
-	fs.BoolVar(&f.Offline, "offline", false, "make files only and leave Kafka alone")
 	return c
 }
 

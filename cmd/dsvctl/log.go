@@ -10,6 +10,7 @@ import (
 
 func logCommand(a *app) *cobra.Command {
 	var newest, closing bool
+	var keep []string
 	c := signed(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
 		Short: "Make the log anew from what the nodes have, after its topics were lost",
@@ -19,10 +20,11 @@ func logCommand(a *app) *cobra.Command {
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
-		return setup.RebuildLog(ctx, dir, with, newest, closing, a.stdout)
+		return setup.RebuildLog(ctx, dir, with, newest, closing, keep, a.stdout)
 	})
 	c.Flags().BoolVar(&newest, "newest", false, "go on although some nodes do not answer, or fewer than k have the newest state: what only the others know is lost")
 	c.Flags().BoolVar(&closing, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
+	c.Flags().StringSliceVar(&keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that go on working; all others are revoked for good")
 	upgrade := signed(&cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",
 		Short: "Let the nodes write records that only this version and later ones understand",

@@ -40,7 +40,7 @@ func newRoot(a *app) *cobra.Command {
 	a.flags.register(root.PersistentFlags())
 	root.AddCommand(
 		secretCommand(a), runCommand(a), envCommand(a), tokenCommand(a),
-		initCommand(a), certsCommand(a), operatorCommand(a), peopleCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), nodesCommand(a), memberCommand(a), logCommand(a), backupCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
+		initCommand(a), certsCommand(a), operatorCommand(a), peopleCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), nodesCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 	)
 	return root
 }

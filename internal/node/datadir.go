@@ -21,8 +21,8 @@ import (
 func (n *Node) storeDir() string  { return filepath.Join(n.cfg.Node.DataDir, "store") }
 func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "root.check") }
 
-// backupFile is a backup that a new node begins with: dsvctl init --restore puts it into the node's folder.
-func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, "restore.dsvbackup") }
+// backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
+func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, rescue.RestoreFile) }
 
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from
 // then on.
@@ -57,7 +57,7 @@ func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error 
 		return err
 	}
 	defer f.Close()
-	h, _, err := rescue.ReadHeader(f)
+	h, err := rescue.NewReader(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.backupFile(), err)
 	}

@@ -58,7 +58,7 @@ func TestBackupOnAFullDisk(t *testing.T) {
 		t.Skip("it takes root to make a small disk: ", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
-	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/1", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Shares: []byte("shares")})
+	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/2", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Shares: []byte("shares")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,14 +1,12 @@
 package rescue
 
 import (
-	"bytes"
+	"bufio"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/rand"
+	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -26,14 +24,25 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A backup is a header and then pieces of the store, each sealed with AES-256-GCM. Every part
-// stands behind its length in 4 bytes. The key is HKDF-SHA256 of one from the node's root key, with
-// the header's salt; the nonce is the number of the piece; the additional data is the SHA-256 of the
-// header. The last piece says that it is the last, and behind it, in the clear, stands the SHA-256 of everything before.
+// A backup is a header, pieces of the store, a seal and a sum. Every part stands behind its length in
+// 4 bytes. A piece is a nonce and rows under AES-256-GCM. The nonce is an HMAC of the rows, so rows that
+// have not changed give the same bytes in the next backup. The seal is an HMAC of the SHA-256 of everything
+// before it: nobody without the key can drop pieces, or mix those of two backups. The sum is the SHA-256 of
+// everything before it, for who has no key.
+
+// RestoreFile is the name of a backup that a node begins with, in its data directory.
+const RestoreFile = "restore.dsvbackup"
 
 const (
-	backupFormat = "dsv-backup/1"
+	backupFormat = "dsv-backup/2"
 	maxHeader    = 16 << 20
+	nonceSize    = 12
+	batchBytes   = 64 << 10 // are read or written at once; only a piece of one row has more
+
+	// A piece of pieceBytes or more ends behind one key in cutOneIn. The keys decide which, so a new row
+	// does not move the ends of all pieces behind it.
+	pieceBytes = 512
+	cutOneIn   = 4
 )
 
 // Header is the part of a backup that everybody can read.
@@ -47,7 +56,6 @@ type Header struct {
 	Lacks      int        `json:"lacks"`      // how many of its shards the node did not have
 	Configs    [][]byte   `json:"configs"`    // each CONFIG that has counted
 	Shares     []byte     `json:"shares"`     // of the node's root key, sealed to the people who can open it
-	Salt       []byte     `json:"salt"`
 }
 
 // Backup is what a node puts into its backups.
@@ -84,44 +92,68 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int) error {
 		return err
 	}
 	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC(),
-		Generation: r.Generation, Lacks: lacks, Configs: r.Configs, Salt: make([]byte, 32)}
+		Generation: r.Generation, Lacks: lacks, Configs: r.Configs}
 	if h.Shares, err = s.Backup.Shares(); err != nil {
 		return fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
 	}
-	_, _ = rand.Read(h.Salt)
 	head, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
-	aead, err := h.aead(s.Backup.Key)
+	key := s.Backup.Key
+	aead, err := backupCipher(key)
 	if err != nil {
 		return err
 	}
-	digest, sum := sha256.New(), sha256.Sum256(head)
-	out := io.MultiWriter(w, digest)
-	if err := writeFrame(out, head); err != nil {
-		return err
-	}
-	var nonce [12]byte
-	err = replica.EachOfCopy(tx, func(piece *metapb.State) error {
-		b, err := proto.Marshal(piece)
-		if err == nil {
-			err = writeFrame(out, aead.Seal(nil, nonce[:], b, sum[:]))
+	digest, buffer := sha256.New(), bufio.NewWriterSize(w, batchBytes) // Flush returns the first error of a write
+	out := io.MultiWriter(buffer, digest)
+	_ = writeFrame(out, head)
+	if err := cut(tx, key, func(rows []*metapb.Row) error {
+		b, err := proto.Marshal(&metapb.State{Rows: rows})
+		if err != nil {
+			return err
 		}
-		binary.BigEndian.PutUint64(nonce[4:], binary.BigEndian.Uint64(nonce[4:])+1)
-		return err
-	})
-	if err != nil {
+		nonce := mac(key, "nonce", b)[:nonceSize:nonceSize]
+		return writeFrame(out, aead.Seal(nonce, nonce, b, nil))
+	}); err != nil {
 		return err
 	}
-	return writeFrame(w, digest.Sum(nil))
+	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
+	_ = writeFrame(out, digest.Sum(nil))
+	return buffer.Flush()
 }
 
-func (h *Header) aead(key dsv.Secret) (cipher.AEAD, error) {
-	k, err := hkdf.Key(sha256.New, key.Reveal(), h.Salt, backupFormat, 32)
-	if err != nil {
-		return nil, err
+// cut calls each with the rows of every piece of a backup.
+func cut(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) error {
+	var rows []*metapb.Row
+	size := 0
+	if err := replica.EachOfCopy(tx, func(page *metapb.State) error {
+		for _, r := range page.GetRows() {
+			n := proto.Size(r)
+			if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
+				if err := each(rows); err != nil {
+					return err
+				}
+				rows, size = nil, 0
+			}
+			rows, size = append(rows, r), size+n
+		}
+		return nil
+	}); err != nil {
+		return err
 	}
+	return each(rows)
+}
+
+func mac(key dsv.Secret, use string, b []byte) []byte {
+	h := hmac.New(sha256.New, key.Reveal())
+	h.Write([]byte(backupFormat + " " + use + "\x00"))
+	h.Write(b)
+	return h.Sum(nil)
+}
+
+func backupCipher(key dsv.Secret) (cipher.AEAD, error) {
+	k := mac(key, "key", nil)
 	defer clear(k)
 	block, err := aes.NewCipher(k)
 	if err != nil {
@@ -130,70 +162,61 @@ func (h *Header) aead(key dsv.Secret) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// ReadHeader reads the first part of a backup.
-func ReadHeader(r io.Reader) (h Header, sum [32]byte, err error) {
-	b, err := readFrame(r, maxHeader)
-	if err == nil {
-		err = json.Unmarshal(b, &h)
+// Backup asks a node for a backup, which use reads.
+func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
+	conn, err := n.ask(ctx, question{Want: wantBackup})
+	if err != nil {
+		return err
 	}
-	if err != nil || h.Format != backupFormat {
-		return h, sum, errors.New("this is not a backup of a node")
+	defer conn.Close()
+	r, err := NewReader(conn)
+	if err != nil {
+		return err
 	}
-	return h, sha256.Sum256(b), nil
+	return use(r)
 }
 
-// Backup writes a backup of a node to w. A file without an error is whole.
-func (n *Node) Backup(ctx context.Context, w io.Writer) (Header, error) {
-	conn, err := n.ask(ctx, question{Want: wantBackup})
+// unseal calls each with all rows of a backup, many at a time. They count only if it returns no error.
+func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header, error) {
+	f, err := os.Open(path)
 	if err != nil {
 		return Header{}, err
 	}
-	defer conn.Close()
-	return Check(io.TeeReader(conn, w))
-}
-
-// Check reads a whole backup, and finds any damage. It needs no key.
-func Check(r io.Reader) (Header, error) {
-	digest := sha256.New()
-	both := io.TeeReader(r, digest)
-	first, err := readFrame(both, maxHeader)
+	defer f.Close()
+	r, err := NewReader(f)
 	if err != nil {
-		return Header{}, fmt.Errorf("the backup has no beginning: %w", err)
+		return Header{}, err
 	}
-	var refused Report
-	if json.Unmarshal(first, &refused) == nil && refused.Error != "" {
-		return Header{}, errors.New(refused.Error)
-	}
-	h, _, err := ReadHeader(io.MultiReader(bytes.NewReader(binary.BigEndian.AppendUint32(nil, uint32(len(first)))), bytes.NewReader(first)))
-	if err != nil {
-		return h, err
-	}
-	for {
-		before := digest.Sum(nil)
-		b, err := readFrame(both, maxFrame)
-		if err != nil {
-			return h, fmt.Errorf("the backup ends early, or is damaged: %w", err)
+	aead, err := backupCipher(key)
+	for rows := []byte(nil); err == nil; {
+		before := r.digest.Sum(nil)
+		var b []byte
+		if b, err = r.next(); err != nil {
+			break
 		}
-		if bytes.Equal(b, before) {
-			return h, nil
+		sealed := len(b) == sha256.Size && hmac.Equal(b, mac(key, "seal", before))
+		if sealed || len(rows)+len(b) > batchBytes {
+			batch := new(metapb.State) // messages behind each other read as one
+			if err = proto.Unmarshal(rows, batch); err == nil {
+				err = each(batch)
+			}
+			if rows = rows[:0]; sealed || err != nil {
+				break
+			}
 		}
+		if len(b) < nonceSize {
+			return r.Header, errors.New("a piece is too short")
+		}
+		rows, err = aead.Open(rows, b[:nonceSize], b[nonceSize:], nil)
 	}
+	return r.Header, err
 }
 
 // Restore puts a backup into a store. The store then waits for a log that was made anew (see Follow).
 func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) error {
-	f, err := os.Open(path)
+	h, err := unseal(path, key, func(*metapb.State) error { return nil }) // no row is written before the seal is checked
 	if err != nil {
-		return err
-	}
-	defer f.Close()
-	h, sum, err := ReadHeader(f)
-	if err != nil {
-		return err
-	}
-	aead, err := h.aead(key)
-	if err != nil {
-		return err
+		return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: then delete its data directory, and put the backup there again: %w", path, err)
 	}
 	if err := view(ctx, st, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
@@ -211,29 +234,12 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	if err := replica.DropCopy(ctx, st); err != nil { // what an earlier attempt has left
 		return err
 	}
-	var nonce [12]byte
-	for {
-		b, err := readFrame(f, maxFrame)
-		if err == nil {
-			b, err = aead.Open(b[:0], nonce[:], b, sum[:])
-		}
-		piece := new(metapb.State)
-		if err == nil {
-			err = proto.Unmarshal(b, piece)
-		}
-		if err != nil {
-			return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: then delete its data directory, and put the backup there again: %w", path, err)
-		}
-		if err := replica.AddRows(ctx, st, piece); err != nil {
-			return err
-		}
-		if piece.GetLast() { // the caller deletes the file: all rows must be on the disk
-			tx, err := st.Begin(ctx, store.ReadOnly)
-			if err != nil {
-				return err
-			}
-			return tx.Commit()
-		}
-		binary.BigEndian.PutUint64(nonce[4:], binary.BigEndian.Uint64(nonce[4:])+1)
+	if _, err := unseal(path, key, func(rows *metapb.State) error { return replica.AddRows(ctx, st, rows) }); err != nil {
+		return err
 	}
+	tx, err := st.Begin(ctx, store.ReadOnly) // the caller deletes the file: all rows must be on the disk
+	if err != nil {
+		return err
+	}
+	return tx.Commit()
 }

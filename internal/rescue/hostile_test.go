@@ -41,8 +41,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 			}
 		}()
 		from := rescue.Node{ID: n.ID, API: l.Addr().(*net.TCPAddr).String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: c.Config().ClusterID, Author: admin.ID, Key: admin.Key()}
-		_, err := from.Backup(ctx, new(bytes.Buffer))
-		return err
+		return from.Backup(ctx, func(r *rescue.Reader) error { return r.Copy(new(bytes.Buffer), nil) })
 	}
 	c.Must(backup())
 	c.CutLog(0)

@@ -342,7 +342,7 @@ func TestBackup(t *testing.T) {
 			c.Must(s.SendBackup(&b))
 			path := filepath.Join(t.TempDir(), "b")
 			c.Must(os.WriteFile(path, b.Bytes(), 0o600))
-			if _, err := rescue.Check(&b); err != nil {
+			if err := check(&b); err != nil {
 				t.Errorf("a good one: %v", err)
 			}
 			return path, state(c, n.Store, 0)
@@ -358,7 +358,7 @@ func TestBackup(t *testing.T) {
 			"cut in the end": whole[:len(whole)-1], "cut in the rows": whole[:head+100], "cut behind the header": whole[:head], "empty": nil,
 			"altered": append(append(bytes.Clone(whole[:head+50]), whole[head+50]^1), whole[head+51:]...),
 		} {
-			if _, err := rescue.Check(bytes.NewReader(bad)); err == nil {
+			if err := check(bytes.NewReader(bad)); err == nil {
 				t.Errorf("%s: it passes for whole", name)
 			}
 			path := filepath.Join(t.TempDir(), "bad")
@@ -381,8 +381,8 @@ func TestBackup(t *testing.T) {
 		var b bytes.Buffer
 		s.Store = st
 		c.Must(s.SendBackup(&b))
-		if h, _, err := rescue.ReadHeader(&b); err != nil || h.Lacks != 1 {
-			t.Errorf("a node lacks a shard, and its backup says %d, %v", h.Lacks, err)
+		if h, err := rescue.NewReader(&b); err != nil || h.Lacks != 1 {
+			t.Errorf("a node lacks a shard, and its backup says %v, %v", h, err)
 		}
 		if _, err := rescue.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler)); err == nil {
 			t.Error("it goes on with the log that there was before the backup")

@@ -31,9 +31,9 @@ const followTime = 2 * time.Minute
 // RebuildLog makes the log anew from what the nodes have applied. with is the file of a key of the
 // operator. Where fewer than k nodes have the newest state of a partition, one of them could have
 // made it up: then newest says that it is to be taken. A log that nodes still read is closed first if
-// closing says so; else it is an error.
-func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.rebuild(ctx, key, newest, closing) })
+// closing says so; else it is an error. Of the tokens in backups, only those with the ids in keep stay.
+func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, keep []string, out io.Writer) error {
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.rebuild(ctx, key, newest, closing, keep) })
 }
 
 // MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
@@ -60,11 +60,11 @@ func MoveLog(ctx context.Context, dir, with string, brokers []string, out io.Wri
 		if err := r.writeTopology(); err != nil {
 			return err
 		}
-		return r.rebuild(ctx, key, false, true)
+		return r.rebuild(ctx, key, false, true, nil)
 	})
 }
 
-func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closing bool) error {
+func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closing bool, keep []string) error {
 	o, err := r.logOptions()
 	if err != nil {
 		return err
@@ -132,6 +132,10 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		}
 		w.first = r.firstTokens
 		l.tokens = func(old []string) error {
+			old, err := toRevoke(old, keep)
+			if err != nil {
+				return err
+			}
 			for _, id := range old {
 				s := auth.Revocation(id)
 				auth.SignAs(auth.Operator, key, r.t.Cluster.ID, s)

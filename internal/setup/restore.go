@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -14,28 +12,29 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
-// backupName is the name of a backup that a node begins with, in its data directory.
-const backupName = "restore.dsvbackup"
+// Backup is a backup of a node in which no damage was found.
+type Backup struct {
+	File string
+	rescue.Header
+}
+
+// Threshold returns k of the cluster that a backup is of.
+func Threshold(h rescue.Header) (int, error) {
+	_, now, err := chain(h.Configs, h.ClusterID)
+	return now.Q.K, err
+}
 
 // copies reads whose the backups are, and takes the cluster's id from them.
 func (r *run) copies() error {
 	r.backups = map[dsv.NodeID]string{}
 	var times []time.Time
-	for _, path := range r.Restore {
-		f, err := os.Open(path)
-		if err != nil {
-			return local(path, err)
-		}
-		h, err := rescue.Check(f)
-		f.Close()
-		if err != nil {
-			return dsv.Invalid("--restore", path+": "+err.Error())
-		}
+	for _, b := range r.Restore {
+		path, h := b.File, b.Header
 		if id := r.Topology.Cluster.ID; id != "" && id != h.ClusterID {
-			return dsv.Invalid("--restore", path+" is of another cluster than the ones before it")
+			return dsv.Invalid("BACKUP", path+" is of another cluster than the ones before it")
 		}
 		if r.backups[h.Node] != "" {
-			return dsv.Invalid("--restore", fmt.Sprintf("%s and %s are of the same node: give the newer one", r.backups[h.Node], path))
+			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s are of the same node: give the newer one", r.backups[h.Node], path))
 		}
 		if err := r.sameShape(path, h); err != nil {
 			return err
@@ -45,7 +44,7 @@ func (r *run) copies() error {
 	}
 	k := enough(&r.Topology)
 	if len(times) < k {
-		return dsv.Invalid("--restore", fmt.Sprintf("has backups of %d nodes: it takes those of %d to have the secrets", len(times), k))
+		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of %d nodes: it takes those of %d to have the secrets", len(times), k))
 	}
 	slices.SortFunc(times, time.Time.Compare)
 	r.asOf = times[len(times)-k]
@@ -61,14 +60,14 @@ func enough(t *Topology) int { return len(t.Nodes) - t.Quorum.N + t.Quorum.K }
 func (r *run) sameShape(path string, h rescue.Header) error {
 	_, was, err := chain(h.Configs, h.ClusterID)
 	if err != nil {
-		return dsv.Invalid("--restore", path+": "+err.Error())
+		return dsv.Invalid("BACKUP", path+": "+err.Error())
 	}
 	t := &r.Topology
 	if !slices.Contains(was.Members, h.Node) {
-		return dsv.Invalid("--restore", path+" is of no node of its cluster")
+		return dsv.Invalid("BACKUP", path+" is of no node of its cluster")
 	}
 	if was.Cluster != t.Cluster.Name || !slices.Equal(was.Members, t.members()) || was.Q != t.Quorum.Quorum() || was.Partitions != t.Log.Partitions {
-		return dsv.Invalid("--restore", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same", path,
+		return dsv.Invalid("BACKUP", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same", path,
 			was.Cluster, was.Members, was.Q.N, was.Q.K, was.Q.W, was.Partitions))
 	}
 	return nil
@@ -91,15 +90,15 @@ func (r *run) newMembers() error {
 // people's keys that is every secret.
 func (r *run) tellRestore() error {
 	r.tellMachines()
-	r.say("\nEnough backups have what was written until %s: the rest is lost.\n\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine, and each backup from where it lies into the data directory of its node, as %s:", r.asOf.Format("2006-01-02 15:04:05 MST"), backupName)
+	r.say("\nEnough backups have what was written until %s: the rest is lost.\n\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:", r.asOf.Format("2006-01-02 15:04:05 MST"))
 	for _, n := range r.t.Nodes {
 		if from := r.backups[n.ID]; from != "" {
-			r.say("   %s  %s", n.ID, from)
+			r.say("   %s  dsvctl backup get %s --out DATA_DIR", n.ID, from)
 		}
 	}
 	r.say("   Start keepers, brokers and nodes.\n"+
 		"2. As many of the people who could open the old nodes as it takes run dsvctl unseal FILE --cluster %s, with their old keys.\n"+
-		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. No old token counts any more; it makes two new ones.",
+		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. It makes two new tokens, and revokes for good all old ones that --keep-token does not name.",
 		r.lay.PeopleCluster(), r.Dir)
 	return identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
 }
@@ -117,7 +116,13 @@ func (r *run) memberKeys() (keys [][]byte, err error) {
 	return keys, nil
 }
 
-// backupNameOf is the name of a new backup of a node.
-func backupNameOf(h rescue.Header) string {
-	return fmt.Sprintf("%s-%s-%s.dsvbackup", h.Cluster, h.Node, strings.ReplaceAll(h.Time.Format("2006-01-02T15:04:05Z"), ":", ""))
+// toRevoke returns the tokens of a backup that the operator does not keep. Nothing undoes a
+// revocation, so a mistyped id is an error.
+func toRevoke(old, keep []string) ([]string, error) {
+	for i, id := range keep {
+		if !slices.Contains(old, id) { // it is not shown: it may be a whole token
+			return nil, dsv.Invalid("--keep-token", fmt.Sprintf("number %d is no id of a token in the backups: run this again with some of %v", i+1, old))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(old), func(id string) bool { return slices.Contains(keep, id) }), nil
 }

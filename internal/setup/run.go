@@ -33,7 +33,7 @@ type Options struct {
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
 	// Restore lists backups of nodes. Their cluster is made again, with new keys.
-	Restore []string
+	Restore []Backup
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
 	// Timeout bounds the work on the log; default one minute.

@@ -116,11 +116,11 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		return err
 	}
-	args := append([]string{"--file", file, "--offline"}, c.opt.Init...)
-	for _, backup := range c.opt.Restore {
-		args = append(args, "--restore", backup)
+	verb, args := "init", []string{"--offline"}
+	if len(c.opt.Restore) > 0 {
+		verb, args = "restore", c.opt.Restore
 	}
-	if err := c.init(ctx, args...); err != nil {
+	if err := c.init(ctx, verb, slices.Concat(args, []string{"--file", file}, c.opt.Init)...); err != nil {
 		return err
 	}
 	for _, n := range c.topo.Nodes {
@@ -135,9 +135,9 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	if len(c.opt.Restore) > 0 {
-		return errors.Join(c.carryBackups(), c.startAll())
+		return errors.Join(c.carryBackups(ctx), c.startAll())
 	}
-	if err := c.init(ctx); err != nil {
+	if err := c.init(ctx, "init"); err != nil {
 		return err
 	}
 	if err := c.startAll(); err != nil {
@@ -147,15 +147,14 @@ func (c *Cluster) start(ctx context.Context) error {
 }
 
 // carryBackups puts the backups where the nodes look for them.
-func (c *Cluster) carryBackups() error {
+func (c *Cluster) carryBackups(ctx context.Context) error {
 	for i, n := range c.topo.Nodes {
 		for _, from := range c.opt.Restore {
 			if !strings.HasPrefix(filepath.Base(from), fmt.Sprintf("%s-%s-", c.topo.Cluster.Name, n.ID)) {
 				continue
 			}
-			b, err := os.ReadFile(from)
-			if err := errors.Join(err, os.MkdirAll(c.DataDir(i), 0o700), os.WriteFile(filepath.Join(c.DataDir(i), "restore.dsvbackup"), b, 0o600)); err != nil {
-				return err
+			if out, err := c.Ctl(ctx, "backup", "get", from, "--out", c.DataDir(i)).CombinedOutput(); err != nil {
+				return fmt.Errorf("dsvctl backup get: %w\n%s", err, out)
 			}
 		}
 	}

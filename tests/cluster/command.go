@@ -31,11 +31,11 @@ func (c *Cluster) Ctl(ctx context.Context, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// init runs `dsvctl init` on the directory of the cluster.
-func (c *Cluster) init(ctx context.Context, args ...string) error {
-	out, err := c.Ctl(ctx, append([]string{"init", "--dir", c.lay.Dir}, args...)...).CombinedOutput()
+// init runs `dsvctl init` or `dsvctl restore` on the directory of the cluster.
+func (c *Cluster) init(ctx context.Context, verb string, args ...string) error {
+	out, err := c.Ctl(ctx, append([]string{verb, "--dir", c.lay.Dir}, args...)...).CombinedOutput()
 	if err != nil {
-		return fmt.Errorf("dsvctl init: %w\n%s", err, out)
+		return fmt.Errorf("dsvctl %s: %w\n%s", verb, err, out)
 	}
 	return nil
 }

@@ -2,47 +2,71 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/cluster"
+)
+
+var (
+	secrets = flag.Int("secrets", enough, "how many secrets the drill backup brings back")
+	bucket  = flag.String("s3", "", "s3://BUCKET/PREFIX, where the drill backup keeps the backups of n3")
 )
 
 // backup: the site burns down. What is left lay elsewhere: the backups of three nodes, two people's
 // keys, and one of the operator's.
 func (d *drill) backup() {
-	var backups []string
+	backups := make([]string, 3)
+	var began time.Time
 	safe := func(name string) string { return filepath.Join(d.dir, "safe", name) }
 	d.Step("nine processes are up", d.start)
-	d.Step("secrets are stored", d.store(enough))
-	d.Step("dsvctl backup n1, n2 and n3, each to another place", func(ctx context.Context) error {
-		for i := range 3 {
-			out, err := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--out", safe(fmt.Sprint("site-", i)), "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput()
+	backUp := func(ctx context.Context) error {
+		for i, place := range []string{safe("site-a"), safe("site-b"), cmp.Or(*bucket, safe("site-c"))} {
+			out, err := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput()
 			if err != nil {
 				return fmt.Errorf("dsvctl backup: %w: %s", err, out)
 			}
-			backups = append(backups, string(bytes.TrimSpace(out)))
+			backups[i] = string(bytes.TrimSpace(out))
 			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i]).CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl backup verify: %w: %s", err, out)
 			}
 		}
-		return nil
-	})
+		info, err := os.Stat(backups[0])
+		if err == nil {
+			d.Note("%s has %d bytes", info.Name(), info.Size())
+		}
+		return err
+	}
+	d.Step("secrets are stored", d.store(enough))
+	if *secrets > enough {
+		d.Step("the rest is stored in batches", d.batches)
+	}
+	d.Step("all nodes are healthy", d.healthy)
+	d.Step("dsvctl backup n1, n2 and n3, each to another place", backUp)
+	d.Step("more secrets are stored", d.store(*secrets/100))
+	d.Step("all nodes are healthy", d.healthy)
+	d.Step("the next backups are incremental", backUp)
 	d.Step("everything burns down, Kafka too", func(context.Context) error {
 		l := d.c.Layout()
-		for from, name := range map[string]string{l.PersonKey("person-1"): "person-1.key", l.PersonKey("person-3"): "person-3.key", l.OperatorKey(2): "operator.key"} {
+		for from, name := range map[string]string{l.PersonKey("person-1"): "person-1.key", l.PersonKey("person-3"): "person-3.key", l.OperatorKey(2): "operator.key",
+			l.Token(): "token", l.AdminToken(): "admin.token"} {
 			if err := os.Rename(from, safe(name)); err != nil {
 				return err
 			}
 		}
 		return errors.Join(d.c.Close(), os.RemoveAll(d.options.Dir))
 	})
-	d.Step("dsvctl init --restore, and new machines start", func(ctx context.Context) error {
-		d.options.Restore = backups
+	d.Step("dsvctl restore, and new machines start", func(ctx context.Context) error {
+		d.options.Restore, began = backups, time.Now()
 		return d.start(ctx)
 	})
 	for _, name := range []string{"person-1.key", "person-3.key"} {
@@ -59,16 +83,78 @@ func (d *drill) backup() {
 		})
 	}
 	d.Step("the machine of n5 fails", func(context.Context) error { return d.c.Node(4).Kill() })
+	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
+		return d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key"), "--keep-token", keep).CombinedOutput()
+	}
+	if *secrets == enough { // else the time is what counts
+		d.Step("a mistyped id of a token is refused", func(ctx context.Context) error {
+			if out, err := rebuild(ctx, "mistyped"); err == nil || !bytes.Contains(out, []byte("no id of a token")) {
+				return fmt.Errorf("dsvctl log rebuild: %v: %s", err, out)
+			}
+			return nil
+		})
+	}
 	d.Step("dsvctl log rebuild", func(ctx context.Context) error {
-		out, err := d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key")).CombinedOutput()
+		text, err := os.ReadFile(safe("token"))
+		kept, err2 := auth.ParseToken(bytes.TrimSpace(text))
+		if err := cmp.Or(err, err2); err != nil {
+			return err
+		}
+		out, err := rebuild(ctx, kept.ID)
 		d.Note("\n%s", bytes.TrimSpace(out))
 		if err != nil {
 			return fmt.Errorf("dsvctl log rebuild: %w: %s", err, out)
 		}
 		return d.connect()
 	})
+	d.Step("the secrets are back", func(ctx context.Context) error {
+		left := enough
+		for p := range d.acked.values { // in no order, so of all partitions
+			if err := cluster.Within(ctx, time.Minute, func() error { _, err := d.clients[0].Get(ctx, p, nil); return err }); err != nil {
+				return err
+			}
+			if left--; left == 0 {
+				break
+			}
+		}
+		d.Note("%d of %d are read, %v after dsvctl restore began", enough, d.acked.count(), time.Since(began).Round(time.Second))
+		return nil
+	})
+	d.Step("the old token that was named works, and the other one does not", func(ctx context.Context) error {
+		if out, err := d.c.Ctl(ctx, "token", "list", "--token-file", safe("token")).CombinedOutput(); err != nil {
+			return fmt.Errorf("dsvctl token list: %w: %s", err, out)
+		}
+		args := []string{"backup", "n1", "--out", safe("site-a"), "--cluster", d.c.Layout().PeopleCluster()}
+		if d.c.Ctl(ctx, append(args, "--admin-token-file", safe("admin.token"))...).Run() == nil {
+			return errors.New("the old administrator gets a backup")
+		}
+		return d.c.Ctl(ctx, args...).Run()
+	})
 	d.Step("secrets are stored again", d.store(100))
-	d.Step("every secret is read", d.readAll)
+	if *secrets == enough { // else once is enough, in the end
+		d.Step("every secret is read", d.readAll)
+	}
 	d.Step("n5 comes later", func(context.Context) error { return d.c.Node(4).Start() })
 	d.Step("all nodes are healthy", d.healthy)
+}
+
+// batches is a step: there are as many secrets as -secrets says.
+func (d *drill) batches(ctx context.Context) error {
+	for i := 0; d.acked.count() < *secrets; i++ {
+		var p dsv.Path
+		var err error
+		ops := make([]dsv.Op, dsv.MaxBatchOps)
+		for j := range ops {
+			if p, err = dsv.ParsePath(fmt.Sprintf("drill/%c", 'a'+i%26), rand.Text()); err != nil {
+				return err
+			}
+			value := rand.Text()
+			ops[j] = dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte(value))}
+			d.acked.add(p, value) // or the drill ends
+		}
+		if _, err := d.clients[i%len(d.clients)].Batch(ctx, p.NS, ops, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,0 +1,175 @@
+// Package backup keeps the backups of nodes in a directory or on S3. It has no key that opens them.
+package backup
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// A whole backup is named CLUSTER-NODE-TIME.dsvbackup, and one that builds on it
+// CLUSTER-NODE-TIME.until-TIME.dsvbackup.
+const (
+	suffix = ".dsvbackup"
+	stamp  = "2006-01-02T150405.000Z"
+)
+
+var named = regexp.MustCompile(`^(.+?)(-\d{4}-\d\d-\d\dT[\d.]+Z)(\.until-[\dT.-]+Z)?\.dsvbackup$`)
+
+// Options of Make.
+type Options struct {
+	Out         string               // a directory, or s3://BUCKET[/PREFIX]
+	Together    bool                 // backups of k nodes may lie there
+	Incremental bool                 // leave out what the newest whole backup there has
+	Note        func(string, ...any) // gets warnings
+}
+
+// Make copies the store of a node into a new file, and returns its name. author signs for it with key.
+func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string, key ed25519.PrivateKey, o Options) (string, error) {
+	i := slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == node })
+	if i < 0 {
+		return "", dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
+	}
+	conf, err := c.TLS(node, rescue.Protocol)
+	if err != nil {
+		return "", err
+	}
+	n := rescue.Node{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
+	return o.store(ctx, c, node, n.Backup)
+}
+
+func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*rescue.Reader) error) error) (string, error) {
+	dir := strings.TrimRight(o.Out, "/") + "/"
+	p, err := placeOf(o.Out)
+	if err != nil {
+		return "", err
+	}
+	files, err := p.list(ctx, dir)
+	if err != nil {
+		return "", fmt.Errorf("--out %s: %w", o.Out, err)
+	}
+	file, base := o.plan(ctx, files, dir+c.Name+"-"+string(node))
+	if err := ask(ctx, func(r *rescue.Reader) error {
+		if r.Node != node || r.ClusterID != c.ID || r.Cluster != c.Name {
+			return fmt.Errorf("it gave one of %q of cluster %q", r.Node, r.Cluster)
+		}
+		if err := o.apart(files, r.Header); err != nil {
+			return err
+		}
+		if r.Lacks > 0 {
+			o.Note("%s lacked %d of its shards: back up one more node than it takes, or this one again when dsvctl status shows no holes", node, r.Lacks)
+		}
+		return p.put(ctx, file, func(w io.Writer) error {
+			if err := r.Copy(w, base); err != nil {
+				return err
+			}
+			files, err := p.list(ctx, dir) // others may have come meanwhile
+			if err != nil {
+				return err
+			}
+			return o.apart(files, r.Header)
+		})
+	}); err != nil {
+		return "", fmt.Errorf("no backup of %s was made in %s: %w", node, o.Out, err)
+	}
+	return file, nil
+}
+
+// plan returns the name of a new backup that begins with stem, and what it builds on. The time in
+// it is that of this machine: else a node could have its older backups overwritten.
+func (o Options) plan(ctx context.Context, files []string, stem string) (file string, base rescue.Index) {
+	now := time.Now().UTC().Format(stamp)
+	for _, f := range slices.Backward(files) {
+		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" {
+			continue
+		}
+		err := read(ctx, f, func(r *rescue.Reader) (err error) {
+			base, err = r.Index()
+			return err
+		})
+		if err == nil {
+			return strings.TrimSuffix(f, suffix) + ".until-" + now + suffix, base
+		}
+		o.Note("%v: so this backup is a whole one", err)
+		break
+	}
+	return stem + "-" + now + suffix, nil
+}
+
+// apart refuses a place that would have backups of k nodes. It goes by their names, since who may
+// write backups need not be allowed to read them.
+func (o Options) apart(files []string, h rescue.Header) error {
+	nodes := map[string]bool{string(h.Node): true}
+	for _, f := range files {
+		if name, ok := strings.CutPrefix(path.Base(f), h.Cluster+"-"); ok && named.MatchString(name) {
+			nodes[named.FindStringSubmatch(name)[1]] = true
+		}
+	}
+	if k, err := setup.Threshold(h); err != nil || o.Together || len(nodes) < k {
+		return err
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("with one more in %s, backups of %s would lie in one directory or bucket: with the keys of the people, that is every secret in one place. Keep them apart, or add --together",
+		o.Out, strings.Join(slices.Sorted(maps.Keys(nodes)), ", ")))
+}
+
+// read opens a backup, and the whole one that it builds on.
+func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("%s: %w", file, err)
+		}
+	}()
+	p, err := placeOf(file)
+	if err != nil {
+		return err
+	}
+	f, err := p.open(ctx, file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := rescue.NewReader(f)
+	if err != nil {
+		return err
+	}
+	m := named.FindStringSubmatch(file)
+	if m == nil || m[3] == "" {
+		return use(r)
+	}
+	if err := read(ctx, m[1]+m[2]+suffix, func(base *rescue.Reader) error {
+		r.Base = base
+		return use(r)
+	}); err != nil {
+		return fmt.Errorf("together with %w", err)
+	}
+	return nil
+}
+
+// Verify reads all of a backup, and finds any damage.
+func Verify(ctx context.Context, file string) (b setup.Backup, err error) {
+	err = read(ctx, file, func(r *rescue.Reader) error {
+		b = setup.Backup{File: file, Header: r.Header}
+		return r.Copy(io.Discard, nil)
+	})
+	return b, err
+}
+
+// Get puts a backup into the data directory of a new node, as one whole file.
+func Get(ctx context.Context, file, dir string) error {
+	return read(ctx, file, func(r *rescue.Reader) error {
+		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error { return r.Copy(w, nil) })
+	})
+}

@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/dsvault/dsv"
+)
+
+// place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
+type place interface {
+	// list returns the files that lie in one place with those in dir, in order. dir ends with a slash.
+	list(ctx context.Context, dir string) ([]string, error)
+	open(ctx context.Context, file string) (io.ReadCloser, error)
+	// put makes a file. It appears only if write returns no error.
+	put(ctx context.Context, file string, write func(io.Writer) error) error
+}
+
+func placeOf(path string) (place, error) {
+	rest, ok := strings.CutPrefix(path, "s3://")
+	if !ok && strings.Contains(path, "://") {
+		return nil, dsv.Invalid(path, "is neither a path nor s3://BUCKET/…")
+	} else if !ok {
+		return directory{}, nil
+	}
+	u, err := url.Parse(cmp.Or(os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL")))
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" || strings.Trim(u.Path, "/") != "" {
+		return nil, dsv.Invalid("AWS_ENDPOINT_URL", "must name the S3 service as https://HOST[:PORT], for example https://s3.amazonaws.com")
+	}
+	c, err := minio.New(u.Host, &minio.Options{Secure: u.Scheme == "https", Region: os.Getenv("AWS_REGION"),
+		Creds: credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})})
+	name, _, _ := strings.Cut(rest, "/")
+	return bucket{c, name, "s3://" + name + "/"}, err
+}
+
+type directory struct{}
+
+func (directory) list(_ context.Context, dir string) (files []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		files = append(files, dir+e.Name())
+	}
+	return files, err
+}
+
+func (directory) open(_ context.Context, file string) (io.ReadCloser, error) { return os.Open(file) }
+
+func (directory) put(_ context.Context, file string, write func(io.Writer) error) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(filepath.Dir(file), ".backup-")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(f.Name()) // without effect once it has its name
+	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(f.Name(), file)
+}
+
+type bucket struct {
+	*minio.Client
+	name, root string
+}
+
+// uploadPart is how much of an upload is in memory. S3 takes 10,000 of them for one file.
+const uploadPart = 16 << 20
+
+func (b bucket) key(file string) string { return strings.TrimPrefix(file, b.root) }
+
+// list returns all of the bucket, or dir alone if the credentials may see no more.
+func (b bucket) list(ctx context.Context, dir string) ([]string, error) {
+	files, err := b.under(ctx, "")
+	if minio.ToErrorResponse(err).Code == minio.AccessDenied {
+		return b.under(ctx, b.key(dir))
+	}
+	return files, err
+}
+
+func (b bucket) under(ctx context.Context, prefix string) (files []string, err error) {
+	for o := range b.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: prefix, Recursive: true}) {
+		if o.Err != nil {
+			return nil, o.Err
+		}
+		files = append(files, b.root+o.Key)
+	}
+	return files, ctx.Err()
+}
+
+func (b bucket) open(ctx context.Context, file string) (io.ReadCloser, error) {
+	body, _, _, err := minio.Core{Client: b.Client}.GetObject(ctx, b.name, b.key(file), minio.GetObjectOptions{})
+	return body, err
+}
+
+func (b bucket) put(ctx context.Context, file string, write func(io.Writer) error) error {
+	r, w := io.Pipe()
+	defer r.Close()
+	go func() {
+		defer w.Close()
+		if err := write(w); err != nil {
+			w.CloseWithError(fmt.Errorf("%w", err)) // the client would take a bare EOF for the end of the file
+		}
+	}()
+	_, err := b.PutObject(ctx, b.name, b.key(file), r, -1, minio.PutObjectOptions{PartSize: uploadPart, SendContentMd5: true})
+	return err
+}
