@@ -98,6 +98,9 @@ func (r *Reader) Copy(w io.Writer, base Index) error {
 	_ = writeFrame(out, r.head)
 	var last uint32
 	if err := r.each(func(b []byte) error {
+		if base == nil {
+			return writeFrame(out, b)
+		}
 		if n := base[sha256.Sum256(b)]; n > last { // a base is read forwards only
 			b, last = binary.BigEndian.AppendUint32(nil, n), n
 		}

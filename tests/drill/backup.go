@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -101,6 +102,9 @@ func (d *drill) backup() {
 			return err
 		}
 		out, err := rebuild(ctx, kept.ID)
+		for err != nil && bytes.Contains(out, []byte(rescue.ErrNotOpen.Error())) { // a node still reads its backup
+			out, err = rebuild(ctx, kept.ID)
+		}
 		d.Note("\n%s", bytes.TrimSpace(out))
 		if err != nil {
 			return fmt.Errorf("dsvctl log rebuild: %w: %s", err, out)
