@@ -23,6 +23,9 @@ var (
 	bucket  = flag.String("s3", "", "s3://BUCKET/PREFIX, where the drill backup keeps the backups of n3")
 )
 
+// longer is how much more time it gets for more secrets.
+func longer() time.Duration { return time.Duration(*secrets-enough) * 10 * time.Millisecond }
+
 // backup: the site burns down. What is left lay elsewhere: the backups of three nodes, two people's
 // keys, and one of the operator's.
 func (d *drill) backup() {

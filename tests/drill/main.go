@@ -115,7 +115,7 @@ func run(ctx context.Context, names []string) error {
 }
 
 func (d *drill) play(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, limit+time.Duration(*secrets-enough)*10*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, limit+longer())
 	defer cancel()
 	if err := d.Run(ctx); err != nil {
 		return err

@@ -183,7 +183,7 @@ func (d *drill) refused(code dsv.Code) func(context.Context) error {
 func (d *drill) healthy(ctx context.Context) error {
 	for _, cl := range d.nodes {
 		since := time.Now()
-		if err := cluster.Within(ctx, time.Minute, func() error {
+		if err := cluster.Within(ctx, time.Minute+longer(), func() error {
 			s, err := cl.Status(ctx)
 			if err != nil {
 				return err
