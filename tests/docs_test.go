@@ -69,7 +69,7 @@ func TestDocumentedTargetsAndLinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	for file, text := range documents(t) {
-		for _, m := range regexp.MustCompile("(?m)(?:^#? *|`)make ([a-z][a-z-]*)").FindAllStringSubmatch(text, -1) {
+		for _, m := range regexp.MustCompile("(?m)(?:^#? *|`)make ([a-z][a-z0-9-]*)").FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(string(mk), "\n"+m[1]+":") {
 				t.Errorf("%s: the Makefile has no target %s", file, m[1])
 			}
