@@ -4,7 +4,7 @@
 BROKERS ?= 1
 # A bare `make test` is for a machine of any size: packages one per core, and
 # a limit that only a test that hangs meets.
-TESTFLAGS ?= -timeout 15m
+TESTFLAGS ?= -timeout 30m
 FUZZTIME ?= 10s
 
 # What runs again on a real Kafka: all that speaks to the log.
@@ -72,7 +72,7 @@ test-kafka: ## the integration suite on a real Apache Kafka (JDK 17, Maven); BRO
 	trap '$(KAFKACTL) down --dir "$$dir" || true; rm -rf "$$dir"' EXIT; \
 	env=$$($(KAFKACTL) up --brokers $(BROKERS) --dir "$$dir"); eval "$$env"; \
 	echo "on Apache Kafka at $$DSV_TEST_KAFKA"; \
-	go test -count=1 -timeout 20m $(KAFKASUITE)
+	go test -count=1 -timeout 30m $(KAFKASUITE)
 
 .PHONY: test-s3
 test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW names it

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	secrets = flag.Int("secrets", enough, "how many secrets the drill backup brings back")
+	secrets = flag.Int("secrets", enough, "how many secrets the drills backup and refill bring back")
 	bucket  = flag.String("s3", "", "s3://BUCKET/PREFIX, where the drill backup keeps the backups of n3")
 )
 

@@ -38,7 +38,7 @@ type drill struct {
 }
 
 // limit of one drill.
-const limit = 3 * time.Minute
+const limit = 10 * time.Minute
 
 var drills = []struct {
 	name, what string
@@ -57,6 +57,8 @@ var drills = []struct {
 	{"settings", "the settings are damaged in the log, which is closed and made anew", (*drill).settings},
 	{"move", "the log moves to another Kafka, under writes and reads", (*drill).move},
 	{"backup", "everything is lost but the backups of three nodes and some keys", (*drill).backup},
+	{"refill", "a node fills an empty disk, and reads are timed beside it", (*drill).refill},
+	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
 }
 
