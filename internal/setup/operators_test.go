@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -82,7 +83,7 @@ func TestReplaceOperator(t *testing.T) {
 func TestThiefBeforeReplaceOperator(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}
 	log, err := r.openLog(t.Context())
 	if err != nil {
 		t.Fatal(err)
