@@ -132,9 +132,32 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
+		if err := losesNothing(t.templateOut, template); err != nil {
+			return nil, err
+		}
 		return prepare(ctx, t.templateOut, len(template), 0)
 	}
 	return nil, nil
+}
+
+// losesNothing refuses to replace a .env file that has values under names which its new text lacks.
+// Somebody may have added them by hand, and have no other copy.
+func losesNothing(name string, text []byte) error {
+	old := peek(name)
+	next, faults := dotenv.Parse(text)
+	if old == nil || len(faults) > 0 {
+		return nil
+	}
+	var lost []string
+	for n, value := range old.PlainValues() {
+		if len(value) > 0 && !slices.ContainsFunc(next.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n }) {
+			lost = append(lost, n)
+		}
+	}
+	if slices.Sort(lost); len(lost) > 0 {
+		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then delete " + name)
+	}
+	return nil
 }
 
 // commit writes the template of what was stored. Where that fails it goes to standard

@@ -201,7 +201,7 @@ func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
 			}
 		}
 	}
-	if len(stored) > 0 && readByNext.MatchString(filepath.Base(name)) {
+	if len(stored) > 0 && strings.HasPrefix(filepath.Base(name), ".env") && !slices.Contains([]string{".dsv", ".template", ".tpl", ".example"}, filepath.Ext(name)) {
 		a.note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
 	}
 	if plain := file.Plain(); len(plain) > 0 {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -104,6 +105,9 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	defer clear(rendered)
+	if err := losesNothing(out.name, rendered); err != nil {
+		return err
+	}
 	template, err := t.prepare(cmd.Context(), e, plan.Template)
 	if err != nil {
 		return err
@@ -123,7 +127,12 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 			return err
 		}
 	}
-	full, _ := e.file.WithVariables(e.lookup(known), func(string) (string, bool) { return "", false })
+	full, _ := e.file.WithVariables(e.lookup(known), func(name string) (string, bool) {
+		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
+			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.name)
+		}
+		return "", false
+	})
 	if to == (dotenv.Dialect{}) {
 		a.tellUnlike(rendered)
 	} else {
@@ -223,6 +232,9 @@ func renderTemplate(e *envFile, plan dotenv.Plan, known map[string]dsv.Secret, t
 	}
 	rendered, faults := dotenv.Render(f, e.lookup(known), to)
 	if len(faults) > 0 {
+		if bytes.HasPrefix(plan.Template, []byte("\ufeff")) || bytes.Contains(plan.Template, []byte("\r\n")) {
+			faults[0].Detail += ". The cause may be a byte order mark or the line ends of Windows: save the file as UTF-8 with LF"
+		}
 		return nil, faulty(e.name, faults)
 	}
 	return rendered, nil

@@ -77,6 +77,7 @@ func (a *app) report(ctx context.Context, err error) int {
 		e = &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: err.Error()}
 	}
 	if a.set.output == "json" {
+		e.Detail = withoutTokens(e.Detail)
 		a.reportJSON(e, code)
 		return code
 	}

@@ -20,7 +20,14 @@ import (
 
 // note says something on standard error.
 func (a *app) note(format string, list ...any) {
-	fmt.Fprintln(a.stderr, shown(fmt.Sprintf(format, list...)))
+	fmt.Fprintln(a.stderr, shown(withoutTokens(fmt.Sprintf(format, list...))))
+}
+
+var tokenText = regexp.MustCompile(`dsv\.[0-9a-f]{16}\.[\w-]+`)
+
+// withoutTokens hides a token that was given in the place of a file name or the like.
+func withoutTokens(s string) string {
+	return tokenText.ReplaceAllString(s, "[a token: it belongs into a file, or into DSV_TOKEN]")
 }
 
 // shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a

@@ -118,6 +118,8 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 		return "with \\\\ or \\t for one character, or for two", "if it is one, give --literal, else put the value in single quotes"
 	case it.quote == '\'' && bytes.Contains(raw, []byte(`\\`)):
 		return "with two back-slashes, or with one", "if it is two, give --literal, else write one"
+	case it.quote == 0 && len(bytes.TrimSpace(raw)) < len(bytes.Trim(raw, " \t")):
+		return "with an invisible blank at its beginning or end, like a no-break space, or without it", "if that belongs to the value, put it in single quotes; if not, remove it"
 	case it.quote == 0 && tilde.Match(raw):
 		return "with its ~, or with a home directory there, for which ${HOME} stands", "if it is a ~, put the value in single quotes or give --literal; if not, write ${HOME} or the directory"
 	case it.quote == 0 && f.forShell(it, raw):
