@@ -4,6 +4,7 @@ package crowd
 
 import (
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 )
@@ -19,6 +20,9 @@ type Crowd struct {
 // Enter adds a connection. If they are more than most, it closes the oldest one
 // of whoever has the most.
 func (c *Crowd) Enter(conn net.Conn, from string, most int) {
+	if ip, err := netip.ParseAddr(from); err == nil && ip.Unmap().Is6() { // one machine often has a whole /64
+		from = netip.PrefixFrom(ip, 64).Masked().String()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.list, c.from = append(c.list, conn), append(c.from, from)

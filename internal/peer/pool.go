@@ -74,10 +74,11 @@ type Pool struct {
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
-	mu      sync.Mutex // also held while remotes changes
-	started bool
-	closed  bool
-	refused map[string]time.Time // what logRefusal said, and when
+	mu           sync.Mutex // also held while remotes changes
+	started      bool
+	closed       bool
+	refused      map[string]bool // what logRefusal has said
+	refusedSince time.Time
 }
 
 // NewPool makes a pool; nothing runs before Start.

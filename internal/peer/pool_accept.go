@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"net"
 	"time"
 
@@ -50,7 +51,7 @@ func (p *Pool) admit(raw net.Conn) {
 	})
 }
 
-// maxRefusals is how many refusals are remembered. Strangers can make new ones.
+// maxRefusals is how many refusals are logged in a minute. Strangers can make new ones.
 const maxRefusals = 100
 
 // logRefusal logs a refused connection, the same reason and host once a minute.
@@ -59,18 +60,18 @@ func (p *Pool) logRefusal(addr string, err error) {
 		return
 	}
 	host, _, _ := net.SplitHostPort(addr)
-	what := host + " " + err.Error()
+	reason := fmt.Sprintf("%.300s", err) // it may quote what a stranger has sent
 	p.mu.Lock()
-	again := time.Since(p.refused[what]) < time.Minute
-	if !again {
-		if p.refused == nil || len(p.refused) >= maxRefusals {
-			p.refused = map[string]time.Time{}
-		}
-		p.refused[what] = time.Now()
+	if time.Since(p.refusedSince) >= time.Minute {
+		p.refused, p.refusedSince = map[string]bool{}, time.Now()
+	}
+	news := !p.refused[host+reason] && len(p.refused) < maxRefusals
+	if news {
+		p.refused[host+reason] = true
 	}
 	p.mu.Unlock()
-	if !again {
-		p.log.Warn("peer: connection refused", "addr", addr, "err", err)
+	if news {
+		p.log.Warn("peer: connection refused", "addr", addr, "err", reason)
 	}
 }
 
