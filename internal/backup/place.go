@@ -15,6 +15,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 // place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
@@ -70,7 +71,7 @@ func (directory) put(_ context.Context, file string, write func(io.Writer) error
 	if err := cmp.Or(write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), file)
+	return cmp.Or(os.Rename(f.Name(), file), disk.SyncDir(filepath.Dir(file)))
 }
 
 type bucket struct {

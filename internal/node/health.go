@@ -78,8 +78,12 @@ func (n *Node) hasRoom() bool {
 func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers = n.keyAtRisk(), n.staleKeepers()
 	i.DiskFree, i.DiskFloor = n.disk()
-	i.Whole = i.Whole && !n.rotating.Load()
+	i.Whole = i.Whole && n.settled()
 }
+
+// settled reports whether this node may call itself whole: it has compared its state with the others, and is
+// not about to give up its store.
+func (n *Node) settled() bool { return n.sealed.Load() == nil && !n.rotating.Load() }
 
 // ends tells when certificates end: those of this node, and those that other processes have
 // shown it in the last minutes.

@@ -286,7 +286,8 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 		return n.damaged(fmt.Errorf("read the store in %s: %w", n.storeDir(), err))
 	}
 	source.LacksKeepers = n.lacksKeepers
-	source.Damaged, source.Outvoted, source.Whole, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Whole, o.rep.Config
+	source.Damaged, source.Outvoted, source.Current, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Current, o.rep.Config
+	source.Whole = func() bool { return n.settled() && o.rep.Whole() }
 	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
 	n.source.Store(&source)
 	n.peers.Connect(o.rep)

@@ -83,7 +83,7 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory != nil {
 		return
 	}
-	for rep.Filling() || !rep.Whole() { // the end of filling is written after all shards, and waits for the disk
+	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk
 		select {
 		case <-ctx.Done():
 			return

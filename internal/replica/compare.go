@@ -102,12 +102,11 @@ type comparison struct {
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
-	others = slices.DeleteFunc(others, func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces != int64(r.cfg.Log.Generation()) })
 	var offsets []int64
 	k, lost := r.cfg.Quorum.K, 0
 	for _, at := range others {
 		offsets = append(offsets, at.GetOffset())
-		if at.GetLost() {
+		if at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) { // not of another log
 			lost++
 		}
 	}
@@ -134,6 +133,9 @@ func (p *part) vote(others []*wire.Position, k int) (wrong bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
+		if o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces {
+			continue // it follows another log
+		}
 		if at, differs := p.match(o); differs {
 			differ++
 		} else if at >= 0 {
@@ -171,7 +173,18 @@ func (p *part) match(o *wire.Position) (at int64, differs bool) {
 func (p *part) doubtful() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.others.toApply.missed(p.head.Offset) || p.others.toAgree.missed(p.others.agreed)
+	return p.others.toApply.missed(p.head.Offset) || p.diverged.Load() == nil && p.others.toAgree.missed(p.others.agreed)
+}
+
+// Current reports whether other nodes show that this one has the cluster's present state. That also holds
+// while Kafka is away for all nodes, or has lost records that this one has.
+func (r *Replica) Current() bool {
+	return (!r.Filling() || r.audited()) && !slices.ContainsFunc(r.all(), func(p *part) bool {
+		p.mu.Lock()
+		heard := len(p.others.last)
+		p.mu.Unlock()
+		return heard < r.cfg.Quorum.K-1 || p.doubtful() || p.diverged.Load() != nil && !r.Damaged(p.id)
+	})
 }
 
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few

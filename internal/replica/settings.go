@@ -44,7 +44,7 @@ func (tokenCodec) Decode(b []byte) (*metapb.Token, error) {
 // and the revision, which is the offset after the newest setting (8 bytes).
 var settingsKey = []byte{'r', 'p'}
 
-// settingsTimeKey holds the append time of that record. With it the next start notices if another record
+// settingsTimeKey holds the offset and append time of that record. With them the next start notices if another record
 // has taken its place. SetGeneration removes it, with the other rows 'e'.
 var settingsTimeKey = append(epochKey(commitlog.Control), 't')
 
@@ -88,7 +88,7 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	}
 	row := binary.BigEndian.AppendUint64(nil, uint64(rec.Offset))
 	row = binary.BigEndian.AppendUint64(row, revision)
-	if err := tx.Put(settingsTimeKey, binary.AppendVarint(nil, rec.AppendTime)); err != nil {
+	if err := tx.Put(settingsTimeKey, binary.AppendVarint(binary.AppendVarint(nil, rec.Offset), rec.AppendTime)); err != nil {
 		return err
 	}
 	head, err := settingsHead(tx, rec.Offset)
@@ -103,7 +103,9 @@ func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
 	sum, err := valueOf(tx, settingsDigestKey)
 	copy(head.Digest[:], sum)
 	at, err2 := valueOf(tx, settingsTimeKey)
-	head.At, _ = binary.Varint(at)
+	if of, n := binary.Varint(at); n > 0 && of == offset {
+		head.At, _ = binary.Varint(at[n:])
+	}
 	return head, errors.Join(err, err2)
 }
 

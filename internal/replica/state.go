@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -261,15 +262,20 @@ func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, 
 				return nil, errors.New("it has a CONFIG that never counted")
 			}
 		}
-		if id, ok := bytes.CutPrefix(r.GetKey(), []byte("d"+auth.TokenType+":")); ok {
+		if id, ok := TokenOfRow(r); ok {
 			t, err := tokenCodec{}.Decode(r.GetValue())
-			if _, bad := auth.ParseID(string(id)); err != nil || bad != nil || t.GetId() != string(id) { // nobody could revoke it
+			if _, bad := auth.ParseID(id); err != nil || bad != nil || t.GetId() != id { // nobody could revoke it
 				return nil, fmt.Errorf("it has a token under the id %q, which is another's", id)
 			}
-			tokens = append(tokens, string(id))
+			tokens = append(tokens, id)
 		}
 	}
 	return tokens, nil
+}
+
+// TokenOfRow returns the id of the token in a row of a state, false for any other row.
+func TokenOfRow(r *metapb.Row) (string, bool) {
+	return strings.CutPrefix(string(r.GetKey()), "d"+auth.TokenType+":")
 }
 
 // AddState writes one piece of a state, without rows that are not of this partition's state.

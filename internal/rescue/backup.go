@@ -75,8 +75,12 @@ func (s *Source) sendBackup(w io.Writer) error {
 		done := false
 		err := view(context.Background(), s.Store, func(tx store.Txn) error {
 			lacks, err := replica.Lacks(tx)
-			if done = lacks == 0 || time.Now().After(end); err != nil || !done {
+			current := s.Current == nil || s.Current()
+			if done = lacks == 0 && current || time.Now().After(end); err != nil || !done {
 				return err
+			}
+			if !current {
+				return answer(w, Report{}, errors.New("the other nodes do not confirm that this one has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
 			}
 			return s.sendCopy(w, tx, lacks)
 		})
@@ -169,7 +173,8 @@ func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
 		return err
 	}
 	defer conn.Close()
-	r, err := NewReader(conn)
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	r, err := NewReader(steady{conn})
 	if err != nil {
 		return err
 	}

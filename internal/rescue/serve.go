@@ -69,6 +69,7 @@ type Source struct {
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
 	Config       func() meta.Config       // the newest of any partition
+	Current      func() bool              // see replica; nil before the node reads the log
 	NextBrokers  func() ([]string, error) // see Node.NextBrokers
 	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -141,6 +142,11 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 
 // steady gives each piece its own time: all of a large store takes longer than any limit.
 type steady struct{ *tls.Conn }
+
+func (s steady) Read(b []byte) (int, error) {
+	_ = s.SetDeadline(time.Now().Add(talkTime))
+	return s.Conn.Read(b)
+}
 
 func (s steady) Write(b []byte) (int, error) {
 	_ = s.SetDeadline(time.Now().Add(talkTime))

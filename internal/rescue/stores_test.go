@@ -1,6 +1,7 @@
 package rescue_test
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"google.golang.org/protobuf/proto"
@@ -163,6 +165,30 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 		c.Must(err)
 		if stores, err := meta.Stores(tx, 0); err != nil || !stores["n4"].Ended || stores["n1"].Ended {
 			t.Errorf("%+v, %v", stores, err)
+		}
+	})
+}
+
+// A node that is cut off from Kafka gives no backup that looks fresh. If Kafka is away for all, it gives one.
+func TestNoStaleBackup(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		backup := func(n *core.Node) error {
+			s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
+				Backup: rescue.Backup{Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+			var b bytes.Buffer
+			c.Must(s.SendBackup(&b))
+			_, err := rescue.NewReader(&b)
+			return err
+		}
+		c.CutLog(0)
+		write(c, "K", "v", c.Nodes[1:]...)
+		time.Sleep(time.Minute)
+		for i := range c.Nodes {
+			c.CutLog(i)
+		}
+		c.Hear(15)
+		if stale, good := backup(c.Nodes[0]), backup(c.Nodes[1]); stale == nil || good != nil {
+			t.Errorf("the node that lags says %v, and another one %v", stale, good)
 		}
 	})
 }

@@ -248,6 +248,8 @@ func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, 
 			case n.ID == old, n.err == nil && n.Whole:
 			case n.err != nil:
 				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.err))
+			case n.Lacks == 0:
+				wait = append(wait, fmt.Sprintf("%s still reads the log or checks its state (dsvctl status says more)", n.ID))
 			default:
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}

@@ -83,6 +83,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if cfg.Generation, err = r.newestLog(nodes); err != nil {
 		return err
 	}
+	if len(keep) > 0 && !slices.ContainsFunc(nodes, func(n *reported) bool { return n.Restored || errors.Is(n.err, rescue.ErrNotOpen) }) {
+		return dsv.Invalid("--keep-token", "is for nodes that began with backups and wait for their log, and there is none: leave it out, and look through dsvctl token list")
+	}
 	var l newLog
 	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
@@ -128,6 +131,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	next.Generation, next.Places = l.generation, places
 	if restored { // they have new keys, and no token counts that was revoked since the backup
 		if next.MemberKeys, err = r.memberKeys(); err != nil {
+			return err
+		}
+		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], keep); err != nil {
 			return err
 		}
 		w.first = r.firstTokens

@@ -2,13 +2,18 @@ package setup
 
 import (
 	"bytes"
+	"context"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
@@ -125,4 +130,42 @@ func toRevoke(old, keep []string) ([]string, error) {
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(old), func(id string) bool { return slices.Contains(keep, id) }), nil
+}
+
+// vouched refuses to keep a token unless k backups have it just as the one whose settings are taken.
+func (r *run) vouched(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
+	if len(keep) == 0 {
+		return nil
+	}
+	rows := map[dsv.NodeID]map[string]string{}
+	for _, n := range nodes {
+		rows[n.ID] = map[string]string{}
+		if err := n.State(ctx, commitlog.Control, func(piece *metapb.State) error {
+			for _, row := range piece.GetRows() {
+				if id, ok := replica.TokenOfRow(row); ok && slices.Contains(keep, id) {
+					rows[n.ID][id] = string(row.GetValue())
+				}
+			}
+			return nil
+		}); err != nil {
+			return fmt.Errorf("the tokens of %s: %w", n.ID, err)
+		}
+	}
+	return sameTokens(rows, taken.ID, r.t.Quorum.K)
+}
+
+// sameTokens judges the rows of tokens, by node and id. One backup could have its own key under a known id.
+func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) error {
+	for _, id := range slices.Sorted(maps.Keys(rows[taken])) {
+		same := 0
+		for _, of := range rows {
+			if of[id] == rows[taken][id] {
+				same++
+			}
+		}
+		if same < k {
+			return dsv.Invalid("--keep-token", fmt.Sprintf("only %d backups have token %s as %s has it, so it was revoked or forged: leave it out", same, id, taken))
+		}
+	}
+	return nil
 }

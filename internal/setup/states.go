@@ -234,7 +234,7 @@ func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Pla
 // such state, it takes the state that most nodes share. At the same offset, more nodes win.
 func newestOf(nodes []*reported, p, least int) (best []*reported) {
 	for _, n := range nodes {
-		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return o.Places[p] != n.Places[p] })
+		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return o.Places[p] != n.Places[p] || o != n && o.Places[p].Next == 0 }) // 0: outvoted
 		if best == nil || cmp.Or(cmp.Compare(min(len(same), least), min(len(best), least)), cmp.Compare(n.Places[p].Next, best[0].Places[p].Next), cmp.Compare(len(same), len(best))) > 0 {
 			best = same
 		}
