@@ -98,6 +98,9 @@ func parseTime(field, s string) (time.Time, error) {
 	if t.Year() < 1970 {
 		return time.Time{}, dsv.Invalid(field, "is before 1970")
 	}
+	if t.Year() > 9999 {
+		return time.Time{}, dsv.Invalid(field, "is after the year 9999")
+	}
 	return t, nil
 }
 

@@ -85,7 +85,7 @@ func (s Secret) versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64
 		return Version{}, corrupt(key, err)
 	}
 	v := Version{
-		Path: path, Number: n, ShareSet: set, RequestedAt: row.GetRequestedAtUs(), Author: row.GetAuthor(),
+		Path: path, Number: n, ShareSet: set, RequestedAt: AppendTime(row.GetRequestedAtUs()), Author: row.GetAuthor(),
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 	}

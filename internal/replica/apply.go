@@ -278,8 +278,8 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 			return err
 		}
 		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})
-	} else if rec.commit != nil && rec.Incarnation == r.cfg.Incarnation {
-		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Position: pos})
+	} else if rec.commit != nil {
+		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Digest: rec.commit.Digest, Position: pos})
 	}
 	if eff.Config != nil {
 		if err := r.configured(tx, rec, eff, out); err != nil {

@@ -13,7 +13,8 @@ import (
 // Event tells a coordinator what a record did to its transaction, after it is applied.
 type Event struct {
 	Tx       dsv.TxID
-	Void     string // why a COMMIT of this process was void
+	Void     string   // why a COMMIT was void; anybody with the log key may have written it
+	Digest   [32]byte // of its PREPARE
 	Decided  *meta.Decision
 	Position dsv.Position
 }

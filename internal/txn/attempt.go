@@ -86,6 +86,7 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 				return a.stopped()
 			case e.Decided != nil:
 				return a.settle(e)
+			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
 			case e.Void == meta.VoidLate, e.Void == meta.VoidEpoch:
 				a.end()
 				return Result{}, errAgain

@@ -54,9 +54,12 @@ func (a *attempt) noQuorum(timeout bool) error {
 	return err
 }
 
-// giveUp ends an attempt whose COMMIT was not handed over, so it has no effect.
+// giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
 func (a *attempt) giveUp(cause error) (Result, error) {
 	a.end()
+	if a.handed {
+		return Result{Tx: a.tx}, a.unknown()
+	}
 	a.revoke()
 	return Result{Tx: a.tx}, cause
 }
@@ -69,11 +72,7 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 			return a.settle(e)
 		}
 	}
-	switch {
-	case a.handed:
-		a.end()
-		return Result{Tx: a.tx}, a.unknown()
-	case a.probed && !a.answers:
+	if a.probed && !a.answers {
 		return a.giveUp(replica.ErrLogSilent)
 	}
 	return a.giveUp(a.noQuorum(true))
@@ -81,10 +80,6 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 
 // stopped ends an attempt because the replica has stopped.
 func (a *attempt) stopped() (Result, error) {
-	if a.handed {
-		a.end()
-		return Result{Tx: a.tx}, a.unknown()
-	}
 	return a.giveUp(&dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped})
 }
 

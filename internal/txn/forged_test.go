@@ -1,0 +1,144 @@
+package txn_test
+
+import (
+	"context"
+	"encoding/json"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// steal has n5, with its own keys and the log key only, take the next COMMITs of n1. The function that
+// it returns commits the first of them.
+func steal(c *core.Cluster, times int) (play func()) {
+	n5 := c.Nodes[4]
+	own, from := n5.Keys(), c.Tick(0)
+	c.CutLog(4) // its honest code would stop at the JOIN
+	c.DelayLog(0, 2*time.Millisecond)
+	stages := 0
+	n5.Lie = func(kind byte, b []byte) []byte {
+		if kind == 1 {
+			if stages++; stages <= times {
+				c.Replace(n5)
+			}
+		}
+		return b
+	}
+	l := c.OpenLog("spy", dsv.NewIncarnation())
+	c.Must(l.Start(nil))
+	var first *metapb.Record
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		seen := map[string]bool{}
+		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
+		defer cancel()
+		for len(seen) < times {
+			b, err := l.Poll(ctx)
+			if err != nil {
+				return
+			}
+			for _, r := range b.Records {
+				m, _ := meta.Decode(r.Body)
+				k := m.GetCommit()
+				if k == nil || r.Offset <= from || seen[string(k.Preimage)] || len(seen) == times {
+					continue
+				}
+				seen[string(k.Preimage)] = true
+				if first == nil {
+					first = m
+				}
+				p := meta.ReadPrepare(k.Prepare).Msg
+				p.Epoch = 99
+				other, _ := proto.Marshal(p)
+				c.AppendAs(c.OpenLog("forger", r.Incarnation), 0, &metapb.Record{Body: &metapb.Record_Commit{Commit: &metapb.Commit{Prepare: other, Preimage: k.Preimage}}})
+				c.Nodes[1].Applied(0, r.Offset)
+				if len(seen) == times {
+					time.Sleep(20 * time.Millisecond)
+				}
+				c.Replace(n5, func(s *proof.Store) { *s = own })
+			}
+		}
+	}()
+	return func() {
+		<-done
+		at := c.Append(0, first)
+		c.Nodes[1].Applied(0, at)
+		st := c.Final(1, meta.ReadPrepare(first.GetCommit().Prepare).Tx)
+		c.T.Logf("from %d, played at %d: %v %s at %d", from, at, st.State, st.Code, st.DecidedOffset)
+	}
+}
+
+// A hostile holder voids a COMMIT, and forges another that is void for its epoch. If the coordinator started
+// over for that, the holder could commit the first one later.
+func TestForgedVoid(t *testing.T) {
+	for _, name := range []string{"refused", "revive", "destroy"} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+				ctx, n, path := context.Background(), c.Nodes[0], core.Path("app", "K")
+				_, err := n.Put(path, "first")
+				c.Must(err)
+				warm(t, c, 0)
+				goodBy(t, c, true)
+				c.Net.Delay(n.Host, c.Nodes[3].Host, func() time.Duration { return 100 * time.Millisecond })
+				op, m, times := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}, 1
+				switch name {
+				case "refused":
+					m.IdempotencyKey, times = "key", 2
+				case "destroy":
+					op = dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}
+				}
+				play := steal(c, times)
+				_, err = n.Coord.Write(ctx, n.Session(), path.NS, op, m)
+				t.Logf("%s answers: %v", op.Kind, err)
+				time.Sleep(time.Second)
+				w, err := n.Put(path, "new")
+				c.Must(err)
+				play()
+				f, err := c.Nodes[1].Coord.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{})
+				if string(f.Value.Reveal()) != "new" {
+					_, e := c.Nodes[1].Coord.Get(ctx, c.Nodes[1].Session(), path, dsv.ReadOptions{Version: w.Version})
+					t.Errorf("last write: version %d \"new\" (now: %v); read: version %d %q, %v", w.Version, e, f.Version, f.Value.Reveal(), err)
+				}
+			})
+		})
+	}
+}
+
+// A writer names a time that JSON cannot hold. Clients can still read the secret and its history.
+func TestRequestedAtOutOfRange(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		ctx, n, path := context.Background(), c.Nodes[0], core.Path("app", "K")
+		at, err := time.Parse(time.RFC3339Nano, "9999-12-31T23:59:59-01:00")
+		c.Must(err)
+		_, err = n.Coord.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{RequestedAt: at.UTC()})
+		c.Must(err)
+		trip := func(v, into any) {
+			b, err := json.Marshal(v)
+			if err == nil {
+				err = json.Unmarshal(b, into)
+			}
+			if err != nil {
+				t.Errorf("%T: %v", v, err)
+			}
+		}
+		f, err := n.Coord.Head(ctx, n.Session(), path, dsv.ReadOptions{})
+		c.Must(err)
+		trip(f.RequestedAt, new(dsv.Time))
+		_, err = n.Coord.Write(ctx, n.Session(), path.NS, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}, coordinator.Meta{})
+		c.Must(err)
+		_, err = n.Put(path, "good")
+		c.Must(err)
+		h, err := n.Coord.History(ctx, n.Session(), path, dsv.ReadOptions{})
+		c.Must(err)
+		trip(h, new(dsv.History))
+	})
+}
