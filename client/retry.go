@@ -97,6 +97,9 @@ type failures struct {
 }
 
 func (f *failures) add(err *dsv.Error, again bool) {
+	if f.unknown != nil && err.Operation != "" && err.Kind == dsv.KindUnknownOutcome { // the id would speak of this try alone
+		err.Operation, err.Detail = "", "it is not known whether the write took effect, in this try or an earlier one"
+	}
 	if !again && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // a node has settled the call, whatever was before
 	}

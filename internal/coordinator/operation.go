@@ -27,6 +27,11 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 			st, err = c.lookupTx(t)
 		}
 	}
+	asked := t
+	if err == nil && !st.DuplicateOf.IsZero() { // an earlier try under the same idempotency key has made the write
+		t = st.DuplicateOf
+		st, err = c.lookupTx(t)
+	}
 	switch {
 	case err != nil:
 		return dsv.Outcome{}, withOp(err, "operation", "")
@@ -36,7 +41,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
 	}
 	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
-	out := dsv.Outcome{Operation: t.String(), State: st.State.String(), Code: st.Code, Position: pos, Results: results(dsv.Namespace{}, st, t, pos)}
+	out := dsv.Outcome{Operation: asked.String(), State: st.State.String(), Code: st.Code, Position: pos, Results: results(dsv.Namespace{}, st, t, pos)}
 	if st.State == meta.TxNone {
 		out.State = dsv.Pending
 	}

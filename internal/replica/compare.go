@@ -97,6 +97,7 @@ type comparison struct {
 	last    []*wire.Position // what they said last time; this node may have caught up with that since
 	agreed  int64            // k-1 of them had this node's state at this offset
 	toApply goal             // an offset that k of them have applied
+	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
 }
 
@@ -115,6 +116,11 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 	wrong := p.vote(c.last, k) || p.vote(others, k)
 	c.last = others
 	c.toApply.renew(p.head.Offset, nthLargest(offsets, k), maxBehind)
+	if len(offsets) >= k-1 {
+		least := nthLargest(offsets, len(offsets)-k+2)
+		c.toMatch.offset = min(c.toMatch.offset, least) // one node may have lied
+		c.toMatch.renew(p.head.Offset, least, maxBehind)
+	}
 	if c.toAgree.by.IsZero() && p.head.OwnersChangedAt > 0 { // this store may be new, and it has read the log later than the others
 		c.toAgree.renew(0, p.head.Offset, 0)
 	}
@@ -168,12 +174,13 @@ func (p *part) match(o *wire.Position) (at int64, differs bool) {
 	return at, [32]byte(theirs) != own
 }
 
-// doubtful reports whether this node lacks records that k others had applied some seconds ago, or has a
+// doubtful reports whether this node lacks records that enough others had applied some seconds ago, or has a
 // state that too few others confirm. It cannot know then which shards it lacks.
 func (p *part) doubtful() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.others.toApply.missed(p.head.Offset) || p.diverged.Load() == nil && p.others.toAgree.missed(p.others.agreed)
+	return p.others.toApply.missed(p.head.Offset) || p.others.toMatch.missed(p.head.Offset) ||
+		p.diverged.Load() == nil && p.others.toAgree.missed(p.others.agreed)
 }
 
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds

@@ -76,7 +76,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 		err := view(context.Background(), s.Store, func(tx store.Txn) error {
 			lacks, err := replica.Lacks(tx)
 			current := s.Current == nil || s.Current()
-			if done = lacks == 0 && current || time.Now().After(end); err != nil || !done {
+			if done = lacks == 0 && current && (s.Whole == nil || s.Whole()) || time.Now().After(end); err != nil || !done {
 				return err
 			}
 			if !current {

@@ -1,0 +1,75 @@
+package rescue_test
+
+import (
+	"bytes"
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+func five(t *testing.T, f func(*core.Cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		f(core.New(t, core.Options{Nodes: 5, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}))
+	})
+}
+
+// Only k nodes are left, and one of them lags.
+func TestNoStaleBackupWithKNodes(t *testing.T) {
+	five(t, func(c *core.Cluster) {
+		n := c.Nodes[0]
+		write(c, "A", "v", c.Nodes...)
+		c.Hear(3)
+		c.CutLog(0)
+		for i := 1; i < 5; i++ {
+			c.Cut(0, i)
+		}
+		write(c, "K", "v", c.Nodes[1:]...)
+		time.Sleep(time.Minute)
+		c.Nodes[3].Stop()
+		c.Nodes[4].Stop()
+		c.Heal(0, 1)
+		c.Heal(0, 2)
+		c.Hear(60)
+		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
+			Backup: rescue.Backup{Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+		var b bytes.Buffer
+		c.Must(s.SendBackup(&b))
+		if r, err := rescue.NewReader(&b); err == nil {
+			_, has := c.Newest(0, core.Path("app", "K"))
+			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Lacks, has, n.Rep.Whole(), n.Rep.Applied(0), c.Nodes[1].Rep.Applied(0))
+		}
+	})
+}
+
+// Two tries under one idempotency key get 504, and both land. The id of the second settles as committed.
+func TestRepeatSettlesAsCommitted(t *testing.T) {
+	five(t, func(c *core.Cluster) {
+		n, p := c.Nodes[0], core.Path("app", "K")
+		write(c, "A", "v", c.Nodes...)
+		write(c, "B", "v", c.Nodes[1], n)
+		op := func() dsv.Op { return dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))} }
+		var ids []string
+		for _, i := range []int{0, 1} {
+			c.DelayLog(i, 200*time.Millisecond)
+		}
+		for _, m := range c.Nodes[:2] {
+			short, cancel := context.WithTimeout(ctx, 60*time.Millisecond)
+			_, err := m.Coord.Write(short, m.Session(), p.NS, op(), coordinator.Meta{IdempotencyKey: "x"})
+			cancel()
+			ids = append(ids, dsv.AsError(err).Operation)
+		}
+		time.Sleep(5 * time.Second)
+		id, err := dsv.ParseTxID(ids[1])
+		c.Must(err)
+		o, err := n.Coord.Operation(ctx, n.Session(), id)
+		if _, has := c.Newest(0, p); !has || o.State != dsv.Committed {
+			t.Errorf("the secret is there, and the last 504 settles as %+v, %v", o, err)
+		}
+	})
+}
