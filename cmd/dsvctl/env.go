@@ -100,6 +100,7 @@ func faulty(name string, faults []dsv.Fault) error {
 
 // targets are where the commands of env write.
 type targets struct {
+	overwrite   bool
 	inPlace     bool
 	templateOut string
 }
@@ -107,6 +108,7 @@ type targets struct {
 func (t *targets) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&t.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
 	cmd.Flags().StringVar(&t.templateOut, "template-out", "", "write the template to this file")
+	cmd.Flags().BoolVar(&t.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks")
 	cmd.MarkFlagsMutuallyExclusive("in-place", "template-out")
 }
 
@@ -132,7 +134,7 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
-		if err := losesNothing(t.templateOut, template); err != nil {
+		if err := t.losesNothing(t.templateOut, template); err != nil {
 			return nil, err
 		}
 		return prepare(ctx, t.templateOut, len(template), 0)
@@ -140,22 +142,11 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 	return nil, nil
 }
 
-// losesNothing refuses to replace a .env file that has values under names which its new text lacks.
+// losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty.
 // Somebody may have added them by hand, and have no other copy.
-func losesNothing(name string, text []byte) error {
-	old := peek(name)
-	next, faults := dotenv.Parse(text)
-	if old == nil || len(faults) > 0 {
-		return nil
-	}
-	var lost []string
-	for n, value := range old.PlainValues() {
-		if len(value) > 0 && !slices.ContainsFunc(next.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n }) {
-			lost = append(lost, n)
-		}
-	}
-	if slices.Sort(lost); len(lost) > 0 {
-		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then delete " + name)
+func (t *targets) losesNothing(name string, text []byte) error {
+	if lost := dotenv.Dropped(peekText(name), text); len(lost) > 0 && !t.overwrite {
+		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then give --overwrite")
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ func envCheck(a *app) *cobra.Command {
 			if err := look(cmd.Context(), c, all); err != nil {
 				return err
 			}
+			a.tellBeside(e.file)
 			return a.printChecked(e, all)
 		},
 	}
@@ -100,4 +101,13 @@ func (w *want) trouble() string {
 		return "exists already: dsvctl env encrypt takes it only with the same value"
 	}
 	return trouble(w.err, w.path.NS)
+}
+
+// tellBeside names the lines that work only with some values of their secrets.
+func (a *app) tellBeside(f *dotenv.File) {
+	full, all := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
+	_, faults := full.Variables(all)
+	for _, fault := range faults {
+		a.note("WARNING: not checked, since no value is read: line %d: %s %s", fault.Line, fault.Name, fault.Detail)
+	}
 }

@@ -159,8 +159,9 @@ func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault
 	return faults
 }
 
-// unfit has a fault for each line that run would refuse with the values that are to be stored.
-func (e *envFile) unfit(template []byte, stored []dotenv.Store) []dsv.Fault {
+// unfit has a fault for each line that run would refuse with the values that are to be stored. every
+// says that nobody has picked them.
+func (e *envFile) unfit(template []byte, stored []dotenv.Store, every bool) []dsv.Fault {
 	file, faults := dotenv.Parse(template)
 	was, _ := dotenv.Parse(e.was)
 	if len(faults) > 0 || was == nil {
@@ -178,8 +179,8 @@ func (e *envFile) unfit(template []byte, stored []dotenv.Store) []dsv.Fault {
 		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
 		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
 		if f.Code == dsv.CodeInvalid {
-			if used := was.Needs([]string{f.Name})[1:]; len(used) > 0 {
-				faults[i].Detail = fmt.Sprintf("is made of %s: if that is no secret, give --except %[1]s. Else it %s", strings.Join(used, ","), f.Detail)
+			if used := was.Needs([]string{f.Name})[1:]; len(used) > 0 && every {
+				faults[i].Detail = fmt.Sprintf("is made of %s: if none of that is secret, give --except %[1]s. Else it %s", strings.Join(used, ","), f.Detail)
 			}
 			faults[i].Detail += ". dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name + " asks for that value"
 		}
@@ -238,7 +239,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	if err != nil {
 		return err
 	}
-	if faults := slices.Concat(e.faultsOf(list), taken, e.unfit(plan.Template, stored)); len(faults) > 0 {
+	if faults := slices.Concat(e.faultsOf(list), taken, e.unfit(plan.Template, stored, cmd.Flags().Changed("all"))); len(faults) > 0 {
 		return faulty(e.name, faults)
 	}
 	file, err := t.prepare(cmd.Context(), e, plan.Template)

@@ -105,7 +105,7 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	defer clear(rendered)
-	if err := losesNothing(out.name, rendered); err != nil {
+	if err := t.losesNothing(out.name, rendered); err != nil {
 		return err
 	}
 	template, err := t.prepare(cmd.Context(), e, plan.Template)
@@ -216,7 +216,7 @@ func (o *outFlags) prepare(ctx context.Context, size int) (*target, error) {
 		return nil, usage("--mode must be like 600 or 640, and let the owner read and write")
 	}
 	if o.mode == "" {
-		if err := private(o.name, ", or give --mode"); err != nil {
+		if err := private(o.name, ", or give --mode. The values that it has now are replaced"); err != nil {
 			return nil, err
 		}
 	}

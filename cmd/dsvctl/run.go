@@ -246,16 +246,17 @@ func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
 	}
 }
 
-// peek reads a .env file beside the one at work. It returns nil for a pipe, or after any fault.
+// peekText reads a .env file beside the one at work. It returns nil for a pipe, or if it cannot.
+func peekText(name string) (text []byte) {
+	if st, err := os.Stat(name); err == nil && st.Mode().IsRegular() && st.Size() <= maxEnvFile {
+		text, _ = os.ReadFile(name)
+	}
+	return text
+}
+
+// peek parses such a file. It returns nil if that has a fault.
 func peek(name string) *dotenv.File {
-	if st, err := os.Stat(name); err != nil || !st.Mode().IsRegular() || st.Size() > 1<<20 {
-		return nil
-	}
-	text, _ := os.ReadFile(name)
-	f, faults := dotenv.Parse(text)
-	if len(faults) > 0 {
-		return nil
-	}
+	f, _ := dotenv.Parse(peekText(name))
 	return f
 }
 

@@ -89,3 +89,20 @@ func (f *File) PlainValues() map[string][]byte {
 	}
 	return out
 }
+
+// Dropped lists the names that have a value in the text before and none in the text after. Lines of before
+// that cannot be read are skipped. If after is no .env file, it lists nothing.
+func Dropped(before, after []byte) (names []string) {
+	old, _ := smartGrammar.scan(before)
+	next, faults := smartGrammar.scan(after)
+	kept := map[string]bool{}
+	for _, st := range next {
+		kept[st.name] = kept[st.name] || st.value.to > st.value.from
+	}
+	for _, st := range old {
+		if len(faults) == 0 && st.value.to > st.value.from && !kept[st.name] {
+			names, kept[st.name] = append(names, st.name), true
+		}
+	}
+	return names
+}

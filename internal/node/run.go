@@ -50,7 +50,7 @@ func serve(ctx context.Context, cfg Config, world World, newLog bool) error {
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
-	n.log.Info("listening", "api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen)
+	n.log.Info("listening", "api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen, "data_dir", n.cfg.Node.DataDir)
 	select {
 	case <-ctx.Done():
 		n.log.Info("stopping", "drain", n.cfg.API.Drain)

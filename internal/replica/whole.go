@@ -58,7 +58,7 @@ func EmptyDisk(k int, nodes ...dsv.NodeID) string {
 	for _, n := range nodes {
 		list = append(list, string(n))
 	}
-	return fmt.Sprintf("empty disk on %s: is it mounted? If not, stop the node, mount the disk and start the node again. It takes no part until %d others are open and have their shards. "+
+	return fmt.Sprintf("empty disk on %s: is it mounted? Are node.data_dir and DSV_DATA_DIR as before? If not, stop the node, mend that and start the node again. It takes no part until %d others are open and have their shards. "+
 		"After `dsvctl keys rotate` its shards are still in the directory retired: see \"A new root key\" in docs/OPERATIONS.md. "+
 		"Else, if fewer are left for good, secrets are lost: restore a backup, or go on without them and let the node begin anew, with `dsvctl nodes new-key`", strings.Join(list, ", "), k)
 }

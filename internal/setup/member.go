@@ -96,7 +96,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 		return err
 	}
 	if ch.New.ID != "" {
-		r.say("Carry %s to %s as /etc/dsv, and start it there: dsvnode serve --config /etc/dsv/dsv.yaml", r.lay.Node(ch.New.ID), ch.New.Host)
+		r.say("Carry %s to %s as /etc/dsv, and start it there: %s", r.lay.Node(ch.New.ID), ch.New.Host, ch.New.command())
 	}
 	if nodes, err = r.trusted(key, ch); err != nil {
 		return err

@@ -166,7 +166,7 @@ func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error
 		return r.lay.OperatorKey(2 - mine), &c.Operators, 1 - mine, nil
 	})
 	if err == nil {
-		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here.", path)
+		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.", path)
 	}
 	return err
 }

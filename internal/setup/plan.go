@@ -33,7 +33,7 @@ func (r *run) tellMachines() {
 		len(r.t.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
 	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
 	for _, n := range r.t.Nodes {
-		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\tdsvnode serve --config /etc/dsv/dsv.yaml\n", n.Host, r.lay.Node(n.ID))
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
 	}
 	keepers := map[string]int{}
 	for _, k := range r.t.Keepers.Keepers {
@@ -51,4 +51,13 @@ func (r *run) tellMachines() {
 	}
 	r.say("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
 		filepath.Join(r.lay.CA(), "ca.key"), r.lay.Node(""), memberKeyFile)
+}
+
+// command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.
+func (n Node) command() string {
+	const serve = "dsvnode serve --config /etc/dsv/dsv.yaml"
+	if n.DataDir != "" && n.DataDir != "data" {
+		return serve
+	}
+	return "DSV_DATA_DIR=/var/lib/dsv " + serve
 }

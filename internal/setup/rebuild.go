@@ -136,6 +136,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], keep); err != nil {
 			return err
 		}
+		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
 		w.first = r.firstTokens
 		l.tokens = func(old []string) error {
 			old, err := toRevoke(old, keep)

@@ -45,6 +45,9 @@ func (r *run) copies() error {
 			return err
 		}
 		r.Topology.Cluster.ID, r.Topology.Config = h.ClusterID, base64.StdEncoding.EncodeToString(h.Configs[0])
+		if h.Lacks > 0 {
+			r.say("WARNING: %s lacks %d shards: without the backup of one more node these versions may be lost", path, h.Lacks)
+		}
 		r.backups[h.Node], times = path, append(times, h.Time)
 	}
 	k := enough(&r.Topology)
