@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -134,12 +135,31 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
-		if err := t.losesNothing(t.templateOut, template); err != nil {
+		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template)); err != nil {
 			return nil, err
 		}
 		return prepare(ctx, t.templateOut, len(template), 0)
 	}
 	return nil, nil
+}
+
+// revealsNothing refuses to put readable values into a template where that has references now.
+func revealsNothing(name string, template []byte) error {
+	old := peek(name)
+	next, _ := dotenv.Parse(template)
+	if old == nil || next == nil {
+		return nil
+	}
+	var open []string
+	for _, x := range next.Assignments() {
+		if only := []string{x.Name}; len(next.Only(only).References()) < len(old.Only(only).References()) {
+			open = append(open, x.Name)
+		}
+	}
+	if len(open) > 0 {
+		return usage(name + " has secret() for " + strings.Join(open, ", ") + ", and would get readable values there: make your changes in " + name + ", and encrypt that with --in-place")
+	}
+	return nil
 }
 
 // losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty.

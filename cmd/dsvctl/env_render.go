@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"strconv"
 	"strings"
 
@@ -145,6 +146,11 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 	if file != nil {
 		return file.commit(rendered)
 	}
+	if f, ok := a.stdout.(*os.File); ok && a.getenv("GITHUB_ACTIONS") != "true" {
+		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() && st.Mode().Perm()&0o044 != 0 {
+			a.note("WARNING: the values go to a file that others can read: --out FILE makes one for you alone")
+		}
+	}
 	return a.data(rendered)
 }
 
@@ -229,6 +235,9 @@ func renderTemplate(e *envFile, plan dotenv.Plan, known map[string]dsv.Secret, t
 	f, faults := dotenv.Parse(plan.Template)
 	if len(faults) > 0 {
 		return nil, faulty(e.name, faults)
+	}
+	if full, _ := f.WithVariables(e.lookup(known), func(string) (string, bool) { return "", false }); to.Literal() && len(full.Unfilled()) > 0 {
+		return nil, faulty(e.name, full.Unfilled())
 	}
 	rendered, faults := dotenv.Render(f, e.lookup(known), to)
 	if len(faults) > 0 {

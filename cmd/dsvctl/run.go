@@ -98,6 +98,9 @@ func (a *app) notRun(program string, err error) error {
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, fs.ErrNotExist):
 		code, err = exitNoSuchThing, errors.New("there is no such program")
+		if strings.ContainsAny(program, " =") {
+			err = errors.New("there is no such program: for a line of the shell, write -- sh -c 'LINE'")
+		}
 	case errors.Is(err, syscall.E2BIG):
 		err = errors.New("the values are too large for an environment, which takes 128 KiB each: pass some with --only, and write large ones to files")
 	case errors.Is(err, syscall.ENOEXEC):

@@ -146,3 +146,6 @@ func k8sName(s string) bool {
 	}
 	return len(s) <= 253
 }
+
+// Literal reports whether the reader fills in no variables by itself.
+func (d Dialect) Literal() bool { return d.of().fills == "" }

@@ -197,7 +197,7 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 		}
 		if len(names) > 0 {
 			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
-				". Write each as ${NAME}, and set it once in a line above or in the environment; or write ${NAME:-default}. In single quotes the text stays as it is"))
+				". Write each as ${NAME}, and set it once in a line above (dsvctl run also looks in the environment); or write ${NAME:-default}. In single quotes the text stays as it is"))
 		}
 	}
 	return faults
