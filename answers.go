@@ -151,7 +151,7 @@ const (
 type Outcome struct {
 	Operation string    `json:"operation"`
 	State     string    `json:"state"`          // Pending, …
-	Code      Code      `json:"code,omitempty"` // why it was rejected
+	Code      Code      `json:"code,omitempty"` // why it was rejected. With Committed, "duplicate": an earlier request under its idempotency key made the write, with its own values
 	Results   []Written `json:"results,omitempty"`
 	Position  Position  `json:"-"`
 }

@@ -24,6 +24,8 @@ const maxAnswer = 64 << 20
 
 // call is one request, before it is known which node takes it.
 type call struct {
+	resent bool // the transport has sent it again by itself, after a kept connection broke
+
 	op     string // "create": for errors
 	name   string // namespace:key or another name: for errors
 	method string
@@ -72,7 +74,7 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	defer cancel()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) { sent = true },
+		GotConn: func(httptrace.GotConnInfo) { q.resent, sent = q.resent || sent, true },
 	})
 	src := &source{b: q.body}
 	defer src.stop()

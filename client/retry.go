@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -63,6 +64,9 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 			}
 			return a, false
 		}
+		if q.resent && !q.read && failed.unknown == nil {
+			failed.add(unreachable(q, c.endpoints[at], true, io.ErrUnexpectedEOF), true)
+		}
 		again := harmless(q, err)
 		failed.add(err, again)
 		if ctx.Err() != nil || !again {
@@ -100,7 +104,9 @@ func (f *failures) add(err *dsv.Error, again bool) {
 	if f.unknown != nil && err.Operation != "" && err.Kind == dsv.KindUnknownOutcome { // the id would speak of this try alone
 		err.Operation, err.Detail = "", "it is not known whether the write took effect, in this try or an earlier one"
 	}
-	if !again && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
+	// These refusals speak of this try alone.
+	passing := f.unknown != nil && slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied}, err.Kind)
+	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // a node has settled the call, whatever was before
 	}
 	f.last = err

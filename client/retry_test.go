@@ -2,7 +2,10 @@ package client_test
 
 import (
 	"context"
+	"crypto/x509"
+	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -119,5 +122,44 @@ func TestWhatTimeDoesNotMend(t *testing.T) {
 	sealed := serve(t, problem(503, dsv.CodeSealed))
 	if _, err := newClient(t, waited, sealed).Status(context.Background()); dsv.CodeOf(err) != dsv.CodeSealed {
 		t.Error(err)
+	}
+}
+
+// A node takes a write and dies before it answers. All later tries are refused.
+func TestLostAnswerStaysUnknown(t *testing.T) {
+	for name, x := range map[string]struct {
+		kept   bool
+		status int
+		code   dsv.Code
+	}{"new503": {false, 503, dsv.CodeWriteQuorum}, "kept503": {true, 503, dsv.CodeWriteQuorum}, "new507": {false, 507, dsv.CodeDiskFull}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var writes atomic.Int32
+			s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				if r.Method == "GET" {
+					w.Header().Set("DSV-Code", "not_found")
+					w.WriteHeader(404)
+					return
+				}
+				if writes.Add(1) == 1 {
+					panic(http.ErrAbortHandler)
+				}
+				w.Header().Set("DSV-Code", string(x.code))
+				w.WriteHeader(x.status)
+			}))
+			defer s.Close()
+			roots := x509.NewCertPool()
+			roots.AddCert(s.Certificate())
+			c, _ := client.New(client.Config{Endpoints: []string{s.URL}, RootCAs: roots, Timeout: 2 * time.Second})
+			p, _ := dsv.ParsePath("app", "K")
+			if x.kept {
+				_, _ = c.Get(context.Background(), p, nil)
+			}
+			_, err := c.Put(context.Background(), p, dsv.SecretOf([]byte("v")), nil)
+			if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+				t.Errorf("after %d tries: %v: %v", writes.Load(), dsv.KindOf(err), err)
+			}
+		})
 	}
 }

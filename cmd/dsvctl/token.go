@@ -186,7 +186,9 @@ func prefixText(list []string) string {
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	cmd := a.remote(&cobra.Command{Use: "revoke ID", Short: "Revoke a token", Args: args(1, 1)},
+	cmd := a.remote(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
+		Long: "Revoke a token. A write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
+		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id, err := auth.ParseID(list[0])
 			if err == nil {

@@ -98,3 +98,31 @@ func TestSpoiledAndPadded(t *testing.T) {
 		})
 	}
 }
+
+// A node that was cut off gets no grace when it hears that others are ahead.
+func TestNotCurrentRightAfterHeal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 5, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true})
+		n := c.Nodes[0]
+		_, err := n.Put(core.Path("app", "A"), "v")
+		c.Must(err)
+		c.Hear(3)
+		c.CutLog(0)
+		for i := 1; i < 5; i++ {
+			c.Cut(0, i)
+		}
+		_, err = c.Nodes[1].Put(core.Path("app", "K"), "v")
+		c.Must(err)
+		time.Sleep(time.Minute)
+		n.Rep.HeardOf(nil)
+		for i := 1; i < 5; i++ {
+			c.Heal(0, i)
+		}
+		for s := range 15 {
+			c.Hear(1)
+			if _, has := c.Newest(0, core.Path("app", "K")); !has && n.Rep.Current() && n.Rep.Whole() {
+				t.Errorf("second %d: current and whole without K", s)
+			}
+		}
+	})
+}

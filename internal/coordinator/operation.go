@@ -28,9 +28,10 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		}
 	}
 	asked := t
-	if err == nil && !st.DuplicateOf.IsZero() { // an earlier try under the same idempotency key has made the write
+	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key has made the write
 		t = st.DuplicateOf
 		st, err = c.lookupTx(t)
+		st.Code = meta.CodeDuplicate
 	}
 	switch {
 	case err != nil:

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -73,8 +72,10 @@ func (r *quorumRead) take(reply peer.Reply) {
 	}
 	answer := reply.Answer
 	newer := max(answer.Decided, answer.OwnersChangedAt) >= r.c.rep.Log().First()+dsv.LogPlaces
-	if newer || dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged {
-		r.ahead = cmp.Or(r.ahead, reply.Err, error(errOldLog))
+	if newer {
+		r.ahead = errOldLog
+	} else if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged { // a holder must not choose what the caller is told
+		r.ahead = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, string(reply.Node)+" says that the part of the log that this namespace lies in is damaged; `dsvctl status` says what to do")
 	}
 	if reply.Err != nil || !r.confirmed && (newer || !r.c.rep.CurrentStore(r.partition, reply.Node, answer.Store)) {
 		if r.failed == nil || isDenial(reply.Err) {

@@ -114,12 +114,16 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 	p.mu.Lock()
 	c := &p.others
 	wrong := p.vote(c.last, k) || p.vote(others, k)
+	grace := maxBehind
+	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
+		grace = 0
+	}
 	c.last = others
 	c.toApply.renew(p.head.Offset, nthLargest(offsets, k), maxBehind)
 	if len(offsets) >= k-1 {
 		least := nthLargest(offsets, len(offsets)-k+2)
 		c.toMatch.offset = min(c.toMatch.offset, least) // one node may have lied
-		c.toMatch.renew(p.head.Offset, least, maxBehind)
+		c.toMatch.renew(p.head.Offset, least, grace)
 	}
 	if c.toAgree.by.IsZero() && p.head.OwnersChangedAt > 0 { // this store may be new, and it has read the log later than the others
 		c.toAgree.renew(0, p.head.Offset, 0)

@@ -281,7 +281,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	}
 	_ = again.Close()
 	if l.found = after; l.found.config.Sum != next.Sum {
-		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again")
+		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again. Use one copy of the directory only: see docs/THREATS.md")
 	}
 	return l.spread(ctx)
 }

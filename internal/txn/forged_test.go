@@ -142,3 +142,44 @@ func TestRequestedAtOutOfRange(t *testing.T) {
 		trip(h, new(dsv.History))
 	})
 }
+
+// With too few good answers, a holder that lies cannot have a secret called missing.
+func TestForged404(t *testing.T) {
+	for _, liars := range []int{1, 2} {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			n, path := c.Nodes[0], core.Path("app", "K")
+			_, err := n.Put(path, "v")
+			c.Must(err)
+			for i, m := range c.Nodes[2:] {
+				if i < liars {
+					m.Refuse = dsv.E(dsv.KindNotFound, dsv.CodeLogDiverged, "the secret or version does not exist")
+				} else {
+					m.Stop()
+				}
+			}
+			time.Sleep(time.Second)
+			_, err = n.Coord.Get(context.Background(), n.Session(), path, dsv.ReadOptions{})
+			_, err2 := n.Coord.Head(context.Background(), n.Session(), path, dsv.ReadOptions{})
+			if dsv.KindOf(err) != dsv.KindUnavailable || dsv.KindOf(err2) == dsv.KindNotFound {
+				t.Errorf("%d liars: GET %v; HEAD %d", liars, err, dsv.KindOf(err2).Status())
+			}
+		})
+	}
+}
+
+// Another request under a used idempotency key settles as rejected.
+func TestReusedKeyIsRejected(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		var h *core.Hand
+		for _, k := range []string{"A", "B"} {
+			h = c.Begin("app", core.Op{Kind: metapb.OpKind_PUT, Key: k, Value: k})
+			h.Idem, h.Caller = "key", n.Session().Caller.ID
+			n.Applied(0, h.All())
+		}
+		o, err := n.Coord.Operation(context.Background(), n.Session(), h.Tx)
+		if _, ok := c.Newest(0, core.Path("app", "B")); ok || o.State != dsv.Rejected {
+			t.Errorf("log: %s; B does not exist; operation: %s %v", h.Status(0).Code, o.State, err)
+		}
+	})
+}

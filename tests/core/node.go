@@ -40,6 +40,8 @@ type Node struct {
 
 	// Lie changes what the node answers to others, if it is set.
 	Lie func(kind byte, answer []byte) []byte
+	// Refuse is what the node answers to every fetch, if it is set.
+	Refuse error
 }
 
 // Config is the replica's configuration, to be changed before Open.
@@ -122,6 +124,9 @@ func (n *Node) Open(rc replica.Config) error {
 
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	n.c.Asked.Add(1)
+	if n.Refuse != nil && kind == 3 {
+		return nil, n.Refuse
+	}
 	answer, err := n.Peers.Serve(ctx, from, kind, req)
 	if n.Lie != nil && err == nil {
 		answer = n.Lie(kind, answer)
