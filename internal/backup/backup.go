@@ -2,8 +2,10 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -61,7 +63,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 	if err != nil {
 		return "", fmt.Errorf("--out %s: %w", o.Out, err)
 	}
-	file, base := o.plan(ctx, files, dir+c.Name+"-"+string(node))
+	var file string
 	if err := ask(ctx, func(r *rescue.Reader) error {
 		if r.Node != node || r.ClusterID != c.ID || r.Cluster != c.Name {
 			return fmt.Errorf("it gave one of %q of cluster %q", r.Node, r.Cluster)
@@ -72,6 +74,8 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		if r.Lacks > 0 {
 			o.Note("%s lacked %d of its shards: back up one more node than it takes, or this one again when dsvctl status shows no holes", node, r.Lacks)
 		}
+		var base rescue.Index
+		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Shares)
 		return p.put(ctx, file, func(w io.Writer) error {
 			if err := r.Copy(w, base); err != nil {
 				return err
@@ -90,13 +94,16 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 
 // plan returns the name of a new backup that begins with stem, and what it builds on. The time in
 // it is that of this machine: else a node could have its older backups overwritten.
-func (o Options) plan(ctx context.Context, files []string, stem string) (file string, base rescue.Index) {
+func (o Options) plan(ctx context.Context, files []string, stem string, shares []byte) (file string, base rescue.Index) {
 	now := time.Now().UTC().Format(stamp)
 	for _, f := range slices.Backward(files) {
 		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" {
 			continue
 		}
 		err := read(ctx, f, func(r *rescue.Reader) (err error) {
+			if !bytes.Equal(r.Shares, shares) { // the operator will delete that one
+				return errors.New("it is under another root key, or other people open it")
+			}
 			base, err = r.Index()
 			return err
 		})

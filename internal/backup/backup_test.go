@@ -29,6 +29,7 @@ type site struct {
 	Options
 	place
 	top    setup.Topology
+	shares []byte
 	remove func(file string) error
 }
 
@@ -73,7 +74,7 @@ func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
 	add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
 	config, err := base64.StdEncoding.DecodeString(s.top.Config)
 	s.must(err)
-	head, err := json.Marshal(rescue.Header{Format: "dsv-backup/2", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}})
+	head, err := json.Marshal(rescue.Header{Format: "dsv-backup/2", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
 	s.must(err)
 	add(head)
 	for _, c := range []byte(pieces) {
@@ -213,5 +214,17 @@ func TestBrokenStreamLeavesNothing(t *testing.T) {
 		file, err := s.take("n1", large, func() {})
 		s.must(err)
 		s.gives(file, large)
+	})
+}
+
+// After a new root key or other people the earlier backups are to be deleted, so nothing builds on them.
+func TestWholeAfterNewShares(t *testing.T) {
+	everywhere(t, func(s *site) {
+		old := s.Out + "/prod-n1-2001-01-01T000000.000Z.dsvbackup"
+		s.replace(old, s.stream("n1", "abc", piece))
+		s.Incremental, s.shares = true, []byte("new")
+		file := s.backUp("n1", "abc")
+		s.must(s.remove(old))
+		s.gives(file, s.stream("n1", "abc", piece))
 	})
 }

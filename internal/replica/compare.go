@@ -190,7 +190,7 @@ func (p *part) doubtful() bool {
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds
 // while Kafka is away for all nodes, or has lost records that this one has.
 func (r *Replica) Current() bool {
-	return (!r.Filling() || r.audited()) && !slices.ContainsFunc(r.all(), func(p *part) bool {
+	return r.Stuck() == nil && (!r.Filling() || r.audited()) && !slices.ContainsFunc(r.all(), func(p *part) bool {
 		p.mu.Lock()
 		heard := len(p.others.last)
 		p.mu.Unlock()

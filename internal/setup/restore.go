@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -106,9 +107,10 @@ func (r *run) tellRestore() error {
 	}
 	r.say("   Start keepers, brokers and nodes.\n"+
 		"2. As many of the people who could open the old nodes as it takes run dsvctl unseal FILE --cluster %s, with their old keys.\n"+
-		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. It makes two new tokens, and revokes for good all old ones that --keep-token does not name.",
+		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. It makes two new tokens, and revokes for good all old ones that --keep-token does not name.\n"+
+		"4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.",
 		r.lay.PeopleCluster(), r.Dir)
-	return identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
+	return errors.Join(r.tellPeople(), identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600))
 }
 
 // memberKeys are the public keys of the members in this directory.

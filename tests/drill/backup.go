@@ -143,6 +143,8 @@ func (d *drill) backup() {
 	}
 	d.Step("n5 comes later", func(context.Context) error { return d.c.Node(4).Start() })
 	d.Step("all nodes are healthy", d.healthy)
+	d.Step("the power goes, and the people have their new keys", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.sealed(ctx)) })
+	d.unseal()
 }
 
 // batches is a step: there are as many secrets as -secrets says.
