@@ -135,7 +135,7 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
-		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template)); err != nil {
+		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template, template)); err != nil {
 			return nil, err
 		}
 		return prepare(ctx, t.templateOut, len(template), 0)
@@ -164,8 +164,8 @@ func revealsNothing(name string, template []byte) error {
 
 // losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty.
 // Somebody may have added them by hand, and have no other copy.
-func (t *targets) losesNothing(name string, text []byte) error {
-	if lost := dotenv.Dropped(peekText(name), text); len(lost) > 0 && !t.overwrite {
+func (t *targets) losesNothing(name string, text, template []byte) error {
+	if lost := dotenv.Dropped(peekText(name), text, template); len(lost) > 0 && !t.overwrite {
 		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then give --overwrite")
 	}
 	return nil

@@ -33,6 +33,7 @@ Dialects: smart, for most programs; node (--env-file), dotenv and dotenvx (npm),
 (Next.js), python (python-dotenv), docker (--env-file), compose, systemd
 (EnvironmentFile=), sh, fish, powershell, json, yaml, k8s (a Secret; k8s:NAME names it),
 github (for $GITHUB_ENV).
+sh exports nothing by itself: read it with set -a; . FILE.
 For programs that fill in no variables, "${APP_NAME}" becomes its value.
 Beside other text a secret has only letters, digits and . _ - and begins with no . or -.
 In a URL, urlencode(NAME) takes any other, with %40 for @ and the like.
@@ -106,7 +107,7 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	defer clear(rendered)
-	if err := t.losesNothing(out.name, rendered); err != nil {
+	if err := t.losesNothing(out.name, rendered, plan.Template); err != nil {
 		return err
 	}
 	template, err := t.prepare(cmd.Context(), e, plan.Template)
@@ -131,6 +132,9 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 	full, _ := e.file.WithVariables(e.lookup(known), func(name string) (string, bool) {
 		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
 			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.name)
+		}
+		if a.getenv(name) == "" && bytes.Contains(rendered, []byte("${"+name+"}")) {
+			a.note("note: no line sets %s, so the program has to find it in its environment", name)
 		}
 		return "", false
 	})

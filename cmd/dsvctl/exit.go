@@ -117,7 +117,7 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeDenied:
 		return "an administrator can make a token that may do this: dsvctl token create"
 	case e.Kind == dsv.KindUnauthenticated:
-		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file"
+		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file. If you have, the token has ended, is revoked or is of another cluster: ask for a new one"
 	}
 	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
 	switch {

@@ -90,17 +90,21 @@ func (f *File) PlainValues() map[string][]byte {
 	return out
 }
 
-// Dropped lists the names that have a value in the text before and none in the text after. Lines of before
-// that cannot be read are skipped. If after is no .env file, it lists nothing.
-func Dropped(before, after []byte) (names []string) {
-	old, _ := smartGrammar.scan(before)
+// Dropped lists the names that have a value in the text before, and none in after or in the template that
+// after is made from. It skips lines that it cannot read, unless both texts have such: then they are no .env files.
+func Dropped(before, after, template []byte) (names []string) {
+	old, oldFaults := smartGrammar.scan(before)
 	next, faults := smartGrammar.scan(after)
+	if len(oldFaults) > 0 && len(faults) > 0 {
+		return nil
+	}
+	meant, _ := templateGrammar.scan(template)
 	kept := map[string]bool{}
-	for _, st := range next {
+	for _, st := range append(next, meant...) {
 		kept[st.name] = kept[st.name] || st.value.to > st.value.from
 	}
 	for _, st := range old {
-		if len(faults) == 0 && st.value.to > st.value.from && !kept[st.name] {
+		if st.value.to > st.value.from && !kept[st.name] {
 			names, kept[st.name] = append(names, st.name), true
 		}
 	}

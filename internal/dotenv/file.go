@@ -136,7 +136,7 @@ func (f *File) item(st statement) (item, []dsv.Fault) {
 
 // What nobody means as a value, or inside one.
 var (
-	misspelt = regexp.MustCompile(`^(?i:enc|encrypt)\([\w./:@-]+\)$`)
+	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@-]+\)$`)
 	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@-]+\)\s*\}`)
 	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+\)`)
 )

@@ -97,6 +97,8 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 	switch {
 	case ticks && bytes.IndexByte(line, '`') >= 0:
 		return "up to the #, or up to the second back-tick", "put the value in single quotes"
+	case literal && it.quote != '\'' && read.expands() && f.namesOther(it, raw): // the flag may be meant for another line
+		return "as it is written, or with ${NAME} filled in", "if it is meant as it is written, put it in single quotes; if not, keep the line readable with --except " + it.name
 	case literal:
 	case ticks && bytes.IndexByte(raw[1:], '`') >= 0:
 		return "with its back-ticks, or without them", "if they belong to the value, give --literal, else write single quotes in their place"
