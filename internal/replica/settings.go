@@ -68,7 +68,9 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	if err != nil {
 		return err
 	}
-	if s := m.GetSetting(); s != nil && m.GetVersion() <= max(conf.Level, 1) {
+	// Before the CONFIG that makes a new log, the operator revokes the tokens of a backup. They must not act first.
+	early := rec.Offset/dsv.LogPlaces > int64(conf.Generation) && m.GetSetting().GetAuthor() != auth.Operator
+	if s := m.GetSetting(); s != nil && !early && m.GetVersion() <= max(conf.Level, 1) {
 		changed, err := r.putSetting(tx, s, meta.AppendTime(rec.AppendTime), &sum, out)
 		if err != nil {
 			return err

@@ -262,6 +262,9 @@ func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, 
 				return nil, errors.New("it has a CONFIG that never counted")
 			}
 		}
+		if v := r.GetValue(); bytes.Equal(r.GetKey(), settingsKey) && (len(v) != 16 || binary.BigEndian.Uint64(v)/dsv.LogPlaces > uint64(now.Generation)) {
+			return nil, errors.New("it names a place in a later log, so nodes would skip records there")
+		}
 		if id, ok := TokenOfRow(r); ok {
 			t, err := tokenCodec{}.Decode(r.GetValue())
 			if _, bad := auth.ParseID(id); err != nil || bad != nil || t.GetId() != id { // nobody could revoke it

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -20,9 +21,8 @@ import (
 type newLog struct {
 	*commitlog.Log
 	generation int
-	configs    []*metapb.Config         // that have counted
-	now        meta.Config              // the newest of them
-	tokens     func(old []string) error // replaces them; nil: they stay
+	configs    []*metapb.Config // that have counted
+	now        meta.Config      // the newest of them
 }
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
@@ -34,14 +34,14 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 
 // fill writes the state of all partitions. The control topic comes last: with it the log is
 // complete, and nodes follow it.
-func (l *newLog) fill(ctx context.Context, next *metapb.Config, places []meta.Place, from [][]*reported) error {
+func (l *newLog) fill(ctx context.Context, next *metapb.Config, from [][]*reported) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
-	data := len(places) - 1
+	data := len(from) - 1
 	for i := range data {
 		wg.Go(func() {
-			if err := l.fillOne(ctx, dsv.Partition(i), next, places[i], from[i]); err != nil {
+			if err := l.fillOne(ctx, dsv.Partition(i), next, from[i]); err != nil {
 				cancel(err)
 			}
 		})
@@ -50,12 +50,12 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, places []meta.Pl
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	return l.fillOne(ctx, commitlog.Control, next, places[data], from[data])
+	return l.fillOne(ctx, commitlog.Control, next, from[data])
 }
 
 // fillOne writes the state of a partition, which each node of from has. If one sends something else, the
 // next one is asked.
-func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, at meta.Place, from []*reported) error {
+func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, from []*reported) error {
 	for _, c := range append(slices.Clone(l.configs), next) {
 		if err := appendConfig(ctx, l.Log, c, p); err != nil {
 			return err
@@ -63,7 +63,7 @@ func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Conf
 	}
 	var errs []error
 	for _, n := range from {
-		err := l.fillState(ctx, p, at, &n.Node)
+		err := l.fillState(ctx, p, n)
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
@@ -73,24 +73,10 @@ func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Conf
 }
 
 // fillState writes the state that a node sends.
-func (l *newLog) fillState(ctx context.Context, p dsv.Partition, at meta.Place, from *rescue.Node) error {
-	want := at.Sum[:]
-	var tokens []string
-	return from.State(ctx, p, func(piece *metapb.State) error {
-		var ok bool
-		if want, ok = meta.NextPiece(piece, want); !ok {
-			return errors.New("it differs from the state that the node reported")
-		}
-		ids, err := replica.JudgeState(p, piece, l.configs, l.now)
-		if err != nil {
+func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported) error {
+	return from.state(ctx, p, func(piece *metapb.State) error {
+		if _, err := replica.JudgeState(p, piece, l.configs, l.now); err != nil {
 			return err
-		}
-		tokens = append(tokens, ids...)
-		if len(want) == 0 && l.tokens != nil && p == commitlog.Control { // before the log is complete
-			if err := l.tokens(tokens); err != nil {
-				return err
-			}
-			l.tokens = nil
 		}
 		body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 		if err != nil {
@@ -98,4 +84,46 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, at meta.Place, 
 		}
 		return appendOne(ctx, l.Log, body, p)
 	})
+}
+
+// state calls each with every piece of the state that the node has reported for a partition.
+func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	want := n.Places[min(int(p), len(n.Places)-1)].Sum[:] // the control topic is the last
+	return n.State(ctx, p, func(piece *metapb.State) error {
+		var ok bool
+		if want, ok = meta.NextPiece(piece, want); !ok {
+			return errors.New("it is not the state that the node has reported")
+		}
+		return each(piece)
+	})
+}
+
+// revokeOld revokes the tokens in the settings of a backup, but for those to keep. It must come before
+// anybody sees the CONFIG that makes this log: until that one, no token can make others.
+func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, key ed25519.PrivateKey) error {
+	var old []string
+	if err := from.state(ctx, commitlog.Control, func(piece *metapb.State) error {
+		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now)
+		old = append(old, ids...)
+		return err
+	}); err != nil {
+		return fmt.Errorf("the settings that %s sends: %w", from.ID, err)
+	}
+	old, err := toRevoke(old, keep)
+	if err != nil {
+		return err
+	}
+	for _, c := range l.configs { // they bring key into force
+		if err := appendConfig(ctx, l.Log, c, commitlog.Control); err != nil {
+			return err
+		}
+	}
+	for _, id := range old {
+		s := auth.Revocation(id)
+		auth.SignAs(auth.Operator, key, l.now.ClusterID, s)
+		if err := appendSetting(ctx, l.Log, s); err != nil {
+			return err
+		}
+	}
+	return nil
 }

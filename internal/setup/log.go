@@ -307,7 +307,8 @@ func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(c
 
 // take judges one record on the way.
 func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
-	if rec.Body == nil {
+	ours := s.configured[rec.Partition] || rec.Offset >= dsv.LogPlaces // then what others write there is void
+	if rec.Body == nil && !ours {
 		return conflict("the log", fmt.Sprintf("partition %d, offset %d: a record that this cluster's key does not open: the topics are another cluster's; "+
 			"use another cluster name, or the directory that the cluster was made in", rec.Partition, rec.Offset))
 	}
@@ -322,7 +323,7 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 	}
 	c := m.GetConfig()
 	if !s.configured[rec.Partition] {
-		if _, void := meta.Accept(meta.Config{}, c); void != "" {
+		if _, void := meta.Accept(meta.Config{}, c); void != "" || ours && !proto.Equal(c, want) {
 			return nil // like all before CONFIG
 		}
 		if !proto.Equal(c, want) {

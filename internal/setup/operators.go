@@ -253,7 +253,7 @@ func (r *run) openLog(ctx context.Context) (*configLog, error) {
 	}
 	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
 	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
-	if l.Log, l.found, err = l.w.open(ctx); err != nil {
+	if l.Log, l.found, err = l.w.open(ctx, commitlog.Control); err != nil {
 		o.Key.Wipe()
 		return nil, err
 	}
@@ -309,33 +309,22 @@ func (l *configLog) agree(ctx context.Context) error {
 		return logError("topics", err)
 	}
 	defer func() { _ = again.Close() }()
-	chain := make([]meta.Config, 1, len(l.found.configs)+1)
-	for i, pb := range l.found.configs {
-		next, _ := meta.Accept(chain[i], pb)
-		chain = append(chain, next)
+	var before meta.Config // only the newest change is judged: the records of earlier ones may be trimmed
+	for _, pb := range l.found.configs[:len(l.found.configs)-1] {
+		before, _ = meta.Accept(before, pb)
 	}
-	type place struct {
-		p     dsv.Partition
-		epoch uint64
-	}
-	seen := map[place]bool{}
 	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record) (bool, error) {
 		m, err := meta.Decode(rec.Body)
 		if err != nil || m.GetConfig() == nil {
 			return false, nil // void
 		}
-		for i, before := range chain[:len(chain)-1] {
-			next, void := meta.Accept(before, m.GetConfig())
-			at := place{rec.Partition, next.Epoch}
-			if void != "" || int64(next.Generation) != rec.Offset/dsv.LogPlaces || seen[at] {
-				continue
-			}
-			if seen[at] = true; next.Sum != chain[i+1].Sum {
-				return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
-					"Cut that person off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
-			}
+		next, void := meta.Accept(before, m.GetConfig())
+		counts := void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
+		if counts && next.Sum != l.found.config.Sum {
+			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
+				"Cut him off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
 		}
-		return false, nil
+		return counts, nil
 	})
 }
 

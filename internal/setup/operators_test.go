@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 )
@@ -106,4 +107,34 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "partition 1 ") {
 		t.Errorf("got %v", err)
 	}
+}
+
+// Records that are void for the nodes do not stop the operator's commands: one that the log key does not
+// open, and a first CONFIG of somebody's own in a partition that was trimmed.
+func TestJunkStopsNoCommand(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx)
+	must(err)
+	defer log.close()
+	key, own := identity.NewKey(), log.found.config
+	own.Operators = [][]byte{public(key)}
+	pb, err := own.Sign(signer(key), meta.Config{})
+	must(err)
+	must(appendConfig(ctx, log.Log, pb, 1))
+	must(log.Trim(ctx, 1, 1))
+	cfg, err := log.w.logConfig(ctx)
+	must(err)
+	cfg.Key = key
+	stranger, err := commitlog.Open(ctx, cfg)
+	must(err)
+	defer stranger.Close()
+	must(appendOne(ctx, stranger, []byte("junk"), commitlog.Control))
+	must(ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
 }

@@ -83,12 +83,12 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if cfg.Generation, err = r.newestLog(nodes); err != nil {
 		return err
 	}
-	if len(keep) > 0 && !slices.ContainsFunc(nodes, func(n *reported) bool { return n.Restored || errors.Is(n.err, rescue.ErrNotOpen) }) {
-		return dsv.Invalid("--keep-token", "is for nodes that began with backups and wait for their log, and there is none: leave it out, and look through dsvctl token list")
-	}
 	var l newLog
 	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
+	}
+	if r.restoring = r.newKeysOnly(l.now); len(keep) > 0 && !r.restoring {
+		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
 	switch made, err := rescue.Newer(ctx, cfg, l.now); {
 	case err != nil:
@@ -138,26 +138,18 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		}
 		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
 		w.first = r.firstTokens
-		l.tokens = func(old []string) error {
-			old, err := toRevoke(old, keep)
-			if err != nil {
-				return err
-			}
-			for _, id := range old {
-				s := auth.Revocation(id)
-				auth.SignAs(auth.Operator, key, r.t.Cluster.ID, s)
-				if err := appendSetting(ctx, l.Log, s); err != nil {
-					return err
-				}
-			}
-			return w.tokens(ctx, l.Log, &surveyed{}, key)
+		if err := l.revokeOld(ctx, from[len(from)-1][0], keep, key); err != nil {
+			return err
+		}
+		if err := w.tokens(ctx, l.Log, &surveyed{}, key); err != nil {
+			return err
 		}
 	}
 	pb, err := next.Sign(key, l.now)
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, places, from); err != nil {
+	if err := l.fill(ctx, pb, from); err != nil {
 		return err
 	}
 	if made, err := rescue.Newer(ctx, cfg, l.now); err != nil || made != l.generation {

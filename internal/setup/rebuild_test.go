@@ -173,6 +173,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 	} {
 		// Of four nodes, three have the shards of a secret: two of them can read it.
 		r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+		r.restoring = strings.HasPrefix(name, "from ")
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
 			places, _, _, err := r.states(c.nodes, newest)
 			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum != [32]byte{}) {

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -145,7 +146,7 @@ func (r *run) vouched(ctx context.Context, nodes []*reported, taken *reported, k
 	rows := map[dsv.NodeID]map[string]string{}
 	for _, n := range nodes {
 		rows[n.ID] = map[string]string{}
-		if err := n.State(ctx, commitlog.Control, func(piece *metapb.State) error {
+		if err := n.state(ctx, commitlog.Control, func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
 				if id, ok := replica.TokenOfRow(row); ok && slices.Contains(keep, id) {
 					rows[n.ID][id] = string(row.GetValue())
@@ -173,4 +174,13 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 		}
 	}
 	return nil
+}
+
+// newKeysOnly reports whether this directory has keys for all members, and CONFIG has none of them. So
+// dsvctl restore leaves it. A node's word that it comes from a backup proves nothing.
+func (r *run) newKeysOnly(c meta.Config) bool {
+	keys, err := r.memberKeys()
+	return err == nil && !slices.ContainsFunc(keys, func(key []byte) bool {
+		return slices.ContainsFunc(c.MemberKeys, func(old []byte) bool { return bytes.Equal(key, old) })
+	})
 }

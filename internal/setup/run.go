@@ -105,8 +105,9 @@ type run struct {
 	out    io.Writer
 	made   int // files and folders
 
-	backups map[dsv.NodeID]string // files of Options.Restore
-	asOf    time.Time             // what was written later is not in enough of them
+	restoring bool                  // the directory is from dsvctl restore, and has no log yet
+	backups   map[dsv.NodeID]string // files of Options.Restore
+	asOf      time.Time             // what was written later is not in enough of them
 }
 
 func (r *run) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }

@@ -47,9 +47,12 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. Nothing was done, because what they write there would be lost. %s", ids(there), todo))
 	}
 	own := slices.DeleteFunc(slices.Clone(have), func(n *reported) bool { return n.Restored })
-	if len(own) < len(have) && len(own) < r.t.Quorum.K { // fewer than k could lie
+	if r.restoring && len(own) < r.t.Quorum.K { // fewer than k could lie
 		places, from, err = r.commonStates(have)
 		return places, from, true, err
+	}
+	if len(own) == 0 {
+		return nil, nil, false, conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
 	}
 	silent := 0
 	for _, n := range nodes {
@@ -215,10 +218,10 @@ func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Pla
 			continue
 		}
 		var diff meta.Diff
-		err := from[p][0].State(ctx, dsv.Partition(p), diff.Base)
+		err := from[p][0].state(ctx, dsv.Partition(p), diff.Base)
 		for _, n := range others {
 			if err == nil {
-				err = n.State(ctx, dsv.Partition(p), diff.Other)
+				err = n.state(ctx, dsv.Partition(p), diff.Other)
 			}
 		}
 		for _, path := range diff.Paths() {
