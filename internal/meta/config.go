@@ -295,6 +295,9 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != now.ClusterID || !HasConfig(configs, row.GetDocument()) {
 			return errors.New("it has a CONFIG that never counted")
 		}
+		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
+			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands", c.Generation, now.Generation)
+		}
 	case bytes.Equal(r.GetKey(), storesKey(p)):
 		row := new(metapb.StoresRow)
 		if err := proto.Unmarshal(r.GetValue(), row); err != nil {

@@ -6,8 +6,14 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
+
+// HasConfigRow reports whether a piece of a partition's state has the CONFIG in force.
+func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
+	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
+}
 
 // Diff finds the secrets that differ between a base state of a partition and other states. Give it
 // all pieces of the base first. The zero Diff is ready.

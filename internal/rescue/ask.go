@@ -7,7 +7,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
+	"unicode"
 
 	"google.golang.org/protobuf/proto"
 
@@ -54,6 +56,7 @@ func readReport(conn *tls.Conn) (r Report, err error) {
 	if err == nil {
 		err = json.Unmarshal(b, &r)
 	}
+	r.clean()
 	if err != nil || r.Error == "" {
 		return r, err
 	}
@@ -129,4 +132,22 @@ func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 		return nil, err
 	}
 	return conn, nil
+}
+
+// clean makes the texts of a node fit for the operator's terminal: each is one line without control characters.
+func (r *Report) clean() {
+	line := func(s string) string {
+		return strings.Map(func(c rune) rune {
+			if unicode.IsPrint(c) {
+				return c
+			}
+			return ' '
+		}, fmt.Sprintf("%.1000s", s))
+	}
+	r.Error = line(r.Error)
+	for _, list := range [][]string{r.Undecided, r.Brokers} {
+		for i := range list {
+			list[i] = line(list[i])
+		}
+	}
 }

@@ -74,7 +74,11 @@ func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Conf
 
 // fillState writes the state that a node sends.
 func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported) error {
+	configured := false
 	return from.state(ctx, p, func(piece *metapb.State) error {
+		if configured = configured || meta.HasConfigRow(p, piece); !configured && len(piece.GetRest()) == 0 {
+			return errors.New("it has no CONFIG, so anybody could bring one of their own")
+		}
 		if _, err := replica.JudgeState(p, piece, l.configs, l.now); err != nil {
 			return err
 		}

@@ -235,4 +235,8 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 	if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now); err != nil {
 		t.Error(err)
 	}
+	now.Generation++ // as a node may claim after a new log was given up
+	if meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now) == nil {
+		t.Error("a state is taken that could never follow the newest CONFIG")
+	}
 }

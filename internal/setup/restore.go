@@ -47,6 +47,9 @@ func (r *run) copies() error {
 			return err
 		}
 		r.Topology.Cluster.ID, r.Topology.Config = h.ClusterID, base64.StdEncoding.EncodeToString(h.Configs[0])
+		if first := r.Restore[0]; h.Generation != first.Generation {
+			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: give backups from one side of that only", first.File, path))
+		}
 		if h.Lacks > 0 {
 			r.say("WARNING: %s lacks %d shards: without the backup of one more node these versions may be lost", path, h.Lacks)
 		}
@@ -176,8 +179,8 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 	return nil
 }
 
-// newKeysOnly reports whether this directory has keys for all members, and CONFIG has none of them. So
-// dsvctl restore leaves it. A node's word that it comes from a backup proves nothing.
+// newKeysOnly reports whether this directory has keys for all members, and CONFIG has none of them. Only
+// dsvctl restore leaves a directory in this state. A node's word that it comes from a backup proves nothing.
 func (r *run) newKeysOnly(c meta.Config) bool {
 	keys, err := r.memberKeys()
 	return err == nil && !slices.ContainsFunc(keys, func(key []byte) bool {

@@ -32,12 +32,15 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		return Backup{"file", rescue.Header{Cluster: "prod", ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}}
 	}
 	ids := was.members()
+	moved := of(ids[2])
+	moved.Generation = 1
 	for name, c := range map[string]struct {
 		partitions int
 		files      []Backup
 		good       bool
 	}{
 		"three of five":          {3, []Backup{of(ids[0]), of(ids[1]), of(ids[2])}, true},
+		"of two logs":            {3, []Backup{of(ids[0]), of(ids[1]), moved}, false},
 		"two":                    {3, []Backup{of(ids[0]), of(ids[1])}, false},
 		"one node twice":         {3, []Backup{of(ids[0]), of(ids[1]), of(ids[1])}, false},
 		"a node it did not have": {3, []Backup{of(ids[0]), of(ids[1]), of("other")}, false},

@@ -124,7 +124,7 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 		}
 		for _, n := range same {
 			for _, path := range n.Undecided {
-				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) && !slices.Contains(open, path) {
+				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) {
 					open = append(open, path)
 				}
 			}
@@ -143,7 +143,8 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 	}
 	_, now, err := newestChain(nodes, r.t.Cluster.ID)
 	whole := err == nil && now.Closed && !slices.ContainsFunc(all, func(n *reported) bool { return len(n.Damaged) > 0 }) // then these nodes have all that ever took effect
-	for _, path := range open {
+	slices.Sort(open)
+	for _, path := range slices.Compact(open) {
 		if whole {
 			r.say("took no effect: a change of %s that was under way when the log was closed", path)
 		} else {
