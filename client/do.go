@@ -57,7 +57,7 @@ type answer struct {
 type Answered struct {
 	Status    int
 	RequestID string
-	problem   bool // a node's
+	problem   bool // a node has sent this error, not a proxy
 }
 
 func (a *Answered) Error() string {

@@ -192,7 +192,7 @@ type sources struct {
 
 func (s *sources) register(cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
-	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names: whole, with all blanks and marks in it")
+	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names, if the error offers this flag")
 	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take plaintexts that are found nowhere else from the environment")
 }
 

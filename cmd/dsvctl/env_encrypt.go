@@ -160,7 +160,7 @@ func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault
 }
 
 // unfit has a fault for each line that run would refuse with the values that are to be stored. every
-// says that nobody has picked them.
+// is true with --all.
 func (e *envFile) unfit(template []byte, stored []dotenv.Store, every bool) []dsv.Fault {
 	file, faults := dotenv.Parse(template)
 	was, _ := dotenv.Parse(e.was)

@@ -77,7 +77,6 @@ func (a *app) report(ctx context.Context, err error) int {
 		e = &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: err.Error()}
 	}
 	if a.set.output == "json" {
-		e.Detail = withoutTokens(e.Detail)
 		a.reportJSON(e, code)
 		return code
 	}
@@ -146,5 +145,5 @@ func (a *app) reportJSON(e *dsv.Error, code int) {
 		out.RequestID = at.RequestID
 	}
 	b, _ := json.Marshal(out) // strings and numbers only
-	fmt.Fprintln(a.stderr, string(b))
+	fmt.Fprintln(a.stderr, withoutTokens(string(b)))
 }

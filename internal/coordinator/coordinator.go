@@ -21,8 +21,8 @@ type Config struct {
 	Repair  *repair.Repairer
 	Hints   Hints                                      // may be nil
 	Probe   Probe                                      // what Status asks of the rest of the node; may be nil
-	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node; may be nil
-	Rotate  func(mustRun func() []string) error        // gives this node a new root key; may be nil
+	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
+	Rotate  func(mustRun func() []string) error        // gives this node a new root key
 	Timeout time.Duration                              // of one request; 0 = 4 s
 	Logger  *slog.Logger
 }

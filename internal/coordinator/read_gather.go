@@ -15,7 +15,7 @@ import (
 // hedgeAfter is how long the first k+1 holders have before the rest is asked.
 const hedgeAfter = 8 * time.Millisecond
 
-// ask begins to ask the holders, for shards of the match where it has a value.
+// ask starts asking the holders. It requests shards only if the version that was found has a value.
 func (r *quorumRead) ask(ctx context.Context) {
 	if r.gathering != nil {
 		r.gathering.Close()

@@ -103,8 +103,8 @@ func Dropped(before, after, template []byte) (names []string) {
 	for _, st := range append(next, meant...) {
 		kept[st.name] = kept[st.name] || st.value.to > st.value.from
 	}
-	for _, st := range old {
-		if st.value.to > st.value.from && !kept[st.name] {
+	for _, st := range old { // the last line of a key in base64 is no name, and must not be shown
+		if len(bytes.Trim(st.value.of(before), "=")) > 0 && !kept[st.name] {
 			names, kept[st.name] = append(names, st.name), true
 		}
 	}

@@ -90,7 +90,7 @@ func (r *systemdReader) next() byte {
 	return c
 }
 
-// assignment reads one; not ok for a blank line or a comment.
+// assignment reads the next NAME=value; not ok for a blank line or a comment.
 func (r *systemdReader) assignment() (name string, value []byte, ok bool) {
 	if c := r.text[r.pos]; strings.IndexByte(" \t\n\r", c) >= 0 {
 		r.next()

@@ -82,11 +82,11 @@ type obtain struct {
 	*Client
 	opt  ObtainOptions
 	mint *split // a key that this call has made, not confirmed yet
-	word string // of this call's claims
+	word string // names this call in its claims at the keepers
 
-	quiet string    // the partial state seen last, see patient
-	since time.Time // when it was first seen
-	first time.Time // when the first one was
+	quiet string    // what the keepers held of an unfinished key at the last look; see patient
+	since time.Time // when quiet last changed
+	first time.Time // when this call first saw an unfinished key
 	try   attempts
 }
 

@@ -11,7 +11,8 @@ import (
 )
 
 // Nodes compare their copies every second, since Kafka may hold records back from one of them, or give it
-// other ones. What fewer than k nodes say does not count: they could lie to keep this node from serving.
+// other ones. It takes k other nodes to stop a partition here: fewer could lie. This node does not count as
+// whole while it lacks records that the others have, or while fewer than k-1 of them confirm its state.
 
 // Judging returns an error if this node may not check tokens: its copy of the settings has
 // stopped while k others read on, or is older than those of k others. A token that was revoked would be
@@ -72,7 +73,7 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 // outvoted stops a partition whose state k other nodes do not share.
 var outvoted = "other nodes have another state at the same place, so this node has read other records than they"
 
-// Outvoted reports whether that has happened to a partition.
+// Outvoted reports whether a partition has stopped because k others have another state.
 func (r *Replica) Outvoted(p dsv.Partition) bool { return r.part(p).diverged.Load() == &outvoted }
 
 // goal is an offset that has to be reached by some time. The zero goal is never missed.

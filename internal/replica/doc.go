@@ -24,6 +24,7 @@
 //	'r' 'n' epoch(8)                          a signed CONFIG of another partition
 //	'r' 'q'                                   digest of the settings
 //	'r' 'e' partition(2)                      leader epoch(4) topic id(16) of the newest applied record
+//	'r' 'e' 0xffff 't'                        offset and append time of the newest applied record of the control topic
 //	'r' 'k' partition(2)                      place up to which all changes of owners are known(8)
 //	'r' 'w' partition(2)                      this node got a rank there, and has not looked yet which shards it lacks
 //	'r' 'p'                                   position and revision of the settings

@@ -313,13 +313,12 @@ func (r *Replica) noteFailure(err error) error {
 func (r *Replica) Book() *auth.Book { return r.book.Load() }
 
 // These return parts of the Config, and the id of this store.
-func (r *Replica) Node() dsv.NodeID             { return r.cfg.Node }
-func (r *Replica) Quorum() dsv.Quorum           { return r.cfg.Quorum }
-func (r *Replica) Log() *commitlog.Log          { return r.cfg.Log }
-func (r *Replica) ClusterID() string            { return r.cfg.ClusterID }
-func (r *Replica) Incarnation() dsv.Incarnation { return r.cfg.Incarnation }
-func (r *Replica) StoreID() dsv.StoreID         { return r.keys.ID }
-func (r *Replica) Partitions() int              { return r.cfg.Partitions }
+func (r *Replica) Node() dsv.NodeID     { return r.cfg.Node }
+func (r *Replica) Quorum() dsv.Quorum   { return r.cfg.Quorum }
+func (r *Replica) Log() *commitlog.Log  { return r.cfg.Log }
+func (r *Replica) ClusterID() string    { return r.cfg.ClusterID }
+func (r *Replica) StoreID() dsv.StoreID { return r.keys.ID }
+func (r *Replica) Partitions() int      { return r.cfg.Partitions }
 
 // all returns the control partition and the others.
 func (r *Replica) all() []*part { return append([]*part{r.control}, r.parts...) }

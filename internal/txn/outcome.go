@@ -18,7 +18,7 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 	a.end()
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
-		return res, errAgain // the decision is for somebody who took the txid from a COMMIT that was void
+		return res, errAgain // another writer has used our txid after our COMMIT was void
 	case s.State == meta.TxCommitted:
 		return res, nil
 	case !s.DuplicateOf.IsZero():

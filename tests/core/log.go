@@ -49,7 +49,7 @@ func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
 func (c *Cluster) Commits(p dsv.Partition, of ...*Node) (txs []dsv.TxID) {
 	c.T.Helper()
 	for _, x := range c.ReadLog(p) {
-		by := func(n *Node) bool { return n.Rep.Incarnation() == x.Incarnation }
+		by := func(n *Node) bool { return n.inc == x.Incarnation }
 		if m := x.Record.GetCommit(); m != nil && (len(of) == 0 || slices.ContainsFunc(of, by)) {
 			txs = append(txs, meta.ReadPrepare(m.GetPrepare()).Tx)
 		}

@@ -37,6 +37,7 @@ type Node struct {
 	Runner *txn.Runner
 	Repair *repair.Repairer
 	Coord  *coordinator.Coordinator
+	inc    dsv.Incarnation
 
 	// Lie changes what the node answers to others, if it is set.
 	Lie func(kind byte, answer []byte) []byte
@@ -76,6 +77,7 @@ func (n *Node) Open(rc replica.Config) error {
 	if n.Store == nil {
 		n.openStore()
 	}
+	n.inc = rc.Incarnation
 	lc := c.LogConfig(n.Host, rc.Incarnation)
 	tx, err := n.Store.Begin(context.Background(), store.ReadOnly)
 	c.Must(err)
