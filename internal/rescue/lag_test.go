@@ -2,13 +2,11 @@ package rescue_test
 
 import (
 	"bytes"
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -43,33 +41,6 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		if r, err := rescue.NewReader(&b); err == nil {
 			_, has := c.Newest(0, core.Path("app", "K"))
 			t.Errorf("backup given: lacks %d, has K %v, whole %v, at %d, others at %d", r.Lacks, has, n.Rep.Whole(), n.Rep.Applied(0), c.Nodes[1].Rep.Applied(0))
-		}
-	})
-}
-
-// Two tries under one idempotency key get 504, and both land. The id of the second settles as committed.
-func TestRepeatSettlesAsCommitted(t *testing.T) {
-	five(t, func(c *core.Cluster) {
-		n, p := c.Nodes[0], core.Path("app", "K")
-		write(c, "A", "v", c.Nodes...)
-		write(c, "B", "v", c.Nodes[1], n)
-		op := func() dsv.Op { return dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))} }
-		var ids []string
-		for _, i := range []int{0, 1} {
-			c.DelayLog(i, 200*time.Millisecond)
-		}
-		for _, m := range c.Nodes[:2] {
-			short, cancel := context.WithTimeout(ctx, 60*time.Millisecond)
-			_, err := m.Coord.Write(short, m.Session(), p.NS, op(), coordinator.Meta{IdempotencyKey: "x"})
-			cancel()
-			ids = append(ids, dsv.AsError(err).Operation)
-		}
-		time.Sleep(5 * time.Second)
-		id, err := dsv.ParseTxID(ids[1])
-		c.Must(err)
-		o, err := n.Coord.Operation(ctx, n.Session(), id)
-		if _, has := c.Newest(0, p); !has || o.State != dsv.Committed {
-			t.Errorf("the secret is there, and the last 504 settles as %+v, %v", o, err)
 		}
 	})
 }

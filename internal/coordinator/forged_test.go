@@ -1,4 +1,4 @@
-package txn_test
+package coordinator_test
 
 import (
 	"context"
@@ -86,8 +86,9 @@ func TestForgedVoid(t *testing.T) {
 				ctx, n, path := context.Background(), c.Nodes[0], core.Path("app", "K")
 				_, err := n.Put(path, "first")
 				c.Must(err)
-				warm(t, c, 0)
-				goodBy(t, c, true)
+				c.Settled(time.Minute)
+				_, err = n.Rep.Barrier(ctx, 0) // now the node knows that its log is good
+				c.Must(err)
 				c.Net.Delay(n.Host, c.Nodes[3].Host, func() time.Duration { return 100 * time.Millisecond })
 				op, m, times := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}, 1
 				switch name {
@@ -180,6 +181,33 @@ func TestReusedKeyIsRejected(t *testing.T) {
 		o, err := n.Coord.Operation(context.Background(), n.Session(), h.Tx)
 		if _, ok := c.Newest(0, core.Path("app", "B")); ok || o.State != dsv.Rejected {
 			t.Errorf("log: %s; B does not exist; operation: %s %v", h.Status(0).Code, o.State, err)
+		}
+	})
+}
+
+// Two tries under one idempotency key get 504, and both land. The id of the second settles as committed.
+func TestRepeatSettlesAsCommitted(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, p := c.Nodes[0], core.Path("app", "K")
+		put(t, n, "A", "v")
+		n.Applied(0, put(t, c.Nodes[1], "B", "v").Position.Offset)
+		op := func() dsv.Op { return dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))} }
+		var ids []string
+		for _, i := range []int{0, 1} {
+			c.DelayLog(i, 200*time.Millisecond)
+		}
+		for _, m := range c.Nodes[:2] {
+			short, cancel := context.WithTimeout(ctx, 60*time.Millisecond)
+			_, err := m.Coord.Write(short, m.Session(), p.NS, op(), coordinator.Meta{IdempotencyKey: "x"})
+			cancel()
+			ids = append(ids, dsv.AsError(err).Operation)
+		}
+		time.Sleep(5 * time.Second)
+		id, err := dsv.ParseTxID(ids[1])
+		c.Must(err)
+		o, err := n.Coord.Operation(ctx, n.Session(), id)
+		if _, has := c.Newest(0, p); !has || o.State != dsv.Committed {
+			t.Errorf("the secret is there, and the last 504 settles as %+v, %v", o, err)
 		}
 	})
 }
