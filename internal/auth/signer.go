@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/hkdf"
 	"crypto/sha256"
+	"runtime"
 	"sync"
 
 	"github.com/dsvault/dsv"
@@ -44,10 +45,11 @@ type Signer struct {
 	made    map[dsv.StoreID][]byte
 }
 
-// NewSigner makes the signer of a token. It does not keep the secret.
+// NewSigner makes the signer of a token. It does not keep the secret, and its key is wiped when it is collected.
 func NewSigner(cluster string, t Token) *Signer {
 	s := &Signer{ID: t.ID, cluster: cluster, key: t.Key(), made: map[dsv.StoreID][]byte{}}
 	copy(s.public[:], s.key.Public().(ed25519.PublicKey))
+	runtime.AddCleanup(s, func(key ed25519.PrivateKey) { clear(key) }, s.key)
 	return s
 }
 

@@ -237,3 +237,18 @@ func TestRevokeThroughANodeThatLags(t *testing.T) {
 		}
 	})
 }
+
+// Whoever takes over a node cannot act for those who called it long ago.
+func TestKeysOfCallersAreForgotten(t *testing.T) {
+	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for range 2 {
+			n.Session()
+			before := n.Coord.Signers()
+			time.Sleep(time.Minute + time.Second)
+			if after := n.Coord.Signers(); before != 1 || after != 0 {
+				t.Errorf("it has the keys of %d callers, and a minute later of %d", before, after)
+			}
+		}
+	})
+}

@@ -26,8 +26,12 @@ type signers struct {
 	of map[[sha256.Size]byte]*auth.Signer
 }
 
-// maxSigners is how many callers are remembered. One more empties the memory.
-const maxSigners = 4096
+const (
+	// maxSigners is how many callers are remembered at a time.
+	maxSigners = 4096
+	// keepSigners is how long they are remembered at most. Whoever takes over a node can act for them.
+	keepSigners = time.Minute
+)
 
 // Authenticate returns the session of whoever presents a token. It reads this
 // node's applied settings only.
@@ -61,10 +65,20 @@ func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Sessio
 func (s *signers) keep(sum [sha256.Size]byte, signer *auth.Signer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.of == nil || len(s.of) >= maxSigners {
+	if s.of == nil {
 		s.of = map[[sha256.Size]byte]*auth.Signer{}
+		time.AfterFunc(keepSigners, s.forget)
+	}
+	if len(s.of) >= maxSigners {
+		clear(s.of)
 	}
 	s.of[sum] = signer
+}
+
+func (s *signers) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.of = nil
 }
 
 func (s *Session) proof(v auth.Verb) peer.Proof {
