@@ -103,7 +103,7 @@ func (m *machine) mark(r *metapb.Mark) error {
 	if c, err := m.config(); err != nil || !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, placeFields(m.p, r.GetAfter())) {
 		return cmp.Or(err, m.void(VoidSignature))
 	}
-	row.Mark, row.MarkUs, row.MovedUs = m.in.Offset, m.head.GetLastAppendUs(), m.head.GetLastAppendUs()
+	row.Mark, row.Moved = m.in.Offset, m.in.Offset
 	row.Confirmed, row.Want = nil, nil
 	return m.put(checkpointKey(m.p), old, row)
 }
@@ -131,7 +131,7 @@ func (m *machine) confirm(r *metapb.Confirm) error {
 		return nil // not an owner: it counts only for a node that starts from this state
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
-	row.MovedUs = m.head.GetLastAppendUs()
+	row.Moved = m.in.Offset
 	agree := 0
 	for _, o := range row.GetConfirmed() {
 		if bytes.Equal(o.GetSum(), r.GetSum()) {
@@ -155,9 +155,9 @@ func (m *machine) state(piece *metapb.State) error {
 	if !ok {
 		return nil
 	}
-	row.Want, row.MovedUs = rest, m.head.GetLastAppendUs()
+	row.Want, row.Moved = rest, m.in.Offset
 	if len(rest) == 0 {
-		row.Whole, row.WholeUs, row.WholeEnd, row.Due = row.GetMark(), row.GetMarkUs(), m.in.Offset, false
+		row.Whole, row.WholeEnd, row.Due = row.GetMark(), m.in.Offset, false
 	}
 	return m.put(checkpointKey(m.p), old, row)
 }
@@ -169,6 +169,6 @@ func (m *machine) renewCheckpoint() error {
 	if err != nil || old == nil {
 		return err
 	}
-	row.Due, row.Confirmed, row.Want, row.MovedUs = true, nil, nil, 0
+	row.Due, row.Confirmed, row.Want, row.Moved = true, nil, nil, 0
 	return m.put(checkpointKey(m.p), old, row)
 }

@@ -68,9 +68,8 @@ func TestCheckpoint(t *testing.T) {
 	if at().Whole >= 0 {
 		t.Fatal("it is whole without its last piece")
 	}
-	w.pass(7)
 	do(b, "")
-	if row := at(); row.Whole != mark || row.WholeUs != w.now-7 || row.WholeEnd != w.off || len(row.Want) > 0 {
+	if row := at(); row.Whole != mark || row.WholeEnd != w.off || len(row.Want) > 0 {
 		t.Errorf("it is whole: %v", row)
 	}
 	do(confirm("n5", mark, sum), "") // late

@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,7 @@ import (
 // Members keep the log short. One asks for a checkpoint with a MARK. Each confirms the sum of its state at
 // the MARK, and the member that asked writes the pieces into the log (see package meta). Once the
 // checkpoint is older than KeepLog, they delete the records before the MARK and make the next checkpoint.
+// Each goes by its own clock: by a broker's that jumps, records would go at once, or never.
 
 const (
 	// trimEvery is the longest pause between two looks at the partitions.
@@ -47,10 +49,14 @@ func (r *Replica) trimLoop(ctx context.Context) {
 				continue
 			}
 			row, err := r.checkpoint(p.id)
+			old := false
 			if err == nil {
-				err = r.trim(ctx, p, row)
+				old, err = r.old(ctx, p.id, row)
 			}
-			if err == nil && !marked && r.markDue(p, row) {
+			if err == nil {
+				err = r.trim(ctx, p, row, old)
+			}
+			if err == nil && !marked && r.markDue(p, row, old) {
 				marked = true
 				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, lastMark(row), r.member)}}, nil)
 			}
@@ -76,18 +82,38 @@ func lastMark(row *metapb.CheckpointRow) int64 {
 	return row.GetMark()
 }
 
-// old reports whether an append time is at least KeepLog ago.
-func (r *Replica) old(us int64) bool { return time.Since(time.UnixMicro(us)) >= r.cfg.KeepLog }
+// old reports whether this store has known of the newest whole checkpoint for KeepLog, or there is none.
+func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow) (bool, error) {
+	if row.GetWhole() <= 0 {
+		return true, nil
+	}
+	var seen []byte
+	if err := r.View(func(tx store.Txn) (err error) {
+		seen, err = valueOf(tx, seenKey(p))
+		return err
+	}); err != nil {
+		return false, err
+	}
+	place := binary.BigEndian.AppendUint64(nil, uint64(row.GetWhole()))
+	if len(seen) == 16 && bytes.HasPrefix(seen, place) {
+		if age := time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(seen[8:])))); age >= 0 { // else this clock was set back
+			return age >= r.cfg.KeepLog, nil
+		}
+	}
+	return false, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		return tx.Put(seenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
+	})
+}
 
-// trim deletes the records before the newest whole checkpoint once that is old.
-func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow) error {
+// trim deletes the records before the newest whole checkpoint if that is old.
+func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, old bool) error {
 	ctx, cancel := context.WithTimeout(ctx, trimFor)
 	defer cancel()
 	begin, err := r.cfg.Log.Begin(ctx, p.id)
 	if err != nil {
 		return err
 	}
-	if row.GetWhole() <= begin || row.GetDue() || !r.old(row.GetWholeUs()) {
+	if row.GetWhole() <= begin || row.GetDue() || !old {
 		return nil
 	}
 	err = r.cfg.Log.Trim(ctx, p.id, row.GetWhole())
@@ -116,10 +142,13 @@ func (r *Replica) MayNotTrim() string {
 
 // markDue reports whether this node should ask for a checkpoint. It says so one time in three, so
 // that not all nodes ask at once. It ignores the MARKs of earlier logs.
-func (r *Replica) markDue(p *part, row *metapb.CheckpointRow) bool {
+func (r *Replica) markDue(p *part, row *metapb.CheckpointRow, old bool) bool {
+	if p.moved != row.GetMoved() {
+		p.moved, p.movedAt = row.GetMoved(), time.Now()
+	}
 	first := r.cfg.Log.First()
-	making := row.GetMark() > max(row.GetWhole(), first) && time.Since(time.UnixMicro(row.GetMovedUs())) < markAgain
-	due := r.old(row.GetWholeUs()) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
+	making := row.GetMark() > max(row.GetWhole(), first) && p.moved > 0 && time.Since(p.movedAt) < markAgain
+	due := old && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
 	return !making && (due || row.GetDue() || r.cut(p.id, row)) && rand.IntN(3) == 0
 }
 

@@ -32,6 +32,8 @@ type part struct {
 
 	index    *stagedIndex
 	lastTick time.Time              // when settleLoop appended a TICK
+	moved    int64                  // see CheckpointRow
+	movedAt  time.Time              // when trimLoop saw that first
 	epoch    atomic.Pointer[string] // row 'e', once this process has written it
 
 	mu       sync.Mutex

@@ -58,6 +58,11 @@ func walkKey(p dsv.Partition) []byte {
 	return binary.BigEndian.AppendUint16([]byte{'r', 'w'}, uint16(p))
 }
 
+// seenKey has the place of a partition's newest whole checkpoint, and when this store first saw it, in microseconds.
+func seenKey(p dsv.Partition) []byte {
+	return binary.BigEndian.AppendUint16([]byte{'r', 't'}, uint16(p))
+}
+
 // storeSeedKey has the random bytes that the keys of this store are made of, followed by the seeds
 // of earlier stores; empty once another store of this node has taken its place.
 var storeSeedKey = []byte{'r', 'i'}

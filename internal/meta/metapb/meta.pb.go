@@ -1932,12 +1932,10 @@ func (x *StoreEntry) GetMemberSignature() []byte {
 type CheckpointRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Mark          int64                  `protobuf:"varint,1,opt,name=mark,proto3" json:"mark,omitempty"`                         // place of the newest MARK
-	MarkUs        int64                  `protobuf:"varint,2,opt,name=mark_us,json=markUs,proto3" json:"mark_us,omitempty"`       // its append time
-	MovedUs       int64                  `protobuf:"varint,3,opt,name=moved_us,json=movedUs,proto3" json:"moved_us,omitempty"`    // append time of the last record that brought its state further
+	Moved         int64                  `protobuf:"varint,3,opt,name=moved,proto3" json:"moved,omitempty"`                       // place of the last record that brought its state further, 0 if it is given up
 	Confirmed     []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
 	Want          []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
 	Whole         int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
-	WholeUs       int64                  `protobuf:"varint,7,opt,name=whole_us,json=wholeUs,proto3" json:"whole_us,omitempty"`    // append time of that MARK
 	WholeEnd      int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state
 	Due           bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
 	unknownFields protoimpl.UnknownFields
@@ -1981,16 +1979,9 @@ func (x *CheckpointRow) GetMark() int64 {
 	return 0
 }
 
-func (x *CheckpointRow) GetMarkUs() int64 {
+func (x *CheckpointRow) GetMoved() int64 {
 	if x != nil {
-		return x.MarkUs
-	}
-	return 0
-}
-
-func (x *CheckpointRow) GetMovedUs() int64 {
-	if x != nil {
-		return x.MovedUs
+		return x.Moved
 	}
 	return 0
 }
@@ -2012,13 +2003,6 @@ func (x *CheckpointRow) GetWant() []byte {
 func (x *CheckpointRow) GetWhole() int64 {
 	if x != nil {
 		return x.Whole
-	}
-	return 0
-}
-
-func (x *CheckpointRow) GetWholeUs() int64 {
-	if x != nil {
-		return x.WholeUs
 	}
 	return 0
 }
@@ -2782,15 +2766,13 @@ const file_meta_proto_rawDesc = "" +
 	"\bstore_id\x18\x03 \x01(\fR\astoreId\x12\x19\n" +
 	"\bmask_key\x18\x04 \x01(\fR\amaskKey\x12\x14\n" +
 	"\x05since\x18\x05 \x01(\x03R\x05since\x12)\n" +
-	"\x10member_signature\x18\x06 \x01(\fR\x0fmemberSignature\"\x84\x02\n" +
+	"\x10member_signature\x18\x06 \x01(\fR\x0fmemberSignature\"\xcb\x01\n" +
 	"\rCheckpointRow\x12\x12\n" +
-	"\x04mark\x18\x01 \x01(\x03R\x04mark\x12\x17\n" +
-	"\amark_us\x18\x02 \x01(\x03R\x06markUs\x12\x19\n" +
-	"\bmoved_us\x18\x03 \x01(\x03R\amovedUs\x127\n" +
+	"\x04mark\x18\x01 \x01(\x03R\x04mark\x12\x14\n" +
+	"\x05moved\x18\x03 \x01(\x03R\x05moved\x127\n" +
 	"\tconfirmed\x18\x04 \x03(\v2\x19.dsv.meta.v1.ConfirmationR\tconfirmed\x12\x12\n" +
 	"\x04want\x18\x05 \x01(\fR\x04want\x12\x14\n" +
-	"\x05whole\x18\x06 \x01(\x03R\x05whole\x12\x19\n" +
-	"\bwhole_us\x18\a \x01(\x03R\awholeUs\x12\x1b\n" +
+	"\x05whole\x18\x06 \x01(\x03R\x05whole\x12\x1b\n" +
 	"\twhole_end\x18\b \x01(\x03R\bwholeEnd\x12\x10\n" +
 	"\x03due\x18\t \x01(\bR\x03due\"4\n" +
 	"\fConfirmation\x12\x12\n" +
