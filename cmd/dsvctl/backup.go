@@ -60,11 +60,11 @@ func backupCommand(a *app) *cobra.Command {
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
 	c.AddCommand(get, &cobra.Command{
-		Use: "verify BACKUP", Short: "Read all of a backup, also the one that it builds on, and find any damage", Args: args(1, 1),
+		Use: "verify BACKUP", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
 			b, err := backup.Verify(cmd.Context(), list[0])
 			if err == nil {
-				fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it lacked %d shards\n", b.File, b.Node, b.Cluster, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
+				fmt.Fprintf(a.stdout, "%s has no damage: signed by node %s of cluster %s (id %s), as of %s, when it lacked %d shards\n", b.File, b.Node, b.Cluster, b.ClusterID, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
 			}
 			return err
 		},

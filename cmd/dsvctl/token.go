@@ -108,9 +108,9 @@ func (a *app) adminToken() (auth.Token, error) {
 
 // sign signs a setting with the administrator's token, or with a key of the operator: that is for
 // a cluster whose administrators have lost their tokens.
-func (a *app) sign(cluster string, s *auth.Setting) error {
+func (a *app) sign(scope string, s *auth.Setting) error {
 	if key, err := setup.OperatorKey(a.adminPath()); err == nil {
-		auth.SignAs(auth.Operator, key, cluster, s)
+		auth.SignAs(auth.Operator, key, scope, s)
 		clear(key)
 		return nil
 	}
@@ -119,7 +119,7 @@ func (a *app) sign(cluster string, s *auth.Setting) error {
 		return err
 	}
 	defer admin.Secret.Wipe()
-	admin.Sign(cluster, s)
+	admin.Sign(scope, s)
 	return nil
 }
 
@@ -129,7 +129,7 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting)
 	if err != nil {
 		return err
 	}
-	if err := a.sign(st.Cluster, s); err != nil {
+	if err := a.sign(auth.Scope(s, st.Cluster, st.Config), s); err != nil {
 		return err
 	}
 	done, err := c.PutSetting(ctx, auth.ToSend(s))

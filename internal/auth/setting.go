@@ -60,17 +60,27 @@ func Revocation(id string) *metapb.Setting {
 // tokens, and so makes a new administrator where the last token was lost.
 const Operator = "operator"
 
-// Sign signs a setting as its author, who needs the verb admin.
-func (t Token) Sign(cluster string, s *Setting) {
+// Scope returns what a setting is signed for, given the ids of the cluster and of its CONFIG in force.
+// A revocation counts in the cluster for ever. A new token counts only under that CONFIG: a cluster
+// that is restored has forgotten newer tokens, and nobody must bring a revoked one back by its record.
+func Scope(s *Setting, cluster, config string) string {
+	if len(s.GetValue()) == 0 {
+		return cluster
+	}
+	return config
+}
+
+// Sign signs a setting for its Scope as its author, who needs the verb admin.
+func (t Token) Sign(scope string, s *Setting) {
 	key := t.Key()
 	defer clear(key)
-	SignAs(t.ID, key, cluster, s)
+	SignAs(t.ID, key, scope, s)
 }
 
 // SignAs signs a setting with the key of an author.
-func SignAs(author string, key ed25519.PrivateKey, cluster string, s *Setting) {
+func SignAs(author string, key ed25519.PrivateKey, scope string, s *Setting) {
 	s.Author = author
-	s.Signature = proof.Sign(key, proof.Setting, cluster, signed(s)...)
+	s.Signature = proof.Sign(key, proof.Setting, scope, signed(s)...)
 }
 
 // ToSend is a signed setting as the API takes it.
@@ -86,8 +96,8 @@ func (t Token) SignCommand(cluster string, store, connection, command []byte) st
 }
 
 // Signed reports whether the owner of a public key has signed a setting.
-func Signed(key []byte, cluster string, s *metapb.Setting) bool {
-	return proof.Verify(key, s.GetSignature(), proof.Setting, cluster, signed(s)...)
+func Signed(key []byte, scope string, s *metapb.Setting) bool {
+	return proof.Verify(key, s.GetSignature(), proof.Setting, scope, signed(s)...)
 }
 
 func signed(s *metapb.Setting) [][]byte {

@@ -125,7 +125,7 @@ func (o Options) apart(files []string, h rescue.Header) error {
 			nodes[named.FindStringSubmatch(name)[1]] = true
 		}
 	}
-	if k, err := setup.Threshold(h); err != nil || o.Together || len(nodes) < k {
+	if c, err := h.Config(); err != nil || o.Together || len(nodes) < c.Q.K {
 		return err
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("with one more in %s, backups of %s would lie in one directory or bucket: with the keys of the people, that is every secret in one place. Keep them apart, or add --together",

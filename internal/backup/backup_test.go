@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
 )
@@ -29,6 +31,7 @@ type site struct {
 	Options
 	place
 	top    setup.Topology
+	keys   setup.Keys
 	shares []byte
 	remove func(file string) error
 }
@@ -63,7 +66,8 @@ func everywhere(t *testing.T, test func(*site)) {
 			s.top.Nodes, _ = setup.ParseNodes("n1=a,n2=b,n3=c,n4=d,n5=e")
 			s.top.Keepers.Keepers, _ = setup.ParseKeepers("k1=f,k2=g,k3=h")
 			s.must(s.top.Check())
-			s.must(s.top.Found(setup.NewKeys(&s.top)))
+			s.keys = setup.NewKeys(&s.top)
+			s.must(s.top.Found(s.keys))
 			test(s)
 		})
 	}
@@ -74,14 +78,14 @@ func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
 	add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
 	config, err := base64.StdEncoding.DecodeString(s.top.Config)
 	s.must(err)
-	head, err := json.Marshal(rescue.Header{Format: "dsv-backup/2", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
+	head, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
 	s.must(err)
 	add(head)
 	for _, c := range []byte(pieces) {
 		add(bytes.Repeat([]byte{c}, size))
 	}
 	sum := sha256.Sum256(out)
-	add(sum[:])
+	add(append(sum[:], proof.Sign(ed25519.NewKeyFromSeed(s.keys.Members[node].Reveal()), proof.Backup, s.top.Cluster.ID, sum[:])...))
 	return out
 }
 

@@ -3,6 +3,7 @@ package dev
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"slices"
 	"time"
@@ -62,7 +63,7 @@ func (m *memory) initLog(ctx context.Context, o setup.LogOptions) error {
 	if o.Identity, err = m.issue(identity.RoleOperator, "operator"); err != nil {
 		return err
 	}
-	o.Key = m.logKey
+	o.Key, o.Operator = m.logKey, ed25519.NewKeyFromSeed(m.keys.Operators[0].Reveal())
 	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
 	defer cancel()
 	m.token, err = setup.InitLog(ctx, o)

@@ -1,7 +1,10 @@
 package meta
 
 import (
+	"errors"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -49,4 +52,26 @@ func (c *Chain) Now() (Config, []*metapb.Config) {
 	}
 	e := c.ends[len(c.ends)-1]
 	return e.now, e.all
+}
+
+// ReadChain reads all CONFIGs of a cluster, the first one first, and returns the newest as now.
+func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, err error) {
+	for _, b := range all {
+		c := new(metapb.Config)
+		if err := proto.Unmarshal(b, c); err != nil {
+			return nil, now, err
+		}
+		next, void := Accept(now, c)
+		if void == VoidTooOld {
+			return nil, now, next.TooOld()
+		}
+		if void != "" || next.ClusterID != cluster {
+			return nil, now, errors.New("it has a CONFIG that is not of this cluster")
+		}
+		now, out = next, append(out, c)
+	}
+	if len(out) == 0 {
+		return nil, now, errors.New("it has no CONFIG")
+	}
+	return out, now, nil
 }

@@ -99,9 +99,12 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 func (c *Config) identify(doc []byte, before Config) {
 	c.Sum, c.ClusterID = sha256.Sum256(doc), before.ClusterID
 	if before.Epoch == 0 {
-		c.ClusterID = fmt.Sprintf("%x", c.Sum)
+		c.ClusterID = c.ID()
 	}
 }
+
+// ID is Sum in hex. That of the first CONFIG is the cluster's id.
+func (c Config) ID() string { return fmt.Sprintf("%x", c.Sum) }
 
 // sum is what a CONFIG signs of the one before it.
 func (c Config) sum() []byte {

@@ -23,9 +23,10 @@ const (
 	Join    Label = "join"    // the member's key and the new store's: partition (2 bytes), node, number, store id, mask key
 	Mark    Label = "mark"    // the member's key: partition (2 bytes), place of the MARK before
 	Confirm Label = "confirm" // the member's key: partition (2 bytes), place of the MARK, sum of the state there
+	Backup  Label = "backup"  // the member's key: SHA-256 of the backup
 	Hello   Label = "hello"   // the store's key, before its JOIN the member's: 32 bytes of the TLS connection's exporter
 	Stage   Label = "stage"   // the store's key: size and root of the tree of acknowledgements
-	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value
+	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value; see auth.Scope for the cluster id
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
 	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
 )

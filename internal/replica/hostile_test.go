@@ -210,8 +210,20 @@ func (r *reader) founding() *metapb.Record {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	founder.Sign(r.conf.ClusterID, s)
+	auth.SignAs(auth.Operator, r.key, r.conf.ClusterID, s)
 	return &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}
+}
+
+// Nobody makes himself the first administrator, whoever comes first.
+func TestNoTokenSignsItself(t *testing.T) {
+	r := newReader(t)
+	own := r.founding()
+	founder.Sign(r.conf.ClusterID, own.GetSetting())
+	for i, rec := range []*metapb.Record{r.first, own, r.founding()} {
+		if err := r.record(commitlog.Control, rec); err != nil || r.rep.Book().Has(founder.ID) != (i == 2) {
+			t.Errorf("record %d: %v, the token counts: %v", i, err, r.rep.Book().Has(founder.ID))
+		}
+	}
 }
 
 // Whatever a record says, it is applied: an error would stop every node at it, and
@@ -227,6 +239,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 	setting := func(s *metapb.Setting) *metapb.Record {
 		return &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}
 	}
+	must("CONFIG", r.record(commitlog.Control, r.first))
 	must("the first token", r.record(commitlog.Control, r.founding()))
 	for _, m := range mutations(r.tokenSetting().ProtoReflect()) {
 		made := r.tokenSetting()
@@ -320,9 +333,12 @@ func FuzzApply(f *testing.F) {
 func TestSettingOfAHigherLevel(t *testing.T) {
 	for version, want := range map[uint32]int{1: 1, meta.Level + 1: 0} {
 		r := newReader(t)
+		if err := r.record(commitlog.Control, r.first); err != nil {
+			t.Fatal(err)
+		}
 		rec := r.founding()
 		rec.Version = version
-		e := entry{Record: commitlog.Record{Partition: commitlog.Control, AppendTime: 1_700_000_000_000_000}, m: rec}
+		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
 		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || r.rep.Book().Len() != want {
 			t.Errorf("version %d: %d tokens, %v", version, r.rep.Book().Len(), err)
 		}

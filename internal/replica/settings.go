@@ -68,10 +68,11 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	if err != nil {
 		return err
 	}
-	// Before the CONFIG that makes a new log, the operator revokes the tokens of a backup. They must not act first.
-	early := rec.Offset/dsv.LogPlaces > int64(conf.Generation) && m.GetSetting().GetAuthor() != auth.Operator
-	if s := m.GetSetting(); s != nil && !early && m.GetVersion() <= max(conf.Level, 1) {
-		changed, err := r.putSetting(tx, s, meta.AppendTime(rec.AppendTime), &sum, out)
+	// Before the CONFIG that makes a new log, the operator revokes the tokens of a backup. Nothing else counts there.
+	s := m.GetSetting()
+	early := rec.Offset/dsv.LogPlaces > int64(conf.Generation) && (s.GetAuthor() != auth.Operator || len(s.GetValue()) > 0)
+	if s != nil && !early && m.GetVersion() <= max(conf.Level, 1) {
+		changed, err := putSetting(tx, s, meta.AppendTime(rec.AppendTime), &sum, out)
 		if err != nil {
 			return err
 		}
@@ -126,8 +127,8 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 }
 
 // putSetting makes or removes a token, and returns false if the setting has no effect.
-func (r *Replica) putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out *applied) (bool, error) {
-	t, err := r.judgeSetting(tx, s, at)
+func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out *applied) (bool, error) {
+	t, err := judgeSetting(tx, s, at)
 	if _, void := errors.AsType[*dsv.Error](err); void {
 		return false, nil
 	}
@@ -152,10 +153,10 @@ func (r *Replica) putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *set
 // one. A setting that has no effect is a *dsv.Error. All nodes judge alike, by what stands before
 // the setting in the log: it counts if the operator or an administrator signed it with a key in
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
-func (r *Replica) judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
+func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
 	made, err := readSetting(s, at)
 	if err == nil {
-		err = r.judgeSigner(tx, s, made, at) // first, because later errors reveal which tokens exist
+		err = judgeSigner(tx, s, at) // first, because later errors reveal which tokens exist
 	}
 	if err != nil {
 		return nil, err
@@ -204,51 +205,42 @@ func readSetting(s *metapb.Setting, at int64) (*metapb.Token, error) {
 	return made, nil
 }
 
-// judgeSigner returns nil if the author of a setting may sign it. The first setting of a cluster has
-// nobody before it: it makes the administrator who signed it.
-func (r *Replica) judgeSigner(tx store.Txn, s *metapb.Setting, made *metapb.Token, at int64) error {
+// maxLife is the longest life of a token that ends, in microseconds: 10,000 years.
+const maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
+
+// judgeSigner returns nil if the author of a setting has signed it, and may do so.
+func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err != nil {
+		return err
+	}
+	signed := func(key []byte) bool { return auth.Signed(key, auth.Scope(s, conf.ClusterID, conf.ID()), s) }
 	if s.GetAuthor() == auth.Operator {
-		return r.judgeOperator(tx, s)
+		if !slices.ContainsFunc(conf.Operators, signed) {
+			return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
+		}
+		return nil
 	}
 	if _, err := auth.ParseID(s.GetAuthor()); err != nil {
 		return dsv.Invalid("author", "is not a token id")
 	}
 	author, err := find(tokens, tx, s.GetAuthor())
-	if err == nil && author == nil && s.GetAuthor() == made.GetId() {
-		author, err = r.founder(tx, made)
-	}
 	if err != nil {
 		return err
 	}
-	return r.judgeAuthor(author, s, at)
-}
-
-func (r *Replica) judgeOperator(tx store.Txn, s *metapb.Setting) error {
-	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	if err == nil && !slices.ContainsFunc(conf.Operators, func(key []byte) bool { return auth.Signed(key, r.cfg.ClusterID, s) }) {
-		err = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
-	}
-	return err
-}
-
-// maxLife is the longest life of a token that ends, in microseconds: 10,000 years.
-const maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
-
-// founder returns t if there has never been a token.
-func (r *Replica) founder(tx store.Txn, t *metapb.Token) (*metapb.Token, error) {
-	_, revision, err := readSettings(tx)
-	if err != nil || revision > 0 {
-		return nil, err
-	}
-	return t, nil
-}
-
-func (r *Replica) judgeAuthor(author *metapb.Token, s *metapb.Setting, at int64) error {
 	var grants []auth.Grant
 	if g, err := auth.FromProto(author); err == nil { // else it is revoked, or never was
 		grants = append(grants, g)
 	}
-	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, func(key []byte) bool { return auth.Signed(key, r.cfg.ClusterID, s) })
+	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, signed)
+}
+
+// SettingsConfig returns the id of the CONFIG that a new token has to be signed for, "" before there is one.
+func (r *Replica) SettingsConfig() string {
+	if conf := r.control.conf.Load(); conf != nil {
+		return conf.ID()
+	}
+	return ""
 }
 
 // JudgeAdmin returns nil if this node may check tokens, the administrator's token is in force, and
@@ -301,7 +293,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return 0, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, "the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
 	err := r.View(func(tx store.Txn) error {
-		_, err := r.judgeSetting(tx, s, time.Now().UnixMicro())
+		_, err := judgeSetting(tx, s, time.Now().UnixMicro())
 		return err
 	})
 	if err != nil {
@@ -331,7 +323,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 			Detail: "the change is in the log, but this node has not applied it yet; list the tokens to see it"}
 	}
 	if r.Book().Has(s.GetId()) != (len(s.GetValue()) > 0) { // its author was revoked, or its token is already
-		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens came first; nothing took effect")
+		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
 	}
 	return uint64(offset) + 1, nil
 }

@@ -153,7 +153,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 			tok := auth.NewToken()
 			s, err := auth.Issue(tok, auth.Request{Name: "new", Verbs: auth.Admin.Names(), Prefixes: []string{""}})
 			c.Must(err)
-			auth.SignAs(auth.Operator, key, c.Config().ClusterID, s)
+			auth.SignAs(auth.Operator, key, n.Rep.SettingsConfig(), s)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
 			return n.Rep.Book().Has(tok.ID)
 		}
@@ -168,7 +168,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 		next.Operators = [][]byte{public}
 		config, err := next.Sign(c.Operator, c.Config())
 		c.Must(err)
-		c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Config{Config: config}})
+		n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Config{Config: config}}))
 		for _, restart := range []func(){func() {}, func() { n.Crash(); n.Start(); n.Ready() }} {
 			restart()
 			if put(c.Operator) || !put(fresh) {
@@ -213,6 +213,28 @@ func TestSettingsReadFewRows(t *testing.T) {
 		until(false)
 		if rows := s.scanned.Load() - before; rows > 0 || n.Rep.Book().Len() != 51 {
 			t.Errorf("%d rows scanned; %d tokens are left", rows, n.Rep.Book().Len())
+		}
+	})
+}
+
+// A cluster that was restored, or whose log was made anew, has another CONFIG, and may have forgotten a token and
+// its revocation. The old record of that token does not count there. A revocation counts under any CONFIG.
+func TestATokenIsSignedForOneConfig(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, tok := c.Nodes[0], auth.NewToken()
+		_, there := c.Grant("there", auth.Read, "app")
+		s, err := auth.Issue(tok, auth.Request{Name: "old", Verbs: []string{"read"}, Prefixes: []string{"app"}})
+		c.Must(err)
+		kept, revocation := c.Signed(s), c.Signed(auth.Revocation(there))
+		c.Enforce(c.Config(), commitlog.Control, 0)
+		c.Append(commitlog.Control, kept)
+		n.Applied(commitlog.Control, c.Append(commitlog.Control, revocation))
+		if book := n.Rep.Book(); book.Has(tok.ID) || book.Has(there) {
+			t.Errorf("the old token counts: %v; the revoked one: %v", book.Has(tok.ID), book.Has(there))
+		}
+		n.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
+		if !n.Rep.Book().Has(tok.ID) || n.Rep.SettingsConfig() != c.Config().ID() {
+			t.Error("a token that is signed for the CONFIG in force does not count")
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
+	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/json"
@@ -20,21 +21,23 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A backup is a header, pieces of the store, a seal and a sum. Every part stands behind its length in
+// A backup is a header, pieces of the store, a seal and an end. Every part stands behind its length in
 // 4 bytes. A piece is a nonce and rows under AES-256-GCM. The nonce is an HMAC of the rows, so rows that
 // have not changed give the same bytes in the next backup. The seal is an HMAC of the SHA-256 of everything
-// before it: nobody without the key can drop pieces, or mix those of two backups. The sum is the SHA-256 of
-// everything before it, for who has no key.
+// before it: nobody without the key can drop pieces, or mix those of two backups. The end is the SHA-256 of
+// everything before it, and the member's signature of that: whoever may write where backups lie could
+// otherwise put one there that he has made under a root key of his own.
 
 // RestoreFile is the name of a backup that a node begins with, in its data directory.
 const RestoreFile = "restore.dsvbackup"
 
 const (
-	backupFormat = "dsv-backup/2"
+	backupFormat = "dsv-backup/3"
 	maxHeader    = 16 << 20
 	nonceSize    = 12
 	batchBytes   = 64 << 10 // are read or written at once; only a piece of one row has more
@@ -58,12 +61,19 @@ type Header struct {
 	Shares     []byte     `json:"shares"`     // of the node's root key, sealed to the people who can open it
 }
 
+// Config returns the newest CONFIG of a backup, or an error if its CONFIGs are not those of its cluster.
+func (h Header) Config() (meta.Config, error) {
+	_, now, err := meta.ReadChain(h.Configs, h.ClusterID)
+	return now, err
+}
+
 // Backup is what a node puts into its backups.
 type Backup struct {
 	Cluster string // name
 	Node    dsv.NodeID
 	Shares  func() ([]byte, error)
 	Key     dsv.Secret // 32 bytes, derived from the node's root key
+	Member  dsv.Secret // seed of the node's key in CONFIG
 }
 
 // holesFor is how long a backup waits for a moment in which the node lacks no shard: what was just
@@ -123,7 +133,10 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int) error {
 		return err
 	}
 	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
-	_ = writeFrame(out, digest.Sum(nil))
+	member := ed25519.NewKeyFromSeed(s.Backup.Member.Reveal())
+	defer clear(member)
+	sum := digest.Sum(nil)
+	_ = writeFrame(out, append(sum, proof.Sign(member, proof.Backup, s.ClusterID, sum)...))
 	return buffer.Flush()
 }
 
@@ -213,6 +226,9 @@ func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header
 			return r.Header, errors.New("a piece is too short")
 		}
 		rows, err = aead.Open(rows, b[:nonceSize], b[nonceSize:], nil)
+	}
+	if err == nil {
+		err = r.Copy(io.Discard, nil) // the signature
 	}
 	return r.Header, err
 }

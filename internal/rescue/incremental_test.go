@@ -2,6 +2,7 @@ package rescue_test
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -12,7 +13,11 @@ import (
 	"slices"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -34,11 +39,25 @@ func must(t *testing.T, err error) {
 
 var backupKey = dsv.SecretOf(bytes.Repeat([]byte{7}, 32))
 
+// alone is the CONFIG of these backups. backupKey is the seed of all its keys.
+func alone(t *testing.T) (c meta.Config, signed []byte) {
+	key := ed25519.NewKeyFromSeed(backupKey.Reveal())
+	public := []byte(key.Public().(ed25519.PublicKey))
+	c = meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
+		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
+	pb, err := c.Sign(key, meta.Config{})
+	must(t, err)
+	signed, err = proto.Marshal(pb)
+	must(t, err)
+	return c, signed
+}
+
 // twoBackups returns a store and two backups of it. Between them rows came, changed and went.
 func twoBackups(t *testing.T) (st store.Store, older, newer []byte) {
 	st = store.OpenMemory()
 	t.Cleanup(func() { st.Close() })
-	s := rescue.Source{Follows: func() bool { return true }, Store: st, Backup: rescue.Backup{Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+	conf, signed := alone(t)
+	s := rescue.Source{Follows: func() bool { return true }, Store: st, ClusterID: conf.ClusterID, Backup: rescue.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 	after := func(change func(store.Txn)) []byte {
 		tx, err := st.Begin(ctx, store.ReadWrite)
 		must(t, err)
@@ -49,6 +68,7 @@ func twoBackups(t *testing.T) (st store.Store, older, newer []byte) {
 		return b.Bytes()
 	}
 	return st, after(func(tx store.Txn) {
+			must(t, tx.Put([]byte("rc1"), signed))
 			for i := range 3000 {
 				must(t, tx.Put(fmt.Appendf(nil, "rs%04d", i), bytes.Repeat([]byte("in the clear"), 10)))
 			}
@@ -107,16 +127,18 @@ func TestIncrementalBackup(t *testing.T) {
 	}
 }
 
-// Who can write to backups can make a right sum. A node takes no row of what he has put together.
+// Who can write to backups can make a right sum, but no signature. Even if he has the member's key, a node takes no
+// row of what he has put together.
 func TestForgedBackup(t *testing.T) {
 	_, older, newer := twoBackups(t)
 	parts := func(b []byte) (out [][]byte) {
-		for len(b) > 4+sha256.Size {
+		for len(b) > 4+sha256.Size+ed25519.SignatureSize {
 			n := 4 + binary.BigEndian.Uint32(b)
 			out, b = append(out, b[:n]), b[n:]
 		}
 		return out
 	}
+	conf, _ := alone(t)
 	was, is := parts(older), parts(newer)
 	for name, forged := range map[string][][]byte{
 		"a piece is dropped": slices.Concat(is[:100], is[101:]),
@@ -124,12 +146,24 @@ func TestForgedBackup(t *testing.T) {
 		"a newer header":     slices.Concat(is[:1], was[1:]),
 		"no seal":            is[:len(is)-1],
 	} {
-		b := bytes.NewBuffer(slices.Concat(forged...))
-		sum := sha256.Sum256(b.Bytes())
-		must(t, rescue.WriteFrame(b, sum[:]))
-		must(t, check(bytes.NewReader(b.Bytes())))
-		if rows, err := restored(t, b.Bytes()); err == nil || len(rows) > 0 {
-			t.Errorf("%s: %d rows, %v", name, len(rows), err)
+		for _, seed := range [][]byte{make([]byte, 32), backupKey.Reveal()} {
+			b := bytes.NewBuffer(slices.Concat(forged...))
+			sum := sha256.Sum256(b.Bytes())
+			must(t, rescue.WriteFrame(b, append(sum[:], proof.Sign(ed25519.NewKeyFromSeed(seed), proof.Backup, conf.ClusterID, sum[:])...)))
+			if err := check(bytes.NewReader(b.Bytes())); (err == nil) != bytes.Equal(seed, backupKey.Reveal()) {
+				t.Errorf("%s, signed by %x: %v", name, seed[0], err)
+			}
+			if rows, err := restored(t, b.Bytes()); err == nil || len(rows) > 0 {
+				t.Errorf("%s: %d rows, %v", name, len(rows), err)
+			}
 		}
+	}
+	// He has made all of it under a root key of his own.
+	own := slices.Concat(is...)
+	sum := sha256.Sum256(own)
+	b := bytes.NewBuffer(own)
+	must(t, rescue.WriteFrame(b, append(sum[:], proof.Sign(ed25519.NewKeyFromSeed(make([]byte, 32)), proof.Backup, conf.ClusterID, sum[:])...)))
+	if rows, err := restored(t, b.Bytes()); err == nil || len(rows) > 0 {
+		t.Errorf("without the member's signature: %d rows, %v", len(rows), err)
 	}
 }

@@ -35,7 +35,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 2)
 		c.Hear(60)
 		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
-			Backup: rescue.Backup{Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+			ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))
 		if r, err := rescue.NewReader(&b); err == nil {

@@ -3,6 +3,7 @@ package rescue
 import (
 	"bufio"
 	"bytes"
+	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/json"
@@ -10,18 +11,22 @@ import (
 	"fmt"
 	"hash"
 	"io"
+
+	"github.com/dsvault/dsv/internal/proof"
 )
 
 // In an incremental backup, a part that a whole one has too is replaced by its number there. That
 // whole one is its base. No other part is as short as such a number.
 const numberSize = 4
 
-// Reader reads a backup once, and finds any damage. It needs no key.
+// Reader reads a backup once, and finds any damage or forgery. It needs no key.
 type Reader struct {
 	Header
 	Base *Reader // of an incremental backup
 
 	head   []byte
+	end    []byte // once it is read
+	member []byte // the public key of its node
 	from   *bufio.Reader
 	digest hash.Hash // of all that was read, as the node has sent it
 	parts  uint32    // how many were read behind the header
@@ -40,6 +45,11 @@ func NewReader(from io.Reader) (r *Reader, err error) {
 	if json.Unmarshal(r.head, &r.Header) != nil || r.Format != backupFormat {
 		return nil, errors.New("this is not a backup of a node in the format " + backupFormat)
 	}
+	conf, err := r.Config()
+	if err != nil {
+		return nil, fmt.Errorf("the backup is damaged or false: %w", err)
+	}
+	r.member = conf.KeyOf(r.Node)
 	return r, writeFrame(r.digest, r.head)
 }
 
@@ -49,7 +59,10 @@ func (r *Reader) next() ([]byte, error) {
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("the backup ends early, or is damaged: %w", err)
-	case len(b) == sha256.Size && bytes.Equal(b, r.digest.Sum(nil)):
+	case len(b) == sha256.Size+ed25519.SignatureSize && bytes.HasPrefix(b, r.digest.Sum(nil)):
+		if r.end = b; !proof.Verify(r.member, b[sha256.Size:], proof.Backup, r.ClusterID, b[:sha256.Size]) {
+			return nil, fmt.Errorf("the backup is not signed by %q, so somebody else has made it", r.Node)
+		}
 		return nil, io.EOF
 	case len(b) == numberSize && r.Base == nil:
 		return nil, errors.New("the backup is incremental: give it its name back, lay it beside its whole one, and use dsvctl backup get")
@@ -64,7 +77,7 @@ func (r *Reader) next() ([]byte, error) {
 	return b, writeFrame(r.digest, b)
 }
 
-// each calls f with every part between the header and the sum.
+// each calls f with every part between the header and the end.
 func (r *Reader) each(f func([]byte) error) error {
 	for {
 		b, err := r.next()
@@ -113,6 +126,6 @@ func (r *Reader) Copy(w io.Writer, base Index) error {
 			return fmt.Errorf("its whole one: %w", err)
 		}
 	}
-	_ = writeFrame(out, r.digest.Sum(nil))
+	_ = writeFrame(out, r.end)
 	return out.Flush()
 }

@@ -335,7 +335,7 @@ func TestBackup(t *testing.T) {
 		n := c.Nodes[0]
 		key := dsv.SecretOf(bytes.Repeat([]byte{7}, 32))
 		s := rescue.Source{Follows: func() bool { return false }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1,
-			Backup: rescue.Backup{Cluster: "test", Node: n.ID, Key: key, Shares: func() ([]byte, error) { return []byte("shares"), nil }}}
+			Backup: rescue.Backup{Cluster: "test", Node: n.ID, Key: key, Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return []byte("shares"), nil }}}
 		backup := func(key, value string) (string, meta.Place) {
 			write(c, key, value, n)
 			var b bytes.Buffer

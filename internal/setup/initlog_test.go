@@ -44,7 +44,9 @@ func TestInitLogWithoutFiles(t *testing.T) {
 	if err := o.Topology.Check(); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.Topology.Found(NewKeys(&o.Topology)); err != nil {
+	keys := NewKeys(&o.Topology)
+	o.Operator = signer(keys.Operators[1])
+	if err := o.Topology.Found(keys); err != nil {
 		t.Fatal(err)
 	}
 	text, err := InitLog(t.Context(), o)

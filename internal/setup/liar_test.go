@@ -97,7 +97,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			}
 			if p == commitlog.Control {
 				s := issue(c.Admin, auth.Admin)
-				auth.SignAs(auth.Operator, c.Operator, id, s)
+				auth.SignAs(auth.Operator, c.Operator, next.ID(), s)
 				c.Must(appendSetting(ctx, l.Log, s))
 			}
 			tx, err := c.Nodes[from[i][0].ID[1]-'1'].Store.Begin(ctx, store.ReadOnly)

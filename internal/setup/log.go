@@ -2,6 +2,7 @@ package setup
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,6 +28,7 @@ type LogOptions struct {
 	Topology Topology           // with its cluster id
 	Identity *identity.Identity // the operator's, for TLS to the brokers; nil: plain TCP
 	Key      dsv.Secret         // the log key
+	Operator ed25519.PrivateKey // signs the first tokens
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger   *slog.Logger
 }
@@ -62,6 +64,10 @@ func (r *run) log(ctx context.Context) error {
 		return err
 	}
 	defer o.Key.Wipe()
+	for i := 1; i <= len(Keys{}.Operators) && o.Operator == nil; i++ {
+		o.Operator, _ = OperatorKey(r.lay.OperatorKey(i)) // once the log has its tokens, they belong into safes
+	}
+	defer clear(o.Operator)
 	w := logWork{LogOptions: o, say: r.say, first: r.firstTokens, progressAt: r.lay.progress()}
 	if w.before, err = r.progress(); err != nil {
 		return err
@@ -129,7 +135,7 @@ func (w *logWork) do(ctx context.Context) error {
 	if err := w.reached(configured); err != nil {
 		return err
 	}
-	if err := w.tokens(ctx, l, found, nil); err != nil {
+	if err := w.tokens(ctx, l, found, t.Cluster.ID); err != nil {
 		return err
 	}
 	return w.reached(complete)
@@ -246,6 +252,7 @@ type surveyed struct {
 	config     meta.Config      // in force in the control partition
 	configs    []*metapb.Config // all that have counted there, the first one first
 	chain      meta.Chain
+	claim      []byte // SHA-256 of the CONFIG that may follow config, nil if any may: see enforce
 }
 
 // survey reads each partition up to its CONFIG, and the control partition to its end. It
@@ -334,7 +341,10 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 	if rec.Partition != commitlog.Control {
 		return nil
 	}
-	_, err = s.chain.Add(c)
+	counts, err := s.chain.Add(c)
+	if counts {
+		s.claim = nil
+	}
 	s.config, s.configs = s.chain.Now()
 	return err
 }

@@ -141,7 +141,7 @@ func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
 // A second successor is refused while the first one is appointed: it would get nothing.
 func TestSecondHeir(t *testing.T) {
 	top, first, _ := signedConfigs(t)
-	_, now, _ := chain([][]byte{first}, top.Cluster.ID)
+	_, now, _ := meta.ReadChain([][]byte{first}, top.Cluster.ID)
 	now, _, _ = plan(now, MemberChange{Old: "n2", New: Node{ID: "n6"}})
 	for _, ch := range []MemberChange{{Old: "n2", New: Node{ID: "n7"}}, {Old: "n6", New: Node{ID: "n7"}}} {
 		if _, heirs, err := plan(now, ch); err == nil {

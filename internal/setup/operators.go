@@ -14,7 +14,6 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -130,7 +129,7 @@ func (r *run) tellOperators() {
 	}
 	if len(here) > 0 {
 		r.say("\nThe operator's keys sign which keys count in this cluster. If one is lost or stolen, the other replaces it (dsvctl operator replace); without both,\n"+
-			"nobody can change them any more. Put each into a safe of its own, away from the cluster, and delete it here:\n  %s", strings.Join(here, "\n  "))
+			"nobody can change them any more. Once the first tokens are there, put each into a safe of its own, away from the cluster, and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}
 }
 
@@ -236,109 +235,4 @@ func replaceKey(ctx context.Context, dir, with string, out io.Writer, pick func(
 		return r, "", local(path, err)
 	}
 	return r, path, nil
-}
-
-// configLog is the log of a cluster, for changes of CONFIG.
-type configLog struct {
-	*commitlog.Log
-	w     logWork
-	found *surveyed
-}
-
-// openLog opens the log and looks what it has. The caller closes it.
-func (r *run) openLog(ctx context.Context) (*configLog, error) {
-	o, err := r.logOptions()
-	if err != nil {
-		return nil, err
-	}
-	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
-	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
-	if l.Log, l.found, err = l.w.open(ctx, commitlog.Control); err != nil {
-		o.Key.Wipe()
-		return nil, err
-	}
-	return l, nil
-}
-
-func (l *configLog) close() {
-	_ = l.Close()
-	l.w.Key.Wipe()
-}
-
-// enforce puts next in force after the newest CONFIG. It writes to the control topic first. If two
-// operators act at once, that topic decides who wins, and the nodes complete the change.
-func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
-	pb, err := next.Sign(key, l.found.config)
-	if err != nil {
-		return err
-	}
-	if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
-		return err
-	}
-	again, after, err := l.w.open(ctx, commitlog.Control) // only this topic, to be quick: the old keys count in the others until spread
-	if err != nil {
-		return err
-	}
-	_ = again.Close()
-	if l.found = after; l.found.config.Sum != next.Sum {
-		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again. Use one copy of the directory only: see docs/THREATS.md")
-	}
-	return l.spread(ctx)
-}
-
-// spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that
-// it has already.
-func (l *configLog) spread(ctx context.Context) error {
-	for _, pb := range l.found.configs[1:] {
-		if err := appendConfig(ctx, l.Log, pb, dataPartitions(l.Log)...); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// agree returns an error if a partition has another CONFIG than the control topic: whoever has a key that is
-// replaced can have signed one, and have been first there.
-func (l *configLog) agree(ctx context.Context) error {
-	cfg, err := l.w.logConfig(ctx)
-	if err != nil {
-		return err
-	}
-	again, err := commitlog.Open(ctx, cfg)
-	if err != nil {
-		return logError("topics", err)
-	}
-	defer func() { _ = again.Close() }()
-	var before meta.Config // only the newest change is judged: the records of earlier ones may be trimmed
-	for _, pb := range l.found.configs[:len(l.found.configs)-1] {
-		before, _ = meta.Accept(before, pb)
-	}
-	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record) (bool, error) {
-		m, err := meta.Decode(rec.Body)
-		if err != nil || m.GetConfig() == nil {
-			return false, nil // void
-		}
-		next, void := meta.Accept(before, m.GetConfig())
-		counts := void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
-		if counts && next.Sum != l.found.config.Sum {
-			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
-				"Cut that person off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
-		}
-		return counts, nil
-	})
-}
-
-func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Config{Config: pb}})
-	if err == nil {
-		err = appendAll(ctx, l, body, to...)
-	}
-	if err != nil {
-		return logError("CONFIG", err)
-	}
-	return nil
-}
-
-func dataPartitions(l *commitlog.Log) []dsv.Partition {
-	return slices.DeleteFunc(slices.Clone(l.Partitions()), func(p dsv.Partition) bool { return p == commitlog.Control })
 }

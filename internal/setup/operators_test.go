@@ -2,16 +2,21 @@ package setup
 
 import (
 	"bytes"
+	"crypto/ed25519"
 	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // One key of the operator is lost: the other one replaces it, and can be replaced by the new
@@ -137,4 +142,77 @@ func TestJunkStopsNoCommand(t *testing.T) {
 	defer stranger.Close()
 	must(appendOne(ctx, stranger, []byte("junk"), commitlog.Control))
 	must(ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
+}
+
+// Two copies of the directory are used at once. The CONFIG that loses is never seen, so nobody can bring it into
+// a partition. A command that was interrupted behind its claim goes on, and no other does.
+func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	key, err := OperatorKey(l.OperatorKey(1))
+	must(err)
+	open := func() *configLog {
+		log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx)
+		must(err)
+		t.Cleanup(log.close)
+		return log
+	}
+	change := func(log *configLog, software string) meta.Config {
+		next := log.found.config
+		next.Software = software
+		return next
+	}
+	a, b := open(), open()
+	must(a.enforce(ctx, change(a, "a"), key))
+	if err := b.enforce(ctx, change(b, "b"), key); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("the second of two: %v", err)
+	}
+
+	next := change(a, "interrupted")
+	_, err = next.Sign(key, a.found.config)
+	must(err)
+	for _, c := range []struct { // a stranger's claim is none
+		key ed25519.PrivateKey
+		sum []byte
+	}{{signer(identity.NewKey()), []byte("other")}, {key, next.Sum[:]}} {
+		claim := &auth.Setting{Type: claimType, Value: c.sum}
+		auth.SignAs(auth.Operator, c.key, a.found.config.ID(), claim)
+		must(appendSetting(ctx, a.Log, claim))
+	}
+	if b = open(); dsv.KindOf(b.enforce(ctx, change(b, "b"), key)) != dsv.KindConflict {
+		t.Error("another change passes one that has begun")
+	}
+	must(b.enforce(ctx, change(b, "interrupted"), key))
+
+	for at, rec := range readLog(t, l) {
+		doc := new(metapb.ConfigDocument)
+		if must(proto.Unmarshal(rec.GetConfig().GetDocument(), doc)); doc.GetSoftware() == "b" {
+			t.Errorf("the CONFIG that lost stands at %s", at)
+		}
+	}
+}
+
+// The first tokens are the operator's. Without a key of the operator init makes none, and says so.
+func TestFirstTokensNeedTheOperator(t *testing.T) {
+	l, safe := begin(t), Layout{t.TempDir()}
+	carry := func(key int, from, to Layout) {
+		if err := os.Rename(from.OperatorKey(key), to.OperatorKey(key)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	carry(1, l, safe)
+	carry(2, l, safe)
+	if err := Run(t.Context(), Options{Dir: l.Dir}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "operator-1.key") {
+		t.Errorf("got %v", err)
+	}
+	carry(2, safe, l)
+	do(t, Options{Dir: l.Dir})
+	carry(2, l, safe)
+	do(t, Options{Dir: l.Dir})
 }

@@ -13,10 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -137,15 +136,17 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 			return err
 		}
 		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
-		w.first = r.firstTokens
 		if err := l.revokeOld(ctx, from[len(from)-1][0], keep, key); err != nil {
-			return err
-		}
-		if err := w.tokens(ctx, l.Log, &surveyed{}, key); err != nil {
 			return err
 		}
 	}
 	pb, err := next.Sign(key, l.now)
+	if err == nil && restored {
+		if err = appendConfig(ctx, l.Log, pb, commitlog.Control); err == nil {
+			w.first, w.Operator = r.firstTokens, key
+			err = w.tokens(ctx, l.Log, &surveyed{}, next.ID())
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -162,10 +163,17 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 // newestLog returns the newest log that nodes follow.
 func (r *run) newestLog(nodes []*reported) (newest int, err error) {
 	_, signed, err := newestChain(r.answered(nodes), r.t.Cluster.ID)
+	var tell []*reported
 	for _, n := range r.answered(nodes) {
 		if n.Generation <= signed.Generation+rescue.Ahead {
 			newest = max(newest, n.Generation)
 		}
+		if _, own, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID); own.Generation == signed.Generation {
+			tell = append(tell, n)
+		}
+	}
+	if len(tell) > 0 && len(tell) < len(r.answered(nodes)) {
+		r.say("only %s tells of log %d", ids(tell), signed.Generation)
 	}
 	return newest, err
 }
@@ -283,7 +291,7 @@ func closedChain(nodes []*reported, cluster string, key ed25519.PrivateKey) (con
 func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now meta.Config, err error) {
 	most := 0
 	for _, n := range nodes {
-		list, last, e := chain(n.Configs, cluster)
+		list, last, e := meta.ReadChain(n.Configs, cluster)
 		if e != nil {
 			err = fmt.Errorf("%s: %w", n.ID, e)
 			continue
@@ -302,28 +310,6 @@ func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now m
 		err = nil
 	}
 	return out, now, err
-}
-
-// chain reads the CONFIGs that a node has, and returns the one in force.
-func chain(all [][]byte, cluster string) (out []*metapb.Config, now meta.Config, err error) {
-	for _, b := range all {
-		c := new(metapb.Config)
-		if err := proto.Unmarshal(b, c); err != nil {
-			return nil, now, err
-		}
-		next, void := meta.Accept(now, c)
-		if void == meta.VoidTooOld {
-			return nil, now, next.TooOld()
-		}
-		if void != "" || next.ClusterID != cluster {
-			return nil, now, errors.New("a node has a CONFIG that is not of this cluster")
-		}
-		now, out = next, append(out, c)
-	}
-	if len(out) == 0 {
-		return nil, now, errors.New("a node has no CONFIG")
-	}
-	return out, now, nil
 }
 
 // awaitNodes returns when all nodes that have answered follow the new log.

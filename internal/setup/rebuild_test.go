@@ -80,7 +80,7 @@ func signedConfigs(t *testing.T) (top Topology, first []byte, sign func(change f
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, now, err := chain([][]byte{first}, top.Cluster.ID)
+	_, now, err := meta.ReadChain([][]byte{first}, top.Cluster.ID)
 	if err != nil {
 		t.Fatal(err)
 	}

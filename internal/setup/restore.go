@@ -25,12 +25,6 @@ type Backup struct {
 	rescue.Header
 }
 
-// Threshold returns k of the cluster that a backup is of.
-func Threshold(h rescue.Header) (int, error) {
-	_, now, err := chain(h.Configs, h.ClusterID)
-	return now.Q.K, err
-}
-
 // copies reads whose the backups are, and takes the cluster's id from them.
 func (r *run) copies() error {
 	r.backups = map[dsv.NodeID]string{}
@@ -71,7 +65,7 @@ func enough(t *Topology) int { return len(t.Nodes) - t.Quorum.N + t.Quorum.K }
 // sameShape refuses a topology under which the nodes would refuse each other, or look for shards in
 // other places.
 func (r *run) sameShape(path string, h rescue.Header) error {
-	_, was, err := chain(h.Configs, h.ClusterID)
+	was, err := h.Config()
 	if err != nil {
 		return dsv.Invalid("BACKUP", path+": "+err.Error())
 	}

@@ -3,8 +3,9 @@ package setup
 import (
 	"bytes"
 	"context"
-	"crypto/ed25519"
 	"os"
+	"path/filepath"
+	"slices"
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -23,20 +24,27 @@ func (f firstTokens) wipe() {
 	f.everyday.Secret.Wipe()
 }
 
-// takeSetting notes a token that was made.
+// takeSetting notes a token that was made, or the first claim of the next CONFIG.
 func (s *surveyed) takeSetting(m *metapb.Setting) {
+	if m.GetType() == claimType && s.claim == nil && s.byOperator(m, s.config.ID()) {
+		s.claim = m.GetValue()
+	}
 	if m.GetType() != auth.TokenType || len(m.GetValue()) == 0 {
 		return
 	}
-	if m.GetAuthor() == m.GetId() && s.founder == "" {
+	if s.founder == "" && s.byOperator(m, s.config.ID()) {
 		s.founder = m.GetId()
 	}
 	s.made[m.GetId()] = true
 }
 
-// tokens appends the first tokens that the log has not had yet. If the cluster had tokens before,
-// operator signs them. If operator is nil, the administrator's first token signs.
-func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, operator ed25519.PrivateKey) error {
+// byOperator reports whether a key of the operator that is in force has signed a setting.
+func (s *surveyed) byOperator(m *metapb.Setting, scope string) bool {
+	return slices.ContainsFunc(s.config.Operators, func(key []byte) bool { return auth.Signed(key, scope, m) })
+}
+
+// tokens appends the first tokens that the log has not had yet, for the CONFIG with this id.
+func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, config string) error {
 	f, ok, err := w.first(found.founder)
 	if err != nil || !ok {
 		return err
@@ -54,11 +62,10 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 		if err != nil {
 			return err
 		}
-		if operator != nil {
-			auth.SignAs(auth.Operator, operator, w.Topology.Cluster.ID, s)
-		} else {
-			f.admin.Sign(w.Topology.Cluster.ID, s)
+		if w.Operator == nil {
+			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "signs the first tokens, and is not in the directory: put it or the other key of the operator back, and run this again")
 		}
+		auth.SignAs(auth.Operator, w.Operator, config, s)
 		if err := appendSetting(ctx, l, s); err != nil {
 			return err
 		}
@@ -72,7 +79,7 @@ func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) err
 		err = appendOne(ctx, l, body, commitlog.Control)
 	}
 	if err != nil {
-		return logError("token", err)
+		return logError("setting", err)
 	}
 	return nil
 }

@@ -302,7 +302,7 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 	if err == nil {
-		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
+		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, auth.Scope(q, c.state.Cluster, c.state.Config), q) })
 	}
 	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
 		err = errNotFound

@@ -9,7 +9,6 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/setup"
 )
 
 // Endpoint is the base URL of node i (from 0).
@@ -43,11 +42,11 @@ func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.S
 	if err != nil {
 		return err
 	}
-	top, err := setup.LoadTopology(c.lay.Topology())
+	st, err := cl.Status(ctx)
 	if err != nil {
 		return err
 	}
-	admin.Sign(top.Cluster.ID, s)
+	admin.Sign(auth.Scope(s, st.Cluster, st.Config), s)
 	_, err = cl.PutSetting(ctx, auth.ToSend(s))
 	return err
 }

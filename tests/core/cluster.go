@@ -122,7 +122,8 @@ func (c *Cluster) setUp() {
 	c.Admin = auth.NewToken()
 	founder, err := auth.Issue(c.Admin, auth.Request{Name: "administrator", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 	c.Must(err)
-	c.Append(commitlog.Control, c.Signed(founder))
+	auth.SignAs(auth.Operator, operator, c.conf.ID(), founder)
+	c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: founder}})
 	c.Token, _ = c.Grant("everything", auth.AllVerbs, "")
 }
 
@@ -157,7 +158,7 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 
 // Signed is the record of a setting that the administrator has signed.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
-	c.Admin.Sign(c.conf.ClusterID, s)
+	c.Admin.Sign(auth.Scope(s, c.conf.ClusterID, c.conf.ID()), s)
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }
 

@@ -1,0 +1,155 @@
+package setup
+
+import (
+	"bytes"
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// configLog is the log of a cluster, for changes of CONFIG.
+type configLog struct {
+	*commitlog.Log
+	w     logWork
+	found *surveyed
+}
+
+// openLog opens the log and looks what it has. The caller closes it.
+func (r *run) openLog(ctx context.Context) (*configLog, error) {
+	o, err := r.logOptions()
+	if err != nil {
+		return nil, err
+	}
+	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
+	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
+	if l.Log, l.found, err = l.w.open(ctx, commitlog.Control); err != nil {
+		o.Key.Wipe()
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *configLog) close() {
+	_ = l.Close()
+	l.w.Key.Wipe()
+}
+
+// claimType is the type of the settings with which a tool says which CONFIG it is about to sign. Nodes
+// have no such settings.
+const claimType = "claim"
+
+// enforce puts next in force after the newest CONFIG.
+//
+// Anybody with the log key could copy a signed CONFIG into a partition, so no two of one epoch must ever
+// be seen. Therefore the tool first claims the epoch in the control topic, with the SHA-256 of its CONFIG.
+// The first claim wins, and only that CONFIG is sent. Once the control topic has it, the nodes complete the change.
+func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
+	before := l.found.config
+	pb, err := next.Sign(key, before)
+	if err != nil {
+		return err
+	}
+	claim := &auth.Setting{Type: claimType, Value: next.Sum[:]}
+	auth.SignAs(auth.Operator, key, before.ID(), claim)
+	if !l.found.byOperator(claim, before.ID()) {
+		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+	}
+	if err := appendSetting(ctx, l.Log, claim); err != nil {
+		return err
+	}
+	if err := l.reread(ctx); err != nil {
+		return err
+	}
+	if l.found.config.Sum == before.Sum {
+		if !bytes.Equal(l.found.claim, claim.Value) {
+			return conflict("the log", "another command has begun to change the cluster's members, keys or level, so this one did nothing. If that one was interrupted, run it again first; "+
+				"if you cannot, dsvctl log rebuild --close drops its change")
+		}
+		if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
+			return err
+		}
+		if err := l.reread(ctx); err != nil {
+			return err
+		}
+	}
+	if l.found.config.Sum != next.Sum {
+		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again")
+	}
+	return l.spread(ctx)
+}
+
+// reread looks what the control topic has now.
+func (l *configLog) reread(ctx context.Context) error {
+	again, found, err := l.w.open(ctx, commitlog.Control)
+	if err != nil {
+		return err
+	}
+	l.found = found
+	_ = again.Close()
+	return nil
+}
+
+// spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that
+// it has already.
+func (l *configLog) spread(ctx context.Context) error {
+	for _, pb := range l.found.configs[1:] {
+		if err := appendConfig(ctx, l.Log, pb, dataPartitions(l.Log)...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// agree returns an error if a partition has another CONFIG than the control topic: whoever has a key that is
+// replaced can have signed one, and have been first there.
+func (l *configLog) agree(ctx context.Context) error {
+	cfg, err := l.w.logConfig(ctx)
+	if err != nil {
+		return err
+	}
+	again, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return logError("topics", err)
+	}
+	defer func() { _ = again.Close() }()
+	var before meta.Config // only the newest change is judged: the records of earlier ones may be trimmed
+	for _, pb := range l.found.configs[:len(l.found.configs)-1] {
+		before, _ = meta.Accept(before, pb)
+	}
+	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record) (bool, error) {
+		m, err := meta.Decode(rec.Body)
+		if err != nil || m.GetConfig() == nil {
+			return false, nil // void
+		}
+		next, void := meta.Accept(before, m.GetConfig())
+		counts := void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
+		if counts && next.Sum != l.found.config.Sum {
+			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
+				"Cut that person off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
+		}
+		return counts, nil
+	})
+}
+
+func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Config{Config: pb}})
+	if err == nil {
+		err = appendAll(ctx, l, body, to...)
+	}
+	if err != nil {
+		return logError("CONFIG", err)
+	}
+	return nil
+}
+
+func dataPartitions(l *commitlog.Log) []dsv.Partition {
+	return slices.DeleteFunc(slices.Clone(l.Partitions()), func(p dsv.Partition) bool { return p == commitlog.Control })
+}
