@@ -99,8 +99,10 @@ func TestHolesThatStay(t *testing.T) {
 		victim.Stop()
 		victim.Start()
 		time.Sleep(20 * time.Second)
-		if tried := victim.Repair.Stats().Failed; tried != 2 {
-			t.Errorf("after a restart it tries %d times, want once for each", tried)
+		tried := victim.Repair.Stats().Failed // its first try may come before it reaches all others
+		time.Sleep(time.Minute)
+		if later := victim.Repair.Stats().Failed; tried < 2 || later != tried {
+			t.Errorf("after a restart it tries %d times, and a minute later has tried %d times", tried, later)
 		}
 		for _, key := range keys {
 			_, err := c.Nodes[0].Coord.Write(ctx, c.Nodes[0].Session(), path(key).NS, dsv.Op{Kind: dsv.OpDestroy, Key: path(key).Key, Versions: []uint64{1}}, coordinator.Meta{})
@@ -112,8 +114,8 @@ func TestHolesThatStay(t *testing.T) {
 		}
 	})
 	for _, name := range []string{"app:A", "app:B"} {
-		if !strings.Contains(log.String(), "secret="+name+" version=1") {
-			t.Errorf("%s is not named:\n%s", name, log.String())
+		if strings.Count(log.String(), "secret="+name+" version=1") != 2 {
+			t.Errorf("%s is not named once in each life of the node:\n%s", name, log.String())
 		}
 	}
 }
