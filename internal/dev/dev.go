@@ -6,7 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -38,14 +39,9 @@ type Cluster struct {
 	broker *commitlog.Broker
 	mem    *memory // nil with a directory
 
-	mu      sync.Mutex
-	nodes   map[dsv.NodeID]*node.Node
-	keepers map[dsv.NodeID]*runningKeeper
-}
-
-type runningKeeper struct {
-	stop context.CancelFunc
-	done chan error
+	nodes       map[dsv.NodeID]*node.Node
+	keepers     errgroup.Group
+	stopKeepers context.CancelFunc
 }
 
 // RunningError says that another process runs the cluster of the directory.
@@ -61,8 +57,9 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	if opt.Logger == nil {
 		opt.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Cluster{opt: opt, nodes: map[dsv.NodeID]*node.Node{}, keepers: map[dsv.NodeID]*runningKeeper{}}
-	err := c.start(ctx)
+	life, stop := context.WithCancel(context.Background())
+	c := &Cluster{opt: opt, nodes: map[dsv.NodeID]*node.Node{}, stopKeepers: stop}
+	err := c.start(ctx, life)
 	if err == nil {
 		return c, nil
 	}
@@ -73,7 +70,8 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	return nil, err
 }
 
-func (c *Cluster) start(ctx context.Context) error {
+// start gives up when ctx ends. The keepers run until life ends.
+func (c *Cluster) start(ctx, life context.Context) error {
 	prepare := c.prepareDir
 	if c.opt.Memory {
 		prepare = c.prepareMemory
@@ -82,31 +80,31 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	for _, k := range c.topo.Keepers.Keepers {
-		if err := c.StartKeeper(k.Keeper); err != nil {
+		if err := c.startKeeper(life, k); err != nil {
 			return err
 		}
 	}
 	for _, n := range c.topo.Nodes {
-		if err := c.StartNode(ctx, n.ID); err != nil {
+		if err := c.startNode(ctx, n); err != nil {
 			return err
 		}
 	}
-	for _, n := range c.topo.Nodes {
-		if err := c.WaitReady(ctx, n.ID); err != nil {
-			return err
+	for _, m := range c.topo.Nodes {
+		n := c.nodes[m.ID]
+		select {
+		case <-n.Ready():
+		case <-n.Failed():
+			return n.Err()
+		case <-ctx.Done():
+			return fmt.Errorf("node %s: %w", m.ID, ctx.Err())
 		}
 	}
 	return nil
 }
 
-// StartKeeper starts one keeper.
-func (c *Cluster) StartKeeper(id dsv.NodeID) error {
-	kc := node.DefaultKeeperConfig()
-	for _, k := range c.topo.Keepers.Keepers {
-		if k.Keeper == id {
-			kc.Listen = onLoopback(k.Addr)
-		}
-	}
+func (c *Cluster) startKeeper(life context.Context, at dsv.KeeperAddress) error {
+	id, kc := at.Keeper, node.DefaultKeeperConfig()
+	kc.Listen = onLoopback(at.Addr)
 	if c.mem != nil {
 		var err error
 		if kc.Given, err = c.mem.issue(identity.RoleKeeper, string(id)); err != nil {
@@ -120,18 +118,13 @@ func (c *Cluster) StartKeeper(id dsv.NodeID) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(context.Background())
-	r := &runningKeeper{stop: stop, done: make(chan error, 1)}
-	go func() { r.done <- k.Run(ctx) }()
-	c.mu.Lock()
-	c.keepers[id] = r
-	c.mu.Unlock()
+	c.keepers.Go(func() error { return k.Run(life) })
 	return nil
 }
 
-// StartNode starts one node and does not wait for it.
-func (c *Cluster) StartNode(ctx context.Context, id dsv.NodeID) error {
-	cfg, w, err := c.node(id)
+// startNode starts one node and does not wait for it.
+func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
+	cfg, w, err := c.configure(m)
 	if err != nil {
 		return err
 	}
@@ -145,90 +138,35 @@ func (c *Cluster) StartNode(ctx context.Context, id dsv.NodeID) error {
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
-	c.mu.Lock()
-	c.nodes[id] = n
-	c.mu.Unlock()
+	c.nodes[m.ID] = n
 	return nil
 }
 
-func (c *Cluster) node(id dsv.NodeID) (node.Config, node.World, error) {
+func (c *Cluster) configure(m setup.Node) (node.Config, node.World, error) {
 	if c.mem != nil {
-		return c.mem.node(&c.topo, id)
+		return c.mem.node(&c.topo, m)
 	}
-	cfg, err := node.LoadConfig(c.lay.NodeConfig(id), nil)
+	cfg, err := node.LoadConfig(c.lay.NodeConfig(m.ID), nil)
 	return cfg, node.World{}, err
 }
 
-// WaitReady waits until a node serves.
-func (c *Cluster) WaitReady(ctx context.Context, id dsv.NodeID) error {
-	n := c.Node(id)
-	if n == nil {
-		return fmt.Errorf("node %s does not run", id)
-	}
-	select {
-	case <-n.Ready():
-		return nil
-	case <-n.Failed():
-		return n.Err()
-	case <-ctx.Done():
-		return fmt.Errorf("node %s: %w", id, ctx.Err())
-	}
-}
-
-// Node returns a running node, nil if it does not run.
-func (c *Cluster) Node(id dsv.NodeID) *node.Node {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.nodes[id]
-}
-
-// StopNode closes a node.
-func (c *Cluster) StopNode(id dsv.NodeID) error {
-	c.mu.Lock()
-	n := c.nodes[id]
-	delete(c.nodes, id)
-	c.mu.Unlock()
-	if n == nil {
-		return nil
-	}
-	return n.Close()
-}
-
-// StopKeeper ends a keeper. The shares that it had in memory are lost.
-func (c *Cluster) StopKeeper(id dsv.NodeID) error {
-	c.mu.Lock()
-	k := c.keepers[id]
-	delete(c.keepers, id)
-	c.mu.Unlock()
-	if k == nil {
-		return nil
-	}
-	k.stop()
-	return <-k.done
-}
+// Node returns one of the nodes; for tests.
+func (c *Cluster) Node(id dsv.NodeID) *node.Node { return c.nodes[id] }
 
 // Close stops everything, nodes first.
 func (c *Cluster) Close() error {
-	var errs []error
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for _, n := range c.topo.Nodes {
-		wg.Go(func() {
-			err := c.StopNode(n.ID)
-			mu.Lock()
-			errs = append(errs, err)
-			mu.Unlock()
-		})
+	var nodes errgroup.Group
+	for _, n := range c.nodes {
+		nodes.Go(n.Close)
 	}
-	wg.Wait()
-	for _, k := range c.topo.Keepers.Keepers {
-		errs = append(errs, c.StopKeeper(k.Keeper))
-	}
+	errs := []error{nodes.Wait()}
+	c.stopKeepers()
+	errs = append(errs, c.keepers.Wait())
 	if c.broker != nil {
 		errs = append(errs, c.broker.Close())
 	}
 	if c.mem != nil {
-		errs = append(errs, c.mem.close())
+		c.mem.wipe()
 	}
 	return errors.Join(errs...)
 }

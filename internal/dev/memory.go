@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"errors"
-	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -15,13 +13,12 @@ import (
 )
 
 // memory replaces the directory of a cluster that writes no file. It has the certificate
-// authority, the keys, the everyday token, and the data of each node.
+// authority, the keys and the everyday token.
 type memory struct {
 	ca                *identity.CA
 	logKey, gossipKey dsv.Secret
 	keys              setup.Keys
 	token             dsv.Secret
-	disks             map[dsv.NodeID]*node.Memory
 }
 
 // validity is how long the certificates are valid.
@@ -40,11 +37,7 @@ func newMemory(t *setup.Topology) (*memory, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &memory{ca: ca, keys: keys, logKey: identity.NewKey(), gossipKey: identity.NewKey(), disks: map[dsv.NodeID]*node.Memory{}}
-	for _, n := range t.Nodes {
-		m.disks[n.ID] = new(node.Memory)
-	}
-	return m, nil
+	return &memory{ca: ca, keys: keys, logKey: identity.NewKey(), gossipKey: identity.NewKey()}, nil
 }
 
 // issue makes a certificate for a process that is reached at hosts.
@@ -71,27 +64,21 @@ func (m *memory) initLog(ctx context.Context, o setup.LogOptions) error {
 }
 
 // node returns what a node is made from.
-func (m *memory) node(t *setup.Topology, id dsv.NodeID) (node.Config, node.World, error) {
-	cfg, err := t.NodeConfig(id)
+func (m *memory) node(t *setup.Topology, n setup.Node) (node.Config, node.World, error) {
+	cfg, err := t.NodeConfig(n.ID)
 	if err != nil {
 		return node.Config{}, node.World{}, err
 	}
-	at := slices.IndexFunc(t.Nodes, func(n setup.Node) bool { return n.ID == id })
-	own, err := m.issue(identity.RoleNode, string(id), append([]string{t.Nodes[at].Host}, t.Nodes[at].Names...)...)
-	return cfg, node.World{Identity: own, LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[id]), Memory: m.disks[id]}, err
+	own, err := m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...)
+	return cfg, node.World{Identity: own, LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}, err
 }
 
 func clone(s dsv.Secret) dsv.Secret { return dsv.SecretOf(bytes.Clone(s.Reveal())) }
 
-// close removes the data of the nodes and wipes the keys.
-func (m *memory) close() error {
-	var errs []error
-	for _, d := range m.disks {
-		errs = append(errs, d.Close())
-	}
+// wipe overwrites the keys.
+func (m *memory) wipe() {
 	m.logKey.Wipe()
 	m.gossipKey.Wipe()
 	m.keys.Wipe()
 	m.token.Wipe()
-	return errors.Join(errs...)
 }

@@ -30,7 +30,7 @@ func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 	o.backupKey = o.root.Derive("backup")
 	s := rescue.Source{NextBrokers: n.nextBrokers, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
 		Shares: func() ([]byte, error) { return os.ReadFile(n.sharesFile()) }}}
-	if _, err := os.Stat(n.backupFile()); err == nil && n.world.Memory == nil {
+	if _, err := os.Stat(n.backupFile()); err == nil && !n.world.Memory {
 		n.seal("reading the backup that it begins with")
 		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
 			return s, err
@@ -46,7 +46,7 @@ func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 // takeShares takes the people's shares of the root key from the backup that a new node begins with:
 // the store will be under that key. If the disk is full, it waits for room.
 func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error {
-	if _, err := os.Stat(n.checkFile()); err == nil || n.world.Memory != nil {
+	if _, err := os.Stat(n.checkFile()); err == nil || n.world.Memory {
 		return nil // it has them, or began without the backup: those that it has open its store
 	}
 	f, err := os.Open(n.backupFile())
@@ -75,8 +75,8 @@ func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error 
 // obtainOptions returns what the data directory says of the root key.
 func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 	var opt keeper.ObtainOptions
-	if n.world.Memory != nil {
-		return n.world.Memory.obtainOptions(), nil
+	if n.world.Memory {
+		return keeper.ObtainOptions{NewDirectory: true}, nil
 	}
 	check, err := keeper.ReadCheck(n.checkFile())
 	switch {
@@ -107,11 +107,7 @@ func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 // remember stores the check of the root key for the next start, unless it is the known one.
 // If the disk is full, it waits for room.
 func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check) error {
-	switch {
-	case known != nil && *known == c:
-		return nil
-	case n.world.Memory != nil:
-		n.world.Memory.remember(c)
+	if n.world.Memory || known != nil && *known == c {
 		return nil
 	}
 	return n.withRoom(ctx, func() error {

@@ -59,7 +59,7 @@ func (n *Node) lacksKeepers() int { return max(0, n.keepers.Threshold()-n.keptBy
 // disk returns the free space of the data directory and the floor, in bytes; 0 and 0 for a node
 // that writes no file, and a free space of -1 if it cannot be read.
 func (n *Node) disk() (free, floor int64) {
-	if n.world.Memory != nil {
+	if n.world.Memory {
 		return 0, 0
 	}
 	free, err := disk.Free(n.cfg.Node.DataDir)

@@ -24,8 +24,8 @@ const keepersHead = "# Written by `dsvctl keepers reshare`. These keepers have t
 // keepersInForce returns the keepers of the last change, and those of the configuration if
 // there was none.
 func (n *Node) keepersInForce() (dsv.KeeperSet, error) {
-	if m := n.world.Memory; m != nil {
-		return m.keepersInForce(n.cfg.Keepers), nil
+	if n.world.Memory {
+		return n.cfg.Keepers, nil
 	}
 	b, err := os.ReadFile(n.keepersFile())
 	switch {
@@ -56,8 +56,7 @@ func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
 		return err
 	}
 	err := n.keepers.Reshare(ctx, k, func() error {
-		if m := n.world.Memory; m != nil {
-			m.changeKeepers(k)
+		if n.world.Memory {
 			return nil
 		}
 		b, err := yaml.Marshal(k)

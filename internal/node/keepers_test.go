@@ -64,16 +64,14 @@ func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 		for i, k := range cfg.Keepers.Keepers {
 			stops[i] = startKeeper(t, network, k.Addr)
 		}
-		memory := &Memory{}
-		defer memory.Close()
 		key := dsv.SecretOf(make([]byte, 32))
-		n, err := New(cfg, World{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: memory, LogKey: key, GossipKey: key, MemberKey: key})
+		n, err := New(cfg, World{Insecure: true, Listen: network.Listen, Dial: network.DialFrom("n1"), Memory: true, LogKey: key, GossipKey: key, MemberKey: key})
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		n.cancel = cancel
-		n.wg.Go(func() { _ = n.unseal(ctx, memory.obtainOptions()) })
+		n.wg.Go(func() { _ = n.unseal(ctx, keeper.ObtainOptions{NewDirectory: true}) })
 		time.Sleep(time.Minute) // no broker answers
 		for i, k := range cfg.Keepers.Keepers {
 			stops[i]()

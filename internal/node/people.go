@@ -58,7 +58,7 @@ func readPeople(path string) (people.Group, error) {
 // for room on its disk, and does not go on without: nobody else could open it.
 func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
-	case n.world.Memory != nil:
+	case n.world.Memory:
 		return nil
 	case n.cfg.Keys.People == "":
 		n.log.Warn("nobody can open this node when no keeper has its root key: set keys.people")

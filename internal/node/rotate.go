@@ -80,7 +80,7 @@ func (n *Node) retire() error {
 
 // dropRetired deletes the old store, if there is one, once the new one has all its shards.
 func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
-	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory != nil {
+	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory {
 		return
 	}
 	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk

@@ -40,8 +40,8 @@ type World struct {
 	LogKey, GossipKey, MemberKey dsv.Secret
 	// Identity, if set, replaces the files of Config.Identity.
 	Identity *identity.Identity
-	// Memory, if set, replaces the data directory: the node then writes no file.
-	Memory *Memory
+	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
+	Memory bool
 	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
 	PollKeepers time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
@@ -69,8 +69,8 @@ func (w World) withDefaults(c Config) World {
 	}
 	switch {
 	case w.OpenStore != nil:
-	case w.Memory != nil:
-		w.OpenStore = w.Memory.open
+	case w.Memory:
+		w.OpenStore = openMemory
 	default:
 		w.OpenStore = openBadger
 	}
@@ -98,6 +98,10 @@ func openBadger(dir string, key dsv.Secret, c Config, log *slog.Logger) (OpenedS
 		return OpenedStore{}, err
 	}
 	return OpenedStore{Store: b, Clean: b.Whole(), Checked: b.Checked, Home: b.Home()}, nil
+}
+
+func openMemory(string, dsv.Secret, Config, *slog.Logger) (OpenedStore, error) {
+	return OpenedStore{Store: store.OpenMemory(), Clean: true}, nil
 }
 
 func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {
