@@ -19,7 +19,7 @@ type Reply struct {
 }
 
 // Gathering asks the holders of one key. More sends the requests, Next returns the
-// replies. One goroutine uses it and ends it with Close or Leave.
+// replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
 	peers   *Peers
 	ctx     context.Context
@@ -31,7 +31,7 @@ type Gathering struct {
 	got     int
 	replies chan Reply
 	cancels []func()
-	late    atomic.Pointer[func(Reply)] // set by Leave
+	closed  atomic.Bool
 }
 
 // Gather prepares to ask holders: this node first if it is one, then holders that are
@@ -67,8 +67,8 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 	g.queue = append(front, back...)
 }
 
-// More asks up to n further holders and reports how many it asked.
-func (g *Gathering) More(n int) int {
+// More asks up to n further holders.
+func (g *Gathering) More(n int) {
 	n = min(n, len(g.queue))
 	now := g.queue[:n]
 	g.queue = g.queue[n:]
@@ -84,7 +84,6 @@ func (g *Gathering) More(n int) int {
 	if local >= 0 {
 		g.askLocal(local)
 	}
-	return n
 }
 
 func (g *Gathering) askLocal(rank int) {
@@ -110,8 +109,8 @@ func (g *Gathering) askRemote(rank int) {
 			r.Answer, r.Err = decodeAnswer(resp)
 		}
 		g.replies <- r // room for each holder
-		if g.late.Load() != nil {
-			g.passOn()
+		if g.closed.Load() {
+			g.wipe()
 		}
 	})
 	g.cancels = append(g.cancels, cancel)
@@ -151,19 +150,11 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	return Reply{}, false
 }
 
-// Leave ends the gathering without cancelling its requests: late gets the replies
-// that still come. It must not block, and their shards are wiped after it.
-func (g *Gathering) Leave(late func(Reply)) {
-	g.late.Store(&late)
-	g.passOn()
-}
-
-// passOn hands the replies in the channel to late, and wipes their shards.
-func (g *Gathering) passOn() {
+// wipe overwrites the shards of the replies that nobody has taken.
+func (g *Gathering) wipe() {
 	for {
 		select {
 		case r := <-g.replies:
-			(*g.late.Load())(r)
 			clear(r.Answer.Shard)
 		default:
 			return
@@ -171,10 +162,11 @@ func (g *Gathering) passOn() {
 	}
 }
 
-// Close cancels the requests that are outstanding.
+// Close cancels the requests that are outstanding. A reply that still comes is wiped.
 func (g *Gathering) Close() {
 	for _, c := range g.cancels {
 		c()
 	}
-	g.Leave(func(Reply) {})
+	g.closed.Store(true)
+	g.wipe()
 }
