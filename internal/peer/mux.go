@@ -53,7 +53,7 @@ var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of t
 //
 // Invariant: a request's entry in pending is removed once: by its answer, by
 // forget or by fail. Only the one that removes it calls done. So done runs at most once,
-// and never after a forget that returned true.
+// and does not start after a forget that has removed the entry.
 type mux struct {
 	pool   *Pool
 	remote *remote
@@ -163,8 +163,8 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	return id, nil
 }
 
-// forget gives up a request. It returns true if done has not run and never will.
-func (m *mux) forget(id uint64) bool { return m.take(id) != nil }
+// forget gives up a request.
+func (m *mux) forget(id uint64) { m.take(id) }
 
 func (m *mux) take(id uint64) func([]byte, error) {
 	m.mu.Lock()

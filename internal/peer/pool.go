@@ -70,7 +70,6 @@ type Pool struct {
 	idle       atomic.Int32
 	handshakes crowd.Crowd // connections not authenticated yet
 	bufs       buffers
-	waiters    sync.Pool
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
@@ -103,7 +102,6 @@ func NewPool(cfg PoolConfig) *Pool {
 		process: rand.Uint64(), work: make(chan job),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.waiters.New = func() any { return newWaiter() }
 	p.remotes.Store(&map[dsv.NodeID]*remote{})
 	p.SetMembers(cfg.Members)
 	return p
@@ -203,18 +201,17 @@ func (p *Pool) stop() {
 
 // Connected reports whether a call to the node would be sent now.
 func (p *Pool) Connected(id dsv.NodeID) bool {
-	r := p.remote(id)
-	return r != nil && r.cur.Load() != nil
+	_, err := p.mux(id)
+	return err == nil
 }
 
 // RTT is the smoothed round trip to the node, measured each second; false
 // without a connection or before the first measurement.
 func (p *Pool) RTT(id dsv.NodeID) (time.Duration, bool) {
-	if r := p.remote(id); r != nil {
-		if m := r.cur.Load(); m != nil {
-			d := m.rtt.Load()
-			return time.Duration(d), d > 0
-		}
+	m, err := p.mux(id)
+	if err != nil {
+		return 0, false
 	}
-	return 0, false
+	d := m.rtt.Load()
+	return time.Duration(d), d > 0
 }

@@ -26,20 +26,20 @@ func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) (
 			return nil, context.DeadlineExceeded
 		}
 	}
-	w := p.waiters.Get().(*waiter)
-	id, err := m.request(kind, left, req, w.done)
+	type result struct {
+		resp []byte
+		err  error
+	}
+	answer := make(chan result, 1)
+	id, err := m.request(kind, left, req, func(resp []byte, err error) { answer <- result{resp, err} })
 	if err != nil {
-		p.waiters.Put(w)
 		return nil, err
 	}
 	select {
-	case r := <-w.answer:
-		p.waiters.Put(w)
+	case r := <-answer:
 		return r.resp, r.err
 	case <-ctx.Done():
-		if m.forget(id) { // else an answer is on its way into w: it is not used again
-			p.waiters.Put(w)
-		}
+		m.forget(id)
 		return nil, ctx.Err()
 	}
 }
@@ -68,21 +68,4 @@ func (p *Pool) mux(to dsv.NodeID) (*mux, error) {
 		}
 	}
 	return nil, ErrNotConnected
-}
-
-type result struct {
-	resp []byte
-	err  error
-}
-
-// waiter receives the result of a Call. The pool uses it again.
-type waiter struct {
-	answer chan result
-	done   func([]byte, error)
-}
-
-func newWaiter() *waiter {
-	w := &waiter{answer: make(chan result, 1)}
-	w.done = func(resp []byte, err error) { w.answer <- result{resp, err} }
-	return w
 }
