@@ -86,15 +86,8 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	nc, name, good := raw, dsv.NodeID(""), func() error { return nil }
 	if p.cfg.ServerTLS != nil {
 		tc := tls.Server(raw, p.cfg.ServerTLS)
-		if err := tc.HandshakeContext(ctx); err != nil {
-			return nil, err
-		}
-		cs := tc.ConnectionState()
 		var err error
-		if name, err = p.cfg.PeerName(&cs); err != nil {
-			return nil, err
-		}
-		if binding, err = bindingOf(tc); err != nil {
+		if name, binding, err = p.handshake(ctx, tc); err != nil {
 			return nil, err
 		}
 		nc, good = tc, recheck(p.cfg.ServerTLS, tc)

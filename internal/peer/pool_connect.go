@@ -149,17 +149,14 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if p.cfg.ClientTLS != nil {
 		cfg := wholeRecords(p.cfg.ClientTLS(r.id))
 		tc := tls.Client(raw, cfg)
-		if err := tc.HandshakeContext(ctx); err != nil {
+		name, exported, err := p.handshake(ctx, tc)
+		if err != nil {
 			return nil, err
 		}
-		if err := p.checkName(tc, r.id); err != nil {
-			return nil, err
+		if name != r.id {
+			return nil, fmt.Errorf("peer: the certificate is of %s, not %s", name, r.id)
 		}
-		var err error
-		if binding, err = bindingOf(tc); err != nil {
-			return nil, err
-		}
-		nc, good = tc, recheck(cfg, tc)
+		nc, binding, good = tc, exported, recheck(cfg, tc)
 	}
 	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self), Stores: stores.Prove(binding)}
 	if _, err := nc.Write(appendHello(nil, mine)); err != nil {
@@ -179,11 +176,16 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	return newMux(p, r, mine, nc, raw, br, p.stillGood(good, r.id, binding, theirs)), nil
 }
 
-func (p *Pool) checkName(tc *tls.Conn, want dsv.NodeID) error {
-	cs := tc.ConnectionState()
-	got, err := p.cfg.PeerName(&cs)
-	if err == nil && got != want {
-		err = fmt.Errorf("peer: the certificate is of %s, not %s", got, want)
+// handshake returns the node at the other end of tc, and 32 bytes that both ends know and no other
+// connection has.
+func (p *Pool) handshake(ctx context.Context, tc *tls.Conn) (name dsv.NodeID, binding []byte, err error) {
+	if err := tc.HandshakeContext(ctx); err != nil {
+		return "", nil, err
 	}
-	return err
+	cs := tc.ConnectionState()
+	if name, err = p.cfg.PeerName(&cs); err != nil {
+		return "", nil, err
+	}
+	binding, err = cs.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
+	return name, binding, err
 }

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"crypto/tls"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -53,11 +52,4 @@ func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proof
 		}
 		p.pause(10 * time.Millisecond)
 	}
-}
-
-// bindingOf returns 32 bytes that both ends of a connection know, and that no other connection
-// has; none without TLS.
-func bindingOf(tc *tls.Conn) ([]byte, error) {
-	cs := tc.ConnectionState()
-	return cs.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
 }
