@@ -124,7 +124,7 @@ func TestPoolsOverTCP(t *testing.T) {
 	}
 	pools := map[dsv.NodeID]*Pool{}
 	for _, id := range ids {
-		cfg := PoolConfig{Self: id, Members: addrs, Listener: listeners[id], Handler: testHandler}
+		cfg := PoolConfig{Self: id, Members: addrs, Listener: listeners[id], Handler: testHandler, Stores: trustAll}
 		useTLS(t, &cfg, ca, identity.RoleNode, string(id))
 		p := NewPool(cfg)
 		p.Start(t.Context())

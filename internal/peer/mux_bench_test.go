@@ -96,7 +96,7 @@ func openPools(b *testing.B, h Handler) *Pool {
 	members := map[dsv.NodeID]string{"n1": listeners["n1"].Addr().String(), "n2": listeners["n2"].Addr().String()}
 	var pools []*Pool
 	for _, id := range pair {
-		cfg := PoolConfig{Self: id, Members: members, Listener: listeners[id], Handler: h}
+		cfg := PoolConfig{Self: id, Members: members, Listener: listeners[id], Handler: h, Stores: trustAll}
 		useTLS(b, &cfg, ca, identity.RoleNode, string(id))
 		pools = append(pools, NewPool(cfg))
 	}

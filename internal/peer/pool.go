@@ -37,7 +37,7 @@ type PoolConfig struct {
 	PeerName  func(*tls.ConnectionState) (dsv.NodeID, error)
 
 	// Stores is asked for each connection. A nil result: this node is sealed, and connects to
-	// nobody. If Stores itself is nil, hellos prove no store; that is for tests.
+	// nobody.
 	Stores func() Stores
 
 	Handler     Handler

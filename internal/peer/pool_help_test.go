@@ -69,13 +69,21 @@ func testHandler(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([
 	return nil, dsv.Invalid("kind", "is unknown")
 }
 
+// trusting proves no store and believes every hello.
+type trusting struct{}
+
+func (trusting) Prove([]byte) []*wire.StoreProof                    { return nil }
+func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error { return nil }
+
+func trustAll() Stores { return trusting{} }
+
 func (c *cluster) config(id dsv.NodeID) PoolConfig {
 	l, err := c.net.Listen("tcp", c.addrs[id])
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	cfg := PoolConfig{
-		Self: id, Members: c.addrs, Listener: l, Handler: testHandler,
+		Self: id, Members: c.addrs, Listener: l, Handler: testHandler, Stores: trustAll,
 		Dial: c.net.DialFrom(string(id)),
 	}
 	if c.ca != nil {

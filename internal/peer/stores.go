@@ -18,20 +18,8 @@ type Stores interface {
 	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error
 }
 
-// trusting believes every hello.
-type trusting struct{}
-
-func (trusting) Prove([]byte) []*wire.StoreProof { return nil }
-
-func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
-	return nil
-}
-
 // stores returns errSealed while this node has no open store.
 func (p *Pool) stores() (Stores, error) {
-	if p.cfg.Stores == nil {
-		return trusting{}, nil
-	}
 	if s := p.cfg.Stores(); s != nil {
 		return s, nil
 	}
