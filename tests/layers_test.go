@@ -60,7 +60,7 @@ var house = []row{
 	{pkg: "internal/shard", floor: leaf, outside: []string{"github.com/hashicorp/vault/shamir", "github.com/klauspost/reedsolomon"},
 		why: "bytes in, n shards out: knows no names, no network, no disk"},
 	{pkg: "internal/proof", floor: leaf, why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
-	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go"},
+	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go", "github.com/hashicorp/golang-lru/v2"},
 		why: "sealed bytes in an order: knows positions, not records"},
 	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
 		why: "keys and values with transactions: knows no type of ours"},

@@ -9,6 +9,8 @@ import (
 	"encoding/binary"
 	"sync"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dsvault/dsv"
 )
 
@@ -24,22 +26,22 @@ const (
 
 // sealer seals and opens record values. It is safe for concurrent use.
 type sealer struct {
-	cfg  Config
-	mine cipher.AEAD
+	cfg    Config
+	mine   cipher.AEAD
+	others *lru.Cache[dsv.Incarnation, cipher.AEAD]
 
-	mu    sync.Mutex
-	hi    uint32 // the nonce counter: hi and lo as 96 bits
-	lo    uint64
-	aeads map[dsv.Incarnation]cipher.AEAD
+	mu sync.Mutex
+	hi uint32 // the nonce counter: hi and lo as 96 bits
+	lo uint64
 }
 
 func newSealer(cfg Config) (*sealer, error) {
-	s := &sealer{cfg: cfg, aeads: map[dsv.Incarnation]cipher.AEAD{}}
+	s := &sealer{cfg: cfg}
+	s.others, _ = lru.New[dsv.Incarnation, cipher.AEAD](maxAEADs) // fails for a size below 1 only
 	var err error
 	if s.mine, err = s.derive(cfg.Incarnation); err != nil {
 		return nil, err
 	}
-	s.aeads[cfg.Incarnation] = s.mine
 	var start [nonceSize]byte
 	_, _ = rand.Read(start[:])
 	s.hi, s.lo = binary.BigEndian.Uint32(start[:4]), binary.BigEndian.Uint64(start[4:])
@@ -110,35 +112,19 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 	if err != nil {
 		return inc, nil
 	}
-	if !known {
-		s.keep(inc, aead)
+	if !known { // it has proven to be of this cluster, so garbage cannot push others out
+		s.others.Add(inc, aead)
 	}
 	return inc, body
 }
 
 func (s *sealer) aead(inc dsv.Incarnation) (a cipher.AEAD, known bool, err error) {
-	s.mu.Lock()
-	a, known = s.aeads[inc]
-	s.mu.Unlock()
-	if known {
+	if inc == s.cfg.Incarnation {
+		return s.mine, true, nil
+	}
+	if a, known = s.others.Get(inc); known {
 		return a, true, nil
 	}
 	a, err = s.derive(inc)
 	return a, false, err
-}
-
-// keep remembers the AEAD of an incarnation that has proven to be of this
-// cluster, so garbage cannot push others out. When full, any other goes.
-func (s *sealer) keep(inc dsv.Incarnation, a cipher.AEAD) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for old := range s.aeads {
-		if len(s.aeads) < maxAEADs {
-			break
-		}
-		if old != s.cfg.Incarnation {
-			delete(s.aeads, old)
-		}
-	}
-	s.aeads[inc] = a
 }

@@ -49,17 +49,17 @@ func TestKeysBounded(t *testing.T) {
 			t.Fatalf("opened %q", body)
 		}
 	}
-	n := len(s.aeads)
-	if n > maxAEADs || s.aeads[s.cfg.Incarnation] == nil {
-		t.Errorf("%d keys kept, own %v", n, s.aeads[s.cfg.Incarnation])
+	_, own, _ := s.aead(s.cfg.Incarnation)
+	if n := s.others.Len(); n > maxAEADs || !own {
+		t.Errorf("%d keys kept, own %v", n, own)
 	}
-	clear(s.aeads)
+	s.others.Purge()
 	for range 10 {
 		inc := dsv.NewIncarnation()
 		s.open("t", 1, append(append([]byte{formatVersion}, inc[:]...), make([]byte, 60)...))
 	}
-	if len(s.aeads) != 0 {
-		t.Errorf("%d keys kept for garbage", len(s.aeads))
+	if n := s.others.Len(); n != 0 {
+		t.Errorf("%d keys kept for garbage", n)
 	}
 }
 
