@@ -9,7 +9,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"math/big"
 	"net"
 	"net/url"
 	"path/filepath"
@@ -47,7 +46,6 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	}
 	now := time.Now()
 	t := &x509.Certificate{
-		SerialNumber:          serial(),
 		Subject:               pkix.Name{Organization: []string{"DSV"}, CommonName: "DSV CA " + cluster},
 		URIs:                  []*url.URL{{Scheme: "spiffe", Host: cluster}},
 		NotBefore:             now.Add(-backdate),
@@ -114,7 +112,6 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 		end = ca.cert.NotAfter
 	}
 	t := &x509.Certificate{
-		SerialNumber:          serial(),
 		Subject:               pkix.Name{Organization: []string{"DSV"}, OrganizationalUnit: []string{string(role)}, CommonName: name},
 		URIs:                  []*url.URL{id.url()},
 		NotBefore:             now.Add(-backdate),
@@ -134,21 +131,17 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 	if err != nil {
 		return nil, nil, fmt.Errorf("identity: issue %s: %w", id, err)
 	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(priv)
-	if err != nil {
-		return nil, nil, err
-	}
-	return certPEM(der), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}), nil
+	key, err = keyPEM(priv)
+	return certPEM(der), key, err
 }
 
 // Save writes the CA into an existing directory and replaces one that is there. If it is cut
 // short, LoadCA finds one of the two.
 func (ca *CA) Save(dir string) error {
-	der, err := x509.MarshalPKCS8PrivateKey(ca.key)
+	key, err := keyPEM(ca.key)
 	if err != nil {
 		return err
 	}
-	key := pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der})
 	defer clear(key)
 	return writePair(filepath.Join(dir, CACertFile), ca.PEM(), filepath.Join(dir, CAKeyFile), key)
 }
@@ -184,11 +177,9 @@ func LoadCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-func serial() *big.Int {
-	var b [16]byte
-	_, _ = rand.Read(b[:])
-	b[0] = b[0]&0x7f | 0x40 // positive, never zero
-	return new(big.Int).SetBytes(b[:])
+func keyPEM(key *ecdsa.PrivateKey) ([]byte, error) {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
 func certPEM(der []byte) []byte {

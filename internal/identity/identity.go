@@ -113,13 +113,6 @@ func (f Files) readForeign() (id ID, m *material, err error) {
 	return id, m, f.checkKey(m)
 }
 
-// build makes an identity of its parts; f names them in errors.
-func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *material, error) {
-	m := newMaterial(cas, certs, keys)
-	id, err := checkOwn(f, m, certs)
-	return id, m, err
-}
-
 func newMaterial(cas, certs []*x509.Certificate, keys []crypto.Signer) *material {
 	m := &material{roots: x509.NewCertPool()}
 	if len(certs) > 0 {
@@ -145,7 +138,9 @@ func (f Files) checkKey(m *material) error {
 	return nil
 }
 
-func checkOwn(f Files, m *material, certs []*x509.Certificate) (ID, error) {
+// build makes an identity of its parts and checks it; f names them in errors.
+func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *material, error) {
+	m := newMaterial(cas, certs, keys)
 	faults, leaf := []error{f.checkKey(m)}, certs[0]
 	id, err := certID(leaf)
 	if err != nil {
@@ -166,7 +161,7 @@ func checkOwn(f Files, m *material, certs []*x509.Certificate) (ID, error) {
 			faults = append(faults, fmt.Errorf("%w (certificate %s, CA %s)", err, f.Cert, f.CA))
 		}
 	}
-	return id, errors.Join(faults...)
+	return id, m, errors.Join(faults...)
 }
 
 // ID is the identity itself.
