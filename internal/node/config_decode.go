@@ -45,9 +45,14 @@ func (f *Faults) at(line int, path, detail string) {
 	}
 }
 
-// also adds one more fault to a path that may have some.
-func (f *Faults) also(path, detail string) {
-	f.list = append(f.list, dsv.Fault{Line: f.lineOf(path), Name: path, Code: dsv.CodeInvalid, Detail: detail})
+// addLines records each line of an error of package identity as a fault of its own; nil has none.
+func (f *Faults) addLines(path string, err error) {
+	if err == nil {
+		return
+	}
+	for line := range strings.SplitSeq(err.Error(), "\n") {
+		f.list = append(f.list, dsv.Fault{Line: f.lineOf(path), Name: path, Code: dsv.CodeInvalid, Detail: strings.TrimPrefix(line, "identity: ")})
+	}
 }
 
 // Has reports whether path, or a block around it, has a fault already.

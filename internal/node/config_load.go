@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -74,10 +75,10 @@ func (f *Faults) node(text []byte, dir string, env Env) Config {
 	if f.Unread() {
 		return c
 	}
+	if env == nil {
+		env = func(string) (string, bool) { return "", false }
+	}
 	for _, o := range overrides {
-		if env == nil {
-			break
-		}
 		if v, ok := env(o.Env); ok {
 			*o.field(&c) = v
 			f.lines[o.Key] = 0
@@ -87,16 +88,12 @@ func (f *Faults) node(text []byte, dir string, env Env) Config {
 		}
 	}
 	c.resolve(dir)
-	if env != nil {
-		if socket, _ := env(identity.SocketVar); socket != "" {
-			if c.APIIdentity == (identity.Files{}) {
-				c.APIIdentity = c.Identity // clients want host names, and people an authority that lasts
-			}
-			if c.APIIdentity == (identity.Files{}) {
-				f.Add("api_identity", "is missing: with %s, the HTTP API still needs certificate files, which clients check", identity.SocketVar)
-			}
-			c.Identity = workloadAPI
+	if socket, _ := env(identity.SocketVar); socket != "" {
+		c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity) // clients want host names, and people an authority that lasts
+		if c.APIIdentity == (identity.Files{}) {
+			f.Add("api_identity", "is missing: with %s, the HTTP API still needs certificate files, which clients check", identity.SocketVar)
 		}
+		c.Identity = workloadAPI
 	}
 	c.check(f)
 	return c
@@ -143,9 +140,9 @@ func (c *Config) checkOnDisk(f *Faults) {
 	if c.APIIdentity != c.Identity {
 		checkIdentity(f, "api_identity", c.APIIdentity, identity.LoadPublic)
 	}
-	checkKey(f, "keys.log", c.Keys.Log)
-	checkKey(f, "keys.gossip", c.Keys.Gossip)
-	checkKey(f, "keys.member", c.Keys.Member)
+	checkSecret(f, "keys.log", c.Keys.Log, identity.ReadKeyFile)
+	checkSecret(f, "keys.gossip", c.Keys.Gossip, identity.ReadKeyFile)
+	checkSecret(f, "keys.member", c.Keys.Member, identity.ReadKeyFile)
 	if _, err := readPeople(c.Keys.People); err != nil {
 		f.Add("keys.people", "%s", err)
 	}
@@ -169,12 +166,7 @@ func checkIdentity(f *Faults, path string, x identity.Files, load func(identity.
 		return nil
 	}
 	id, err := load(x)
-	if err != nil {
-		for line := range strings.SplitSeq(err.Error(), "\n") {
-			f.also(path, strings.TrimPrefix(line, "identity: "))
-		}
-		return nil
-	}
+	f.addLines(path, err)
 	return id
 }
 
@@ -185,13 +177,11 @@ func checkRole(f *Faults, path string, x identity.Files, role identity.Role) {
 	}
 }
 
-func checkKey(f *Faults, path, file string) {
-	if f.Has(path) {
-		return
-	}
-	key, err := identity.ReadKeyFile(file)
+// checkSecret reads a file with a key or a password.
+func checkSecret(f *Faults, path, file string, read func(string) (dsv.Secret, error)) {
+	secret, err := read(file)
+	secret.Wipe()
 	if err != nil {
 		f.Add(path, "%s", strings.TrimPrefix(err.Error(), "identity: "))
 	}
-	key.Wipe()
 }

@@ -38,19 +38,11 @@ func (k *KafkaConfig) check(f *Faults, tls bool) {
 // complete it says nothing: CheckLog does.
 func (k *KafkaConfig) CheckFiles(f *Faults) {
 	if k.PasswordFile != "" {
-		password, err := identity.ReadPasswordFile(k.PasswordFile)
-		password.Wipe()
-		if err != nil {
-			f.Add("log.kafka.password_file", "%s", strings.TrimPrefix(err.Error(), "identity: "))
-		}
+		checkSecret(f, "log.kafka.password_file", k.PasswordFile, identity.ReadPasswordFile)
 	}
-	if k.CA == "" || (k.Cert == "") != (k.Key == "") {
-		return
-	}
-	if _, err := k.guest(); err != nil {
-		for line := range strings.SplitSeq(err.Error(), "\n") {
-			f.also("log.kafka", strings.TrimPrefix(line, "identity: "))
-		}
+	if k.CA != "" && (k.Cert == "") == (k.Key == "") {
+		_, err := k.guest()
+		f.addLines("log.kafka", err)
 	}
 }
 

@@ -63,10 +63,6 @@ func (w World) withDefaults(c Config) World {
 	if w.Listen == nil {
 		w.Listen = net.Listen
 	}
-	var d net.Dialer
-	if w.Dial == nil {
-		w.Dial = d.DialContext
-	}
 	switch {
 	case w.OpenStore != nil:
 	case w.Memory:
