@@ -31,12 +31,6 @@ func (c *call) mediaType() (media, error) {
 	if len(v) == 0 {
 		return mediaNone, nil
 	}
-	switch v[0] {
-	case "application/json":
-		return mediaJSON, nil
-	case "application/octet-stream":
-		return mediaBytes, nil
-	}
 	switch t, params, err := mime.ParseMediaType(v[0]); {
 	case err != nil:
 	case t == "application/json" && (params["charset"] == "" || isUTF8(params["charset"])):

@@ -127,12 +127,8 @@ func (c *call) ifMatch() (*uint64, error) {
 	if err != nil || s == "" {
 		return nil, err
 	}
-	n := len(s)
-	if n < 3 || s[0] != '"' || s[n-1] != '"' || s[1] == '0' && n > 3 {
-		return nil, dsv.Invalid("If-Match", `must be one version in quotes, like "3"`)
-	}
-	v, err := strconv.ParseUint(s[1:n-1], 10, 64)
-	if err != nil {
+	v, err := strconv.ParseUint(strings.Trim(s, `"`), 10, 64)
+	if err != nil || s != etag(v)[0] {
 		return nil, dsv.Invalid("If-Match", `must be one version in quotes, like "3"`)
 	}
 	return &v, nil
@@ -172,17 +168,13 @@ func (c *call) meta() (coordinator.Meta, error) {
 	return m, err
 }
 
+const idCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+
 // requestID is the caller's X-Request-ID where it is well-formed.
 func requestID(r *http.Request) string {
 	v := r.Header["X-Request-Id"]
-	if len(v) != 1 || len(v[0]) == 0 || len(v[0]) > 64 {
+	if len(v) != 1 || v[0] == "" || len(v[0]) > 64 || strings.Trim(v[0], idCharacters) != "" {
 		return newRequestID()
-	}
-	for i := range len(v[0]) {
-		c := v[0][i]
-		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '.' || c == '_' || c == '-') {
-			return newRequestID()
-		}
 	}
 	return v[0]
 }
