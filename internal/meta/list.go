@@ -77,6 +77,7 @@ func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Vers
 	}
 	var of dsv.Path
 	var s Secret
+	tx = InOrder(tx)
 	for _, it := range items {
 		if path, _, _ := versionOfKey(it.Key); path != of {
 			if s, _, err = LookupSecret(tx, p, path); err != nil {

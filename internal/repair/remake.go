@@ -58,6 +58,7 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) 
 // version that was destroyed just now.
 func (r *Repairer) jobs(holes []replica.Hole) (jobs []*job, err error) {
 	err = r.rep.View(func(tx store.Txn) error {
+		tx = meta.InOrder(tx)
 		for _, h := range holes {
 			v, ok, err := meta.LookupVersion(tx, h.Set.Tx.Partition, h.Path, h.Version)
 			if err != nil {

@@ -53,6 +53,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 	secrets := map[dsv.StoreID][]byte{}
 	err = r.View(func(tx store.Txn) error {
 		size := 0
+		tx = meta.InOrder(tx)
 		for i, l := range q.Lost {
 			if ctx.Err() != nil || size > HelpBytes {
 				return ctx.Err()

@@ -44,6 +44,7 @@ func (r *Replica) missingLoop(ctx context.Context) {
 func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
 	out, damaged := &applied{}, int64(0)
 	err := r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		tx = meta.InOrder(tx)
 		for _, l := range lost {
 			h, known, err := r.holeAt(tx, l)
 			if err != nil {

@@ -29,6 +29,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 	}
 	out := &applied{}
 	err := r.changeShards(ctx, store.ReadWrite, func(tx store.Txn) error {
+		tx = meta.InOrder(tx)
 		for i, m := range list {
 			if err := r.refill(tx, m.Version, rows[i], out); err != nil {
 				return err

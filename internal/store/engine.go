@@ -38,7 +38,9 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 	o.NumMemtables = 2
 	o.NumCompactors = 2
 	o.BlockCacheSize = 16 << 20
-	o.IndexCacheSize = 16 << 20 // not 0: Badger panics at the first flush with encryption
+	// Where the indexes of the tables do not fit, each read decrypts one again. A million secrets need more than 16 MiB.
+	// With 0 and encryption, Badger panics at the first flush.
+	o.IndexCacheSize = 64 << 20
 	o.ValueThreshold = min(valueThreshold, opt.memTable/10)
 	o.ValueLogFileSize = 64 << 20
 	return o
