@@ -15,9 +15,8 @@ const (
 // duration are unknown.
 type Status struct {
 	Cluster  string   `json:"cluster"`
-	Config   string   `json:"config"` // the id of its CONFIG in force, which a new token is signed for
-	Node     NodeID   `json:"node"`   // that answered
-	Store    string   `json:"store"`  // the id of its store
+	Node     NodeID   `json:"node"`  // that answered
+	Store    string   `json:"store"` // the id of its store
 	Software string   `json:"software"`
 	Level    int      `json:"level"` // of records that the nodes may write
 	State    string   `json:"state"` // Healthy, …

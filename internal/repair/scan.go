@@ -3,7 +3,10 @@ package repair
 import (
 	"math"
 	"math/rand/v2"
+	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 )
@@ -31,10 +34,7 @@ func (r *Repairer) loop() {
 		began, made := time.Now(), 0
 		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling()) {
 			found := 0
-			for p := range r.rep.Partitions() {
-				f, m := r.scan(dsv.Partition(p))
-				found, made = found+f, made+m
-			}
+			found, made = r.scanAll()
 			st := r.rep.Stats()
 			if st.Holes < least {
 				least, since = st.Holes, time.Now()
@@ -51,6 +51,25 @@ func (r *Repairer) loop() {
 		}
 		t.Reset(wait)
 	}
+}
+
+// scanAll is scan for all partitions. It works on two at a time: while this node stores one page, the helpers read
+// the next one.
+func (r *Repairer) scanAll() (found, made int) {
+	var mu sync.Mutex
+	var group errgroup.Group
+	group.SetLimit(2)
+	for p := range dsv.Partition(r.rep.Partitions()) {
+		group.Go(func() error {
+			f, m := r.scan(p)
+			mu.Lock()
+			defer mu.Unlock()
+			found, made = found+f, made+m
+			return nil
+		})
+	}
+	_ = group.Wait()
+	return found, made
 }
 
 // scan fills the due holes of one partition. It returns how many it found and how many it made.
