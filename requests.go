@@ -108,6 +108,12 @@ type Setting struct {
 	Signature []byte `json:"signature"`
 }
 
+// SettingScope is what settings are signed for. Anybody may know it.
+type SettingScope struct {
+	Cluster string `json:"cluster"` // its id, for a revocation
+	Config  string `json:"config"`  // the id of its CONFIG in force, for a new token
+}
+
 // CommandExporter names what the signature of a command takes from its TLS connection (RFC 8446,
 // 7.5). So nobody can send the command again on another one.
 const CommandExporter = "EXPORTER-dsv-command"

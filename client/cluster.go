@@ -31,6 +31,12 @@ func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err
 	return o, err
 }
 
+// SettingScope tells what a setting has to be signed for. It needs no token.
+func (c *Client) SettingScope(ctx context.Context) (scope dsv.SettingScope, err error) {
+	_, err = c.fetch(ctx, reading("settings", http.MethodGet, "", "/v1/settings"), &scope)
+	return scope, err
+}
+
 // PutSetting sends a change that an administrator has signed, as dsvctl token does. It can be
 // repeated: what took effect once is KindConflict or KindNotFound then.
 func (c *Client) PutSetting(ctx context.Context, s dsv.Setting) (done dsv.SettingApplied, err error) {

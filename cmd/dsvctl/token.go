@@ -123,20 +123,29 @@ func (a *app) sign(scope string, s *auth.Setting) error {
 	return nil
 }
 
-// administer signs a setting and sends it.
+// administer signs a setting and sends it. It signs once more if the cluster's CONFIG has changed meanwhile.
 func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting) error {
-	st, err := c.Status(ctx)
+	scope, err := c.SettingScope(ctx)
 	if err != nil {
 		return err
 	}
-	if err := a.sign(auth.Scope(s, st.Cluster, st.Config), s); err != nil {
-		return err
+	for again := true; ; again = false {
+		if err := a.sign(auth.Scope(s, scope), s); err != nil {
+			return err
+		}
+		done, err := c.PutSetting(ctx, auth.ToSend(s))
+		if len(done.Missing) > 0 {
+			a.note("these nodes have not applied it, and until they do a revoked token may still count there; dsvctl status says why: %v", done.Missing)
+		}
+		if !again || dsv.KindOf(err) != dsv.KindDenied {
+			return err
+		}
+		now, failed := c.SettingScope(ctx)
+		if failed != nil || now == scope {
+			return err
+		}
+		scope = now
 	}
-	done, err := c.PutSetting(ctx, auth.ToSend(s))
-	if len(done.Missing) > 0 {
-		a.note("these nodes have not applied it, and until they do a revoked token may still count there; dsvctl status says why: %v", done.Missing)
-	}
-	return err
 }
 
 func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file string) error {

@@ -30,6 +30,7 @@ type Coordinator interface {
 	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
 	Rotate(ctx context.Context, m coordinator.Command) error
 
+	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
 	ListTokens(ctx context.Context, s *coordinator.Session) ([]dsv.Token, error)
 }

@@ -252,6 +252,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},
+		{"GET", "/v1/settings", "", "", 200, nil},
 		{"GET", "/v1/cluster", "", "", 200, nil},
 		{"GET", "/livez", "", "", 200, nil},
 		{"GET", "/readyz", "?verbose", "", 200, nil},

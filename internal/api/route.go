@@ -26,7 +26,7 @@ const (
 	Public          // anyone, also on a sealed node: probes, the document
 	Known           // any caller with an identity; the coordinator judges the rest
 	Observe         // callers with the verb observe
-	Signed          // requests that an administrator has signed; the coordinator judges that
+	Signed          // no token: what an administrator has signed, which the coordinator judges, and what it is signed for
 	Namespace       // callers with one of the verbs in the namespace of the path
 	Secret          // callers with all of the verbs on the secret of the path
 )

@@ -18,6 +18,15 @@ func (c *call) listTokens() error {
 	return c.json(http.StatusOK, map[string][]dsv.Token{"tokens": list})
 }
 
+// settingScope is GET /v1/settings.
+func (c *call) settingScope() error {
+	scope, err := c.coord.SettingScope()
+	if err != nil {
+		return err
+	}
+	return c.json(http.StatusOK, scope)
+}
+
 // putSetting is POST /v1/settings.
 func (c *call) putSetting() error {
 	var q dsv.Setting

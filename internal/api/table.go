@@ -28,6 +28,7 @@ func (s *Server) table() []Route {
 
 		{Method: get, Pattern: "/v1/tokens", Guard: Observe, handle: (*call).listTokens},
 
+		{Method: get, Pattern: "/v1/settings", Guard: Signed, handle: (*call).settingScope},
 		{Method: post, Pattern: "/v1/settings", Guard: Signed, Write: true, handle: (*call).putSetting},
 		{Method: put, Pattern: "/v1/keepers", Guard: Signed, Write: true, handle: (*call).reshare},
 		{Method: post, Pattern: "/v1/keys/rotate", Guard: Signed, Write: true, handle: (*call).rotate},

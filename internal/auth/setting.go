@@ -60,14 +60,14 @@ func Revocation(id string) *metapb.Setting {
 // tokens, and so makes a new administrator where the last token was lost.
 const Operator = "operator"
 
-// Scope returns what a setting is signed for, given the ids of the cluster and of its CONFIG in force.
-// A revocation counts in the cluster for ever. A new token counts only under that CONFIG: a cluster
+// Scope returns what a setting is signed for.
+// A revocation counts in the cluster for ever. A new token counts only under the CONFIG in force: a cluster
 // that is restored has forgotten newer tokens, and nobody must bring a revoked one back by its record.
-func Scope(s *Setting, cluster, config string) string {
+func Scope(s *Setting, of dsv.SettingScope) string {
 	if len(s.GetValue()) == 0 {
-		return cluster
+		return of.Cluster
 	}
-	return config
+	return of.Config
 }
 
 // Sign signs a setting for its Scope as its author, who needs the verb admin.

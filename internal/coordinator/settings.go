@@ -14,6 +14,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// SettingScope returns what settings have to be signed for. It needs no token: the last one may be lost or revoked.
+func (c *Coordinator) SettingScope() (dsv.SettingScope, error) { return c.rep.SettingScope() }
+
 // settingWait is how long PutSetting waits for members that answer and have not applied the
 // setting.
 const settingWait = 2 * time.Second

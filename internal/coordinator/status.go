@@ -35,7 +35,7 @@ func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error
 }
 
 func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
-	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(), Config: c.rep.SettingsConfig(), Store: c.rep.StoreID().String(),
+	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(), Store: c.rep.StoreID().String(),
 		Why: []string{}, Keepers: []dsv.KeeperStatus{}, Alarms: []string{}, Warnings: []string{}, Log: dsv.LogStatus{Brokers: []string{}}}
 	rs := c.rep.Stats()
 	var self dsv.MemberStatus

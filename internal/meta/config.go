@@ -106,6 +106,11 @@ func (c *Config) identify(doc []byte, before Config) {
 // ID is Sum in hex. That of the first CONFIG is the cluster's id.
 func (c Config) ID() string { return fmt.Sprintf("%x", c.Sum) }
 
+// Scope is what settings are signed for while c is in force.
+func (c Config) Scope() dsv.SettingScope {
+	return dsv.SettingScope{Cluster: c.ClusterID, Config: c.ID()}
+}
+
 // sum is what a CONFIG signs of the one before it.
 func (c Config) sum() []byte {
 	if c.Epoch == 0 {

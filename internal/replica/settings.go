@@ -214,7 +214,7 @@ func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
 	if err != nil {
 		return err
 	}
-	signed := func(key []byte) bool { return auth.Signed(key, auth.Scope(s, conf.ClusterID, conf.ID()), s) }
+	signed := func(key []byte) bool { return auth.Signed(key, auth.Scope(s, conf.Scope()), s) }
 	if s.GetAuthor() == auth.Operator {
 		if !slices.ContainsFunc(conf.Operators, signed) {
 			return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
@@ -235,12 +235,13 @@ func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
 	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, signed)
 }
 
-// SettingsConfig returns the id of the CONFIG that a new token has to be signed for, "" before there is one.
-func (r *Replica) SettingsConfig() string {
-	if conf := r.control.conf.Load(); conf != nil {
-		return conf.ID()
+// SettingScope returns what settings have to be signed for now.
+func (r *Replica) SettingScope() (dsv.SettingScope, error) {
+	conf := r.control.conf.Load()
+	if conf == nil {
+		return dsv.SettingScope{}, errUnconfigured
 	}
-	return ""
+	return conf.Scope(), r.Judging()
 }
 
 // JudgeAdmin returns nil if this node may check tokens, the administrator's token is in force, and

@@ -208,7 +208,8 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		tok := auth.NewToken()
 		s, err := auth.Issue(tok, auth.Request{Name: "thief", Prefixes: []string{""}, Verbs: auth.Admin.Names()})
 		c.Must(err)
-		auth.SignAs(auth.Operator, stolen, c.Nodes[0].Rep.SettingsConfig(), s)
+		scope, _ := c.Nodes[0].Rep.SettingScope()
+		auth.SignAs(auth.Operator, stolen, scope.Config, s)
 		_, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
 		time.Sleep(time.Second)
 		if err == nil {

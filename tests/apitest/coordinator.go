@@ -297,12 +297,18 @@ func (c *Coordinator) Rotate(context.Context, coordinator.Command) error {
 	return c.enter("keys rotate")
 }
 
+func (c *Coordinator) SettingScope() (dsv.SettingScope, error) {
+	err := c.enter("settings")
+	defer c.mu.Unlock()
+	return dsv.SettingScope{Cluster: c.state.Cluster, Config: c.state.Cluster}, err
+}
+
 func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingApplied, error) {
 	err := c.enter(s.Type)
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 	if err == nil {
-		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, auth.Scope(q, c.state.Cluster, c.state.Config), q) })
+		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
 	}
 	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
 		err = errNotFound

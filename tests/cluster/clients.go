@@ -42,11 +42,11 @@ func (c *Cluster) Administer(ctx context.Context, cl *client.Client, s *metapb.S
 	if err != nil {
 		return err
 	}
-	st, err := cl.Status(ctx)
+	scope, err := cl.SettingScope(ctx)
 	if err != nil {
 		return err
 	}
-	admin.Sign(auth.Scope(s, st.Cluster, st.Config), s)
+	admin.Sign(auth.Scope(s, scope), s)
 	_, err = cl.PutSetting(ctx, auth.ToSend(s))
 	return err
 }

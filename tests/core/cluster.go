@@ -158,7 +158,7 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 
 // Signed is the record of a setting that the administrator has signed.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
-	c.Admin.Sign(auth.Scope(s, c.conf.ClusterID, c.conf.ID()), s)
+	c.Admin.Sign(auth.Scope(s, c.conf.Scope()), s)
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }
 

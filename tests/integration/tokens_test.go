@@ -2,6 +2,8 @@ package integration
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 
@@ -41,6 +43,19 @@ func TestTokens(t *testing.T) {
 	t.Run("what it names and nothing else", func(t *testing.T) {
 		for i, u := range users {
 			w.tokenLimits(t, i, u)
+		}
+	})
+	t.Run("an administrator needs no other token", func(t *testing.T) {
+		ended := filepath.Join(t.TempDir(), "token")
+		if err := os.WriteFile(ended, auth.NewToken().Text().Reveal(), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for _, file := range []string{"", ended} {
+			cmd := w.Ctl(t.Context(), "token", "create", "--name", "next", "--prefix", "team-b", "--verb", "read")
+			cmd.Env = append(cmd.Env, "DSV_TOKEN_FILE="+file)
+			if out, err := cmd.CombinedOutput(); err != nil {
+				t.Errorf("with the token file %q: %v\n%s", file, err, out)
+			}
 		}
 	})
 	t.Run("an end everywhere", func(t *testing.T) {
