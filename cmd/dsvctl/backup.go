@@ -45,7 +45,6 @@ func backupCommand(a *app) *cobra.Command {
 		},
 	}
 	a.adminFlag(c)
-	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
 	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
 	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of so many nodes in one directory or bucket that they open every secret")
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept")
@@ -59,16 +58,31 @@ func backupCommand(a *app) *cobra.Command {
 		},
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
-	c.AddCommand(get, &cobra.Command{
-		Use: "verify BACKUP", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery", Args: args(1, 1),
+	verify := &cobra.Command{
+		Use: "verify BACKUP --cluster cluster.yaml", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
-			b, err := backup.Verify(cmd.Context(), list[0])
-			if err == nil {
-				fmt.Fprintf(a.stdout, "%s has no damage: signed by node %s of cluster %s (id %s), as of %s, when it lacked %d shards\n", b.File, b.Node, b.Cluster, b.ClusterID, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
+			if cluster == "" {
+				return usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
 			}
-			return err
+			info, err := people.ReadCluster(cluster)
+			if err != nil {
+				return usage(err.Error())
+			}
+			b, err := backup.Verify(cmd.Context(), list[0])
+			if err != nil {
+				return err
+			}
+			if b.ClusterID != info.ID {
+				return usage(b.File + " is not of the cluster of " + cluster + ": it is another cluster's, or somebody has forged it")
+			}
+			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it lacked %d shards\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
+			return nil
 		},
-	})
+	}
+	for _, cmd := range []*cobra.Command{c, verify} {
+		cmd.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
+	}
+	c.AddCommand(get, verify)
 	return c
 }
 

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"crypto/sha256"
 	"errors"
 	"slices"
 
@@ -74,4 +75,9 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 		return nil, now, errors.New("it has no CONFIG")
 	}
 	return out, now, nil
+}
+
+// Includes reports whether c, of which only Epoch and Sum count, is among all CONFIGs of a cluster. The zero Config is.
+func Includes(all []*metapb.Config, c Config) bool {
+	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
 }

@@ -1,7 +1,9 @@
 package meta
 
 import (
+	"bytes"
 	"cmp"
+	"crypto/ed25519"
 	"fmt"
 	"slices"
 
@@ -118,4 +120,9 @@ func (c Config) KeyOf(node dsv.NodeID) []byte {
 		return c.MemberKeys[i]
 	}
 	return nil
+}
+
+// HasOperator reports whether a key is one of the operator's.
+func (c Config) HasOperator(key ed25519.PrivateKey) bool {
+	return slices.ContainsFunc(c.Operators, func(o []byte) bool { return bytes.Equal(o, key.Public().(ed25519.PublicKey)) })
 }

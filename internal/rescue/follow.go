@@ -2,7 +2,6 @@ package rescue
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -43,7 +42,7 @@ func complete(ctx context.Context, cfg commitlog.Config, generation int, own met
 	if errors.Is(err, errForeign) {
 		return false, nil
 	}
-	return c.whole, err
+	return c.whole && c.now.Epoch >= own.Epoch, err // else it may end before a key was replaced
 }
 
 var errForeign = errors.New("the new log is signed by keys of the operator that do not count here")
@@ -108,7 +107,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		}
 		return rec.Offset+1 >= end, nil
 	})
-	if _, all := chain.Now(); err == nil && own.Epoch > 0 && uint64(len(all)) >= own.Epoch && sha256.Sum256(all[own.Epoch-1].GetDocument()) != own.Sum {
+	if _, all := chain.Now(); err == nil && uint64(len(all)) >= own.Epoch && !meta.Includes(all, own) {
 		err = errForeign
 	}
 	return c, err

@@ -164,9 +164,11 @@ func TestNewLogOfAThief(t *testing.T) {
 		begin(c, 0).fill(c, c.Nodes[0].Store)
 		newest(c, 1)
 		own := c.Config()
-		own.Epoch, own.Sum = own.Epoch+1, [32]byte{1}
-		if g, err := rescue.Newer(ctx, logConfig(c), own); err != nil || g != 0 {
-			t.Errorf("the newest log is %d, %v", g, err)
+		for range 3 { // his list of CONFIGs is as long, or shorter
+			own.Epoch, own.Sum = own.Epoch+1, [32]byte{1}
+			if g, err := rescue.Newer(ctx, logConfig(c), own); err != nil || g != 0 {
+				t.Errorf("at epoch %d the newest log is %d, %v", own.Epoch, g, err)
+			}
 		}
 	})
 }

@@ -61,7 +61,7 @@ func (r *Reader) next() ([]byte, error) {
 		return nil, fmt.Errorf("the backup ends early, or is damaged: %w", err)
 	case len(b) == sha256.Size+ed25519.SignatureSize && bytes.HasPrefix(b, r.digest.Sum(nil)):
 		if r.end = b; !proof.Verify(r.member, b[sha256.Size:], proof.Backup, r.ClusterID, b[:sha256.Size]) {
-			return nil, fmt.Errorf("the backup is not signed by %q, so somebody else has made it", r.Node)
+			return nil, fmt.Errorf("the backup is not signed by %q: it is damaged, or somebody else has made it", r.Node)
 		}
 		return nil, io.EOF
 	case len(b) == numberSize && r.Base == nil:

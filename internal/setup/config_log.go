@@ -4,37 +4,92 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
+// known returns the epoch and sum of the newest CONFIG that a command in this directory has seen in force, or has
+// closed a log with; the zero Config before that. Without it the directory would know only the first CONFIG. It
+// would take the log of somebody who has a key that was replaced, and sign a second CONFIG for an epoch that the
+// control topic has lost.
+func (r *run) known() (c meta.Config, err error) {
+	text, err := os.ReadFile(r.lay.known())
+	if errors.Is(err, fs.ErrNotExist) {
+		return c, nil
+	}
+	var sum []byte
+	if err == nil {
+		_, err = fmt.Sscanf(string(text), "%d %x", &c.Epoch, &sum)
+	}
+	if err != nil {
+		return c, local(r.lay.known(), err)
+	}
+	copy(c.Sum[:], sum)
+	return c, nil
+}
+
+// remember stores what known returns.
+func (r *run) remember(c meta.Config) error {
+	return identity.WriteWhole(r.lay.known(), fmt.Appendf(nil, "%d %x\n", c.Epoch, c.Sum), 0o600)
+}
+
 // configLog is the log of a cluster, for changes of CONFIG.
 type configLog struct {
 	*commitlog.Log
-	w     logWork
-	found *surveyed
+	r       *run
+	w       logWork
+	found   *surveyed
+	command string // that has opened it, for people
 }
 
 // openLog opens the log and looks what it has. The caller closes it.
-func (r *run) openLog(ctx context.Context) (*configLog, error) {
+func (r *run) openLog(ctx context.Context, command string) (*configLog, error) {
 	o, err := r.logOptions()
 	if err != nil {
 		return nil, err
 	}
 	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
-	l := &configLog{w: logWork{LogOptions: o, say: r.say}}
-	if l.Log, l.found, err = l.w.open(ctx, commitlog.Control); err != nil {
+	l := &configLog{r: r, w: logWork{LogOptions: o, say: r.say}, command: command}
+	if l.Log, err = l.read(ctx); err != nil {
 		o.Key.Wipe()
 		return nil, err
 	}
 	return l, nil
+}
+
+// read opens the newest log and looks what its control topic has now. It refuses a log in which no CONFIG may
+// follow. The caller closes it.
+func (l *configLog) read(ctx context.Context) (*commitlog.Log, error) {
+	log, found, err := l.w.open(ctx, commitlog.Control)
+	if err != nil {
+		return nil, err
+	}
+	switch known := l.w.known; {
+	case found.config.Closed:
+		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it")
+	case !meta.Includes(found.configs, known):
+		err = conflict("the log", fmt.Sprintf("lacks the CONFIG of epoch %d that %s names, so nothing was done. Kafka has lost it, or a command that closes the log was interrupted: "+
+			"run dsvctl log rebuild --close first. If another copy of this directory has done that, use that copy", known.Epoch, l.r.lay.known()))
+	case found.config.Epoch > known.Epoch:
+		l.w.known, err = found.config, l.r.remember(found.config)
+	}
+	if err != nil {
+		_ = log.Close()
+		return nil, err
+	}
+	l.found = found
+	return log, nil
 }
 
 func (l *configLog) close() {
@@ -53,15 +108,15 @@ const claimType = "claim"
 // The first claim wins, and only that CONFIG is sent. Once the control topic has it, the nodes complete the change.
 func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
 	before := l.found.config
+	if !before.HasOperator(key) {
+		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+	}
 	pb, err := next.Sign(key, before)
 	if err != nil {
 		return err
 	}
-	claim := &auth.Setting{Type: claimType, Value: next.Sum[:]}
+	claim := &auth.Setting{Type: claimType, Id: l.command, Value: next.Sum[:]}
 	auth.SignAs(auth.Operator, key, before.ID(), claim)
-	if !l.found.byOperator(claim, before.ID()) {
-		return dsv.Invalid("--with", "is not a key of the operator that is in force")
-	}
 	if err := appendSetting(ctx, l.Log, claim); err != nil {
 		return err
 	}
@@ -69,9 +124,9 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 		return err
 	}
 	if l.found.config.Sum == before.Sum {
-		if !bytes.Equal(l.found.claim, claim.Value) {
-			return conflict("the log", "another command has begun to change the cluster's members, keys or level, so this one did nothing. If that one was interrupted, run it again first; "+
-				"if you cannot, dsvctl log rebuild --close drops its change")
+		if first := l.found.claim; !bytes.Equal(first.GetValue(), claim.Value) {
+			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first; "+
+				"if you cannot, dsvctl log rebuild --close drops its change", first.GetId()))
 		}
 		if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
 			return err
@@ -88,13 +143,11 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 
 // reread looks what the control topic has now.
 func (l *configLog) reread(ctx context.Context) error {
-	again, found, err := l.w.open(ctx, commitlog.Control)
-	if err != nil {
-		return err
+	again, err := l.read(ctx)
+	if err == nil {
+		_ = again.Close()
 	}
-	l.found = found
-	_ = again.Close()
-	return nil
+	return err
 }
 
 // spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that

@@ -23,6 +23,7 @@ const (
 	adminFile     = "admin.token"
 	tokenFile     = "token"
 	progressFile  = "log.progress"
+	knownFile     = "log.config"
 	peopleFile    = "people.pub"
 	memberKeyFile = "member.key"
 )
@@ -45,6 +46,7 @@ func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, adminFile) 
 func (l Layout) Token() string         { return filepath.Join(l.Dir, tokenFile) }
 func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
+func (l Layout) known() string         { return filepath.Join(l.Dir, knownFile) }
 func (l Layout) progress() string      { return filepath.Join(l.Dir, progressFile) }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a

@@ -31,6 +31,8 @@ type LogOptions struct {
 	Operator ed25519.PrivateKey // signs the first tokens
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger   *slog.Logger
+
+	known meta.Config // see run.known
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
@@ -64,9 +66,7 @@ func (r *run) log(ctx context.Context) error {
 		return err
 	}
 	defer o.Key.Wipe()
-	for i := 1; i <= len(Keys{}.Operators) && o.Operator == nil; i++ {
-		o.Operator, _ = OperatorKey(r.lay.OperatorKey(i)) // once the log has its tokens, they belong into safes
-	}
+	o.Operator = r.firstOperator()
 	defer clear(o.Operator)
 	w := logWork{LogOptions: o, say: r.say, first: r.firstTokens, progressAt: r.lay.progress()}
 	if w.before, err = r.progress(); err != nil {
@@ -75,13 +75,30 @@ func (r *run) log(ctx context.Context) error {
 	return w.do(ctx)
 }
 
+// firstOperator returns a key of the operator that lies in the directory and that the first CONFIG names, nil if
+// there is none. Once the log has its tokens, these keys belong into safes.
+func (r *run) firstOperator() ed25519.PrivateKey {
+	pb, _ := r.t.config() // the caller finds any fault
+	first, _ := meta.Accept(meta.Config{}, pb)
+	for i := range (Keys{}).Operators {
+		if key, err := OperatorKey(r.lay.OperatorKey(i + 1)); err == nil && first.HasOperator(key) {
+			return key
+		}
+	}
+	return nil
+}
+
 // logOptions reads the keys from the directory. The caller wipes Key.
 func (r *run) logOptions() (LogOptions, error) {
+	known, err := r.known()
+	if err != nil {
+		return LogOptions{}, err
+	}
 	key, err := identity.ReadKeyFile(r.lay.LogKey())
 	if err != nil {
 		return LogOptions{}, err
 	}
-	o := LogOptions{Topology: r.t, Key: key, Dial: r.Dial, Logger: r.Logger}
+	o := LogOptions{Topology: r.t, Key: key, Dial: r.Dial, Logger: r.Logger, known: known}
 	o.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
 	if !r.t.Log.TLS {
 		return o, nil
@@ -179,7 +196,7 @@ func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
-	if g, err := rescue.Newer(ctx, cfg, meta.Config{}); err == nil { // else the caller will find out why
+	if g, err := rescue.Newer(ctx, cfg, w.known); err == nil { // else the caller will find out why
 		cfg.Generation = g
 	}
 	return cfg, nil
@@ -252,7 +269,7 @@ type surveyed struct {
 	config     meta.Config      // in force in the control partition
 	configs    []*metapb.Config // all that have counted there, the first one first
 	chain      meta.Chain
-	claim      []byte // SHA-256 of the CONFIG that may follow config, nil if any may: see enforce
+	claim      *metapb.Setting // of the CONFIG that may follow config, nil if any may: see enforce
 }
 
 // survey reads each partition up to its CONFIG, and the control partition to its end. It

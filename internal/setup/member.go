@@ -27,6 +27,24 @@ type MemberChange struct {
 	Stolen bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
 }
 
+// command is what an operator types for this change.
+func (ch MemberChange) command() string {
+	words := []string{"dsvctl member replace", string(ch.Old), string(ch.New.ID) + "=" + ch.New.Host}
+	switch {
+	case ch.Old == "":
+		words = []string{"dsvctl member add", words[2]}
+	case ch.New.ID == "":
+		words = []string{"dsvctl member remove", words[1]}
+	}
+	switch {
+	case ch.Stolen:
+		words = append(words, "--stolen")
+	case ch.Gone:
+		words = append(words, "--gone")
+	}
+	return strings.Join(words, " ")
+}
+
 // ChangeMembers changes who the members of a cluster are. with is the file of a key of the operator.
 //
 // A node that replaces another first becomes its heir: it gets the shards of new versions, and
@@ -38,7 +56,7 @@ func ChangeMembers(ctx context.Context, dir, with string, ch MemberChange, out i
 }
 
 func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
-	l, err := r.openLog(ctx)
+	l, err := r.openLog(ctx, ch.command())
 	if err != nil {
 		return err
 	}
@@ -168,13 +186,22 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 	if n.ID == "" {
 		return nil
 	}
-	if !slices.ContainsFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID }) {
-		r.t.Nodes = append(r.t.Nodes, n)
-		if err := r.t.Check(); err != nil {
-			return err
-		}
+	i, same := slices.Index(c.Members, n.ID), func(m Node) bool { return m.ID == n.ID }
+	stored := slices.Clone(r.t.Nodes)
+	r.t.Nodes = append(slices.DeleteFunc(r.t.Nodes, same), n)
+	if err := r.t.Check(); err != nil {
+		return err
 	}
-	n = r.t.Nodes[slices.IndexFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID })]
+	n = r.t.Nodes[slices.IndexFunc(r.t.Nodes, same)]
+	if at := slices.IndexFunc(stored, same); at >= 0 { // an earlier run came so far
+		if was := stored[at]; was.Host != n.Host || was.Ports != n.Ports {
+			return conflict(string(n.ID), fmt.Sprintf("is a member at %s already. If that is wrong, run dsvctl member remove %s, and give the new node another name", join(was.Host, was.Ports.API), n.ID))
+		}
+		r.t.Nodes, n = stored, stored[at]
+	}
+	if path := r.lay.MemberKey(n.ID); c.MemberKeys[i] != nil && !exists(path) {
+		return conflict(path, "is missing, and the cluster counts that key: bring back a copy of the node's folder, or run dsvctl nodes new-key, and run this again")
+	}
 	ca, err := r.authority()
 	if err != nil {
 		return err
@@ -193,7 +220,6 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 		return err
 	}
 	defer key.Wipe()
-	i := slices.Index(c.Members, n.ID)
 	if c.MemberKeys[i] == nil {
 		c.MemberKeys[i] = public(key)
 		at, _ := slices.BinarySearchFunc(c.Addresses, n.ID, func(a meta.Address, id dsv.NodeID) int { return cmp.Compare(a.Member, id) })

@@ -2,6 +2,7 @@ package setup
 
 import (
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -63,6 +64,18 @@ func TestMembersComeAndGo(t *testing.T) {
 	if _, err := change(MemberChange{New: n6}); err != nil || inForce(t, l, "0").Epoch != 2 {
 		t.Errorf("run again: %v", err)
 	}
+	if _, err := change(MemberChange{New: Node{ID: "n6", Host: "127.0.0.6", Ports: n6.Ports}}); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("run again with another address: %v", err)
+	}
+	if err := os.Rename(l.Node("n6"), l.Node("n6")+".carried"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := change(MemberChange{New: n6}); dsv.KindOf(err) != dsv.KindConflict || exists(l.MemberKey("n6")) {
+		t.Errorf("run again without the node's folder: %v", err)
+	}
+	if err := os.Rename(l.Node("n6")+".carried", l.Node("n6")); err != nil {
+		t.Fatal(err)
+	}
 	if out, err := change(MemberChange{Old: "n1", Dry: true}); err != nil || !strings.Contains(out, "n6 takes over 3 of 3") {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -96,7 +109,7 @@ func lastStep(t *testing.T, l Layout) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := r.openLog(t.Context())
+	log, err := r.openLog(t.Context(), "test")
 	if err != nil {
 		t.Fatal(err)
 	}

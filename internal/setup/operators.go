@@ -161,7 +161,7 @@ func asOperator(dir, with string, out io.Writer, command func(*run, ed25519.Priv
 // ReplaceOperator makes a new key in place of one of the operator's two. with is the file of
 // the other one, which signs. After an error it can be run again and goes on.
 func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error {
-	r, path, err := replaceKey(ctx, dir, with, out, func(r *run, c *meta.Config, mine int) (string, *[][]byte, int, error) {
+	r, path, err := replaceKey(ctx, "dsvctl operator replace", dir, with, out, func(r *run, c *meta.Config, mine int) (string, *[][]byte, int, error) {
 		return r.lay.OperatorKey(2 - mine), &c.Operators, 1 - mine, nil
 	})
 	if err == nil {
@@ -173,7 +173,7 @@ func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error
 // ReplaceMember makes a new key for a node, whose old one somebody has seen. with is the file of a
 // key of the operator. After an error it can be run again and goes on.
 func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string, out io.Writer) error {
-	r, path, err := replaceKey(ctx, dir, with, out, func(r *run, c *meta.Config, _ int) (string, *[][]byte, int, error) {
+	r, path, err := replaceKey(ctx, "dsvctl nodes new-key "+string(node), dir, with, out, func(r *run, c *meta.Config, _ int) (string, *[][]byte, int, error) {
 		i := slices.Index(c.Members, node)
 		if i < 0 {
 			return "", nil, 0, dsv.Invalid("ID", fmt.Sprintf("%q is no member of the cluster", node))
@@ -188,7 +188,7 @@ func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string
 
 // replaceKey makes a new key and puts it in force in place of the one that pick names: its file, and
 // where it stands in CONFIG. mine is the place of the operator's key that signs.
-func replaceKey(ctx context.Context, dir, with string, out io.Writer, pick func(r *run, c *meta.Config, mine int) (path string, keys *[][]byte, i int, err error)) (r *run, path string, err error) {
+func replaceKey(ctx context.Context, command, dir, with string, out io.Writer, pick func(r *run, c *meta.Config, mine int) (path string, keys *[][]byte, i int, err error)) (r *run, path string, err error) {
 	if r, err = existing(dir, out); err != nil {
 		return r, "", err
 	}
@@ -198,7 +198,7 @@ func replaceKey(ctx context.Context, dir, with string, out io.Writer, pick func(
 		return r, "", dsv.Invalid("--with", err.Error())
 	}
 	defer seed.Wipe()
-	l, err := r.openLog(ctx)
+	l, err := r.openLog(ctx, command)
 	if err != nil {
 		return r, "", err
 	}

@@ -3,6 +3,7 @@ package setup
 import (
 	"bytes"
 	"crypto/ed25519"
+	"encoding/base64"
 	"io"
 	"os"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // One key of the operator is lost: the other one replaces it, and can be replaced by the new
@@ -90,7 +92,7 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
 	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}
-	log, err := r.openLog(t.Context())
+	log, err := r.openLog(t.Context(), "test")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,7 +127,7 @@ func TestJunkStopsNoCommand(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx)
+	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
 	must(err)
 	defer log.close()
 	key, own := identity.NewKey(), log.found.config
@@ -158,7 +160,7 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 	key, err := OperatorKey(l.OperatorKey(1))
 	must(err)
 	open := func() *configLog {
-		log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx)
+		log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
 		must(err)
 		t.Cleanup(log.close)
 		return log
@@ -211,8 +213,90 @@ func TestFirstTokensNeedTheOperator(t *testing.T) {
 	if err := Run(t.Context(), Options{Dir: l.Dir}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "operator-1.key") {
 		t.Errorf("got %v", err)
 	}
+	move(t, l.MemberKey("n1"), l.OperatorKey(1))
+	if err := Run(t.Context(), Options{Dir: l.Dir}, io.Discard); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("with another key: %v", err)
+	}
 	carry(2, safe, l)
 	do(t, Options{Dir: l.Dir})
 	carry(2, l, safe)
 	do(t, Options{Dir: l.Dir})
+}
+
+// A key of the operator was replaced long ago. Its thief makes a log of his own, which the nodes pass over.
+// So do the commands.
+func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	stolen, err := OperatorKey(l.OperatorKey(2))
+	must(err)
+	must(ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
+	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
+	must(err)
+	defer log.close()
+	ours, err := log.w.logConfig(ctx)
+	must(err)
+	was := log.found.config
+
+	cfg := ours // the thief: the replaced key, the log key, Kafka
+	cfg.Generation = 1
+	must(commitlog.Init(ctx, cfg))
+	his, err := commitlog.Open(ctx, cfg)
+	must(err)
+	defer his.Close()
+	first, _ := meta.Accept(meta.Config{}, log.found.configs[0])
+	piece, fork := &metapb.State{}, first
+	fork.Generation = 1
+	for range his.Partitions() {
+		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
+	}
+	pb, err := fork.Sign(stolen, first)
+	must(err)
+	must(appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
+	must(appendConfig(ctx, his, pb, commitlog.Control))
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
+	must(err)
+	must(appendOne(ctx, his, body, commitlog.Control))
+	if g, err := rescue.Newer(ctx, ours, was); g != 0 || err != nil {
+		t.Fatalf("nodes would follow log %d, %v", g, err)
+	}
+
+	out := new(strings.Builder)
+	must(ReplaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), out))
+	again, err := commitlog.Open(ctx, ours)
+	must(err)
+	defer again.Close()
+	found, err := survey(ctx, again, log.found.configs[0], again.Partitions())
+	must(err)
+	if bytes.Equal(found.config.KeyOf("n2"), was.KeyOf("n2")) {
+		t.Errorf("in the log of the nodes n2's old key still counts (epoch %d), and the tool said:\n%s", found.config.Epoch, out)
+	}
+}
+
+// The control topic lacks a CONFIG that partitions may have: Kafka has lost it, or it closes the log and did not get
+// there. No command signs a second one for its epoch.
+func TestNoConfigBesideOneThatWasSent(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}
+	key, err := OperatorKey(l.OperatorKey(1))
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
+	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
+	if err := r.closeLog(ctx, []*reported{stopped}, r.t.Cluster.ID, key); err != nil {
+		t.Fatal(err)
+	}
+	before := len(readLog(t, l))
+	err = ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard)
+	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "log rebuild --close") || len(readLog(t, l)) != before {
+		t.Errorf("got %v", err)
+	}
 }

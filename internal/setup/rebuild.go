@@ -126,6 +126,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if l.configs, l.now, err = closedChain(r.answered(nodes), r.t.Cluster.ID, key); err != nil {
 		return err
 	}
+	if err := r.remember(l.now); err != nil {
+		return err
+	}
 	next := l.now
 	next.Generation, next.Places = l.generation, places
 	if restored { // they have new keys, and no token counts that was revoked since the backup
@@ -249,8 +252,11 @@ func (r *run) mayClose(nodes []*reported, newest bool) error {
 // closeLog ends the log with a last record in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
 func (r *run) closeLog(ctx context.Context, nodes []*reported, cluster string, key ed25519.PrivateKey) error {
-	configs, _, err := closedChain(r.answered(nodes), cluster, key)
+	configs, closed, err := closedChain(r.answered(nodes), cluster, key)
 	if err != nil || len(configs) == 0 {
+		return err
+	}
+	if err := r.remember(closed); err != nil { // it may reach only some partitions
 		return err
 	}
 	last := configs[len(configs)-1]

@@ -49,12 +49,33 @@ func (r *run) copies() error {
 		}
 		r.backups[h.Node], times = path, append(times, h.Time)
 	}
+	if err := r.sameConfigs(); err != nil {
+		return err
+	}
 	k := enough(&r.Topology)
 	if len(times) < k {
 		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of %d nodes: it takes those of %d to have the secrets", len(times), k))
 	}
 	slices.SortFunc(times, time.Time.Compare)
 	r.asOf = times[len(times)-k]
+	return nil
+}
+
+// sameConfigs compares the CONFIGs of the backups. Each file brings the keys that it is judged by, so one can leave out
+// that a key was replaced.
+func (r *run) sameConfigs() error {
+	last := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
+	all, now, err := meta.ReadChain(last.Configs, last.ClusterID)
+	for _, b := range r.Restore {
+		switch own, _ := b.Config(); {
+		case err != nil:
+			return err
+		case !meta.Includes(all, own):
+			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s tell different histories of the cluster's keys and members: one of them may be forged, so leave out the one that you trust less", b.File, last.File))
+		case !bytes.Equal(own.KeyOf(b.Node), now.KeyOf(b.Node)):
+			r.say("WARNING: %s is signed by a key of %s that was replaced since, so whoever has seen that key can have forged it: take a newer backup if there is one", b.File, b.Node)
+		}
+	}
 	return nil
 }
 

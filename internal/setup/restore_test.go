@@ -2,9 +2,14 @@ package setup
 
 import (
 	"encoding/base64"
+	"slices"
+	"strings"
 	"testing"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/rescue"
 )
@@ -21,7 +26,8 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		return top
 	}
 	was := shape(3)
-	if err := was.Found(NewKeys(&was)); err != nil {
+	keys := NewKeys(&was)
+	if err := was.Found(keys); err != nil {
 		t.Fatal(err)
 	}
 	first, err := base64.StdEncoding.DecodeString(was.Config)
@@ -50,6 +56,30 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		if err := r.copies(); err == nil != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
+	}
+
+	// Each file brings the keys that it is judged by. The others may know better.
+	rekeyed := func(b Backup, member int) Backup {
+		before, _ := b.Config()
+		next := before
+		next.MemberKeys = slices.Clone(next.MemberKeys)
+		next.MemberKeys[member] = public(identity.NewKey())
+		pb, err := next.Sign(signer(keys.Operators[0]), before)
+		signed, err2 := proto.Marshal(pb)
+		if err != nil || err2 != nil {
+			t.Fatal(err, err2)
+		}
+		b.Configs = [][]byte{first, signed}
+		return b
+	}
+	out := new(strings.Builder)
+	r := &run{out: out, Options: Options{Topology: shape(3), Restore: []Backup{rekeyed(of(ids[0]), 1), of(ids[1]), of(ids[2])}}}
+	if err := r.copies(); err != nil || strings.Count(out.String(), "WARNING") != 1 || !strings.Contains(out.String(), "a key of "+string(ids[1])) {
+		t.Errorf("with a key that was replaced: %v\n%s", err, out)
+	}
+	r.Restore[2] = rekeyed(of(ids[2]), 2)
+	if err := r.copies(); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("with two histories: %v", err)
 	}
 }
 

@@ -27,7 +27,7 @@ func (f firstTokens) wipe() {
 // takeSetting notes a token that was made, or the first claim of the next CONFIG.
 func (s *surveyed) takeSetting(m *metapb.Setting) {
 	if m.GetType() == claimType && s.claim == nil && s.byOperator(m, s.config.ID()) {
-		s.claim = m.GetValue()
+		s.claim = m
 	}
 	if m.GetType() != auth.TokenType || len(m.GetValue()) == 0 {
 		return
@@ -63,7 +63,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 			return err
 		}
 		if w.Operator == nil {
-			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "signs the first tokens, and is not in the directory: put it or the other key of the operator back, and run this again")
+			return conflict(filepath.Base(Layout{}.OperatorKey(1)), "of this cluster signs the first tokens, and is not in the directory: put it or the other key of the operator back, and run this again")
 		}
 		auth.SignAs(auth.Operator, w.Operator, config, s)
 		if err := appendSetting(ctx, l, s); err != nil {

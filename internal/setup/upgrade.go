@@ -20,7 +20,7 @@ func UpgradeLog(ctx context.Context, dir, with string, out io.Writer) error {
 }
 
 func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
-	l, err := r.openLog(ctx)
+	l, err := r.openLog(ctx, "dsvctl log upgrade")
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,7 @@ func (d *drill) backup() {
 				return fmt.Errorf("dsvctl backup: %w: %s", err, out)
 			}
 			backups[i] = string(bytes.TrimSpace(out))
-			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i]).CombinedOutput(); err != nil {
+			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i], "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl backup verify: %w: %s", err, out)
 			}
 		}
