@@ -1,0 +1,108 @@
+package gossip
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// survives sends something to a node's gossip on loopback. What must not happen is a panic of memberlist, which ends all tests.
+func survives(t *testing.T, send func(g *Gossip, addr string)) {
+	g := New(Config{Self: "n1", Incarnation: dsv.NewIncarnation(), Bind: "127.0.0.1:0", Key: key, LogKey: logKey,
+		Sealed: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+	if err := g.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer g.Close()
+	send(g, g.ml.LocalNode().Address())
+	time.Sleep(300 * time.Millisecond)
+}
+
+func exchange(t *testing.T, addr string, b []byte) []byte {
+	c, err := net.Dial("tcp", addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	_, _ = c.Write(b)
+	answer, _ := io.ReadAll(c)
+	return answer
+}
+
+// No key: the node's own sealed error goes back with its version byte, which the seal does not cover, set to 0.
+func TestStrangerReflectsAnError(t *testing.T) {
+	survives(t, func(_ *Gossip, addr string) {
+		if b := exchange(t, addr, []byte{0}); len(b) > 5 {
+			b[5] = 0
+			exchange(t, addr, b)
+		}
+	})
+}
+
+// No key but a packet seen on the network: a member's State, sent again with version 0.
+func TestPacketPlayedAgainAsVersionZero(t *testing.T) {
+	survives(t, func(_ *Gossip, addr string) {
+		tap, err := net.ListenPacket("udp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer tap.Close()
+		n2 := New(Config{Self: "n2", Incarnation: dsv.NewIncarnation(), Bind: "127.0.0.1:0", Key: key, LogKey: logKey,
+			Sealed: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+		if err := n2.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		defer n2.Close()
+		to := n2.ml.LocalNode().FullAddress()
+		to.Addr = tap.LocalAddr().String()
+		victim, _ := net.ResolveUDPAddr("udp", addr)
+		for range 20 {
+			_ = n2.ml.SendToAddress(to, n2.state())
+			b := make([]byte, 2048)
+			n, _, _ := tap.ReadFrom(b)
+			b[0] = 0
+			_, _ = tap.WriteTo(b[:n], victim)
+		}
+	})
+}
+
+// The gossip key: a stream whose plain text is empty.
+func TestGossipKeySendsNothing(t *testing.T) {
+	survives(t, func(_ *Gossip, addr string) {
+		block, _ := aes.NewCipher(key.Reveal())
+		gcm, _ := cipher.NewGCM(block)
+		head, nonce := []byte{10, 0, 0, 0, 1 + 12 + 16}, make([]byte, 12)
+		exchange(t, addr, gcm.Seal(append(append(head[:5:5], 1), nonce...), nonce, nil, head))
+	})
+}
+
+// No key: whoever answers at a member's address sends the node's own question back as version 0.
+func TestAnswerIsReflected(t *testing.T) {
+	survives(t, func(g *Gossip, _ string) {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		go func() {
+			for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+				b := make([]byte, 64<<10)
+				if n, _ := c.Read(b); n > 5 {
+					b[5] = 0
+					_, _ = c.Write(b[:n])
+				}
+				c.Close()
+			}
+		}()
+		if _, err := g.ml.Join([]string{l.Addr().String()}); err == nil || !strings.Contains(err.Error(), errForeign.Error()) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
