@@ -142,19 +142,23 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 // all of them, and blame finds it. After them comes every choice.
 func (j *job) helpers(others []int, k int) []int {
 	others = slices.DeleteFunc(slices.Clone(others), func(rank int) bool { return slices.Contains(j.lacks, rank) })
-	n := len(j.wrong)
-	switch {
-	case len(others) < k, len(others) == k && n > 0:
+	if len(others) < k {
 		return nil
-	case n < len(others):
-		return slices.Concat(others[n:], others[:n])[:k]
 	}
-	n -= len(others)
-	for choice := range choices(others, k) {
-		if n == 0 {
+	untried := func(choice []int) bool { // in any order
+		return !slices.ContainsFunc(j.wrong, func(w []int) bool {
+			return !slices.ContainsFunc(w, func(rank int) bool { return !slices.Contains(choice, rank) })
+		})
+	}
+	for n := range others {
+		if choice := slices.Concat(others[n:], others[:n])[:k]; untried(choice) {
 			return choice
 		}
-		n--
+	}
+	for choice := range choices(others, k) {
+		if untried(choice) {
+			return choice
+		}
 	}
 	return nil
 }

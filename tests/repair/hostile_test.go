@@ -5,8 +5,11 @@ import (
 	"crypto/ed25519"
 	"encoding/binary"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -15,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -118,4 +122,35 @@ func TestHolesThatStay(t *testing.T) {
 			t.Errorf("%s is not named once in each life of the node:\n%s", name, log.String())
 		}
 	}
+}
+
+// One helper gives a wrong part, and then says that it has no shard. Three honest holders have good ones.
+func TestHelperLiesThenLacks(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		settle(c)
+		var calls atomic.Int64
+		c.Nodes[asked(c, 3)[2]].Lie = func(kind byte, answer []byte) []byte {
+			m := new(wire.Parts)
+			if kind != 5 || proto.Unmarshal(answer, m) != nil {
+				return answer
+			}
+			first := calls.Add(1)%2 == 1
+			for _, p := range m.Parts {
+				if first {
+					p.Part[len(p.Part)-1] ^= 1
+				} else {
+					p.State, p.Part = uint32(replica.ShardMissing), nil
+				}
+			}
+			return wire.Marshal(m)
+		}
+		n := c.Nodes[0]
+		lose(c, versionSet(c, "K", 1), 0)
+		c.Must(n.Rep.NoteHoles(ctx, replica.Lost{Path: path("K"), Version: 1}))
+		time.Sleep(time.Minute)
+		if h := n.Rep.Stats().Holes; h > 0 {
+			t.Errorf("%d holes; the liar was asked %d times", h, calls.Load())
+		}
+	})
 }
