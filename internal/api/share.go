@@ -61,11 +61,18 @@ func (c *call) hold(n int) error {
 	return nil
 }
 
+// freeBody is the size in bytes up to which the body of a signed request does not count. It has the share of
+// all strangers, who must not keep a revocation out.
+const freeBody = 1 << 10
+
 // arriving is a request's body, which counts as it arrives: what is only announced takes nothing.
 type arriving struct{ c *call }
 
 func (a arriving) Read(b []byte) (int, error) {
 	n, err := a.c.r.Body.Read(b)
+	if a.c.route.Guard == Signed && a.c.r.ContentLength >= 0 && a.c.r.ContentLength <= freeBody {
+		return n, err
+	}
 	if e := a.c.hold(n); e != nil {
 		return n, e
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -18,11 +19,14 @@ const maxPadded = 2 * dsv.MaxBatchBytes
 
 // batchGet reads many secrets as of one point in the order: a snapshot says which versions to
 // read.
-func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
+func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, hold func(int) error) (dsv.BatchResult, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	numbers := make([]uint64, len(ops))
-	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.versionNumbers(tx, ns, ops, numbers) })
+	versions := make([]meta.Version, len(ops))
+	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.findVersions(tx, ns, ops, versions) })
+	for i := 0; i < len(versions) && err == nil && hold != nil; i++ {
+		err = hold(versions[i].PaddedSize)
+	}
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
@@ -30,13 +34,13 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 	errs := make([]error, len(ops))
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, getsAtOnce)
-	for i, number := range numbers {
+	for i, v := range versions {
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
 			path := dsv.Path{NS: ns, Key: ops[i].Key}
 			r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true,
-				lookup: c.version(path, dsv.ReadOptions{Version: number})})
+				lookup: c.version(path, dsv.ReadOptions{Version: v.Number})})
 			errs[i] = withOp(err, "batch", path.String())
 			out.Found[i] = found(path, r.version, time.Time{})
 			out.Found[i].Value, out.Found[i].Position = r.value, pos
@@ -54,9 +58,9 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 	return out, nil
 }
 
-// versionNumbers finds the versions that gets ask for. The match carries only an error: why the
+// findVersions finds the versions that gets ask for. The match carries only an error: why the
 // first failing get cannot be answered.
-func (c *Coordinator) versionNumbers(tx store.Txn, ns dsv.Namespace, ops []dsv.Op, numbers []uint64) (match, error) {
+func (c *Coordinator) findVersions(tx store.Txn, ns dsv.Namespace, ops []dsv.Op, versions []meta.Version) (match, error) {
 	size := 0
 	for i, o := range ops {
 		path := dsv.Path{NS: ns, Key: o.Key}
@@ -70,7 +74,7 @@ func (c *Coordinator) versionNumbers(tx store.Txn, ns dsv.Namespace, ops []dsv.O
 		if size += m.version.PaddedSize; size > maxPadded {
 			return match{err: &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}}, nil
 		}
-		numbers[i] = m.version.Number
+		versions[i] = m.version
 	}
 	return match{}, nil
 }

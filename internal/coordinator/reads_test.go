@@ -278,3 +278,17 @@ func TestEmptyListsAreNotNull(t *testing.T) {
 		}
 	})
 }
+
+// A batch of gets counts against its caller before any value is in memory.
+func TestBatchOfGetsIsCountedFirst(t *testing.T) {
+	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
+		n, held, full := c.Nodes[0], 0, dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "full")
+		_, err := n.Put(path("K"), string(make([]byte, 5000)))
+		c.Must(err)
+		r, err := n.Coord.Batch(ctx, n.Session(), path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}},
+			coordinator.Meta{Hold: func(bytes int) error { held += bytes; return full }})
+		if dsv.KindOf(err) != dsv.KindTooMany || held < 5000 || r.Found != nil {
+			t.Errorf("%d bytes were counted: %v", held, err)
+		}
+	})
+}
