@@ -265,7 +265,11 @@ func TestNothingWasSent(t *testing.T) {
 		}
 	}
 	stranger := serve(t, good)
-	c := newClient(t, func(cfg *client.Config) { cfg.RootCAs = x509.NewCertPool() }, stranger)
+	c := newClient(t, func(cfg *client.Config) { cfg.RootCAs, cfg.Once = x509.NewCertPool(), true }, stranger, down)
+	if err := calls["read"](c); err == nil || !strings.Contains(err.Error(), "certificate") {
+		t.Errorf("a node that is off hides a wrong certificate: %v", err)
+	}
+	c = newClient(t, func(cfg *client.Config) { cfg.RootCAs = x509.NewCertPool() }, stranger)
 	if err := calls["token"](c); dsv.KindOf(err) != dsv.KindUnavailable {
 		t.Errorf("wrong certificate: %v", err)
 	}

@@ -95,9 +95,10 @@ func pause(ctx context.Context, d, need time.Duration) bool {
 
 // failures are what the tries of one call came to.
 type failures struct {
-	last     *dsv.Error
-	answered *dsv.Error // the last that a node or a proxy answered with
-	unknown  *dsv.Error // the last try of a write that may have had its effect
+	last        *dsv.Error
+	answered    *dsv.Error // the last that a node or a proxy answered with
+	certificate *dsv.Error // the last try that failed on a certificate: that says more than a node that is off
+	unknown     *dsv.Error // the last try of a write that may have had its effect
 }
 
 func (f *failures) add(err *dsv.Error, again bool) {
@@ -108,6 +109,9 @@ func (f *failures) add(err *dsv.Error, again bool) {
 	passing := f.unknown != nil && slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied}, err.Kind)
 	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // a node has settled the call, whatever was before
+	}
+	if _, refused := errors.AsType[*tls.CertificateVerificationError](err); refused {
+		f.certificate = err
 	}
 	f.last = err
 	if err.Code != CodeUnreachable && (f.answered == nil || err.Code != dsv.CodeSealed) { // a sealed node knows of itself alone
@@ -132,6 +136,8 @@ func (f *failures) err() error {
 		return f.unknown
 	case f.answered != nil:
 		return f.answered
+	case f.certificate != nil:
+		return f.certificate
 	}
 	return f.last
 }
