@@ -81,3 +81,15 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 func Includes(all []*metapb.Config, c Config) bool {
 	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
 }
+
+// WriteChain returns what ReadChain reads.
+func WriteChain(all []*metapb.Config) (out [][]byte, err error) {
+	for _, c := range all {
+		b, err := proto.Marshal(c)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, b)
+	}
+	return out, nil
+}

@@ -205,12 +205,8 @@ func (s *Source) Report() (r Report, err error) {
 		if err != nil {
 			return err
 		}
-		for _, c := range configs {
-			b, err := proto.Marshal(c)
-			if err != nil {
-				return err
-			}
-			r.Configs = append(r.Configs, b)
+		if r.Configs, err = meta.WriteChain(configs); err != nil {
+			return err
 		}
 		if r.Lacks, err = replica.Lacks(tx); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -19,29 +20,35 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// known returns the epoch and sum of the newest CONFIG that a command in this directory has seen in force, or has
-// closed a log with; the zero Config before that. Without it the directory would know only the first CONFIG. It
-// would take the log of somebody who has a key that was replaced, and sign a second CONFIG for an epoch that the
-// control topic has lost.
-func (r *run) known() (c meta.Config, err error) {
+// known returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
+// none before such a command. With the first CONFIG alone, a command would take the log of somebody who has a key
+// that was replaced, and sign a second CONFIG for an epoch that the log has lost.
+func (r *run) known() (all []*metapb.Config, now meta.Config, err error) {
 	text, err := os.ReadFile(r.lay.known())
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, nil
+		return nil, now, nil
 	}
-	var sum []byte
+	var list [][]byte
 	if err == nil {
-		_, err = fmt.Sscanf(string(text), "%d %x", &c.Epoch, &sum)
+		err = json.Unmarshal(text, &list)
+	}
+	if err == nil {
+		all, now, err = meta.ReadChain(list, r.t.Cluster.ID)
 	}
 	if err != nil {
-		return c, local(r.lay.known(), err)
+		return nil, now, local(r.lay.known(), err)
 	}
-	copy(c.Sum[:], sum)
-	return c, nil
+	return all, now, nil
 }
 
 // remember stores what known returns.
-func (r *run) remember(c meta.Config) error {
-	return identity.WriteWhole(r.lay.known(), fmt.Appendf(nil, "%d %x\n", c.Epoch, c.Sum), 0o600)
+func (r *run) remember(all []*metapb.Config) error {
+	list, err := meta.WriteChain(all)
+	text, err2 := json.MarshalIndent(list, "", " ")
+	if err := errors.Join(err, err2); err != nil {
+		return err
+	}
+	return identity.WriteWhole(r.lay.known(), text, 0o600)
 }
 
 // configLog is the log of a cluster, for changes of CONFIG.
@@ -78,11 +85,12 @@ func (l *configLog) read(ctx context.Context) (*commitlog.Log, error) {
 	switch known := l.w.known; {
 	case found.config.Closed:
 		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it")
+	case bytes.Equal(found.claim.GetValue(), known.Sum[:]): // the command that sends it has not come so far yet
 	case !meta.Includes(found.configs, known):
 		err = conflict("the log", fmt.Sprintf("lacks the CONFIG of epoch %d that %s names, so nothing was done. Kafka has lost it, or a command that closes the log was interrupted: "+
 			"run dsvctl log rebuild --close first. If another copy of this directory has done that, use that copy", known.Epoch, l.r.lay.known()))
 	case found.config.Epoch > known.Epoch:
-		l.w.known, err = found.config, l.r.remember(found.config)
+		l.w.known, err = found.config, l.r.remember(found.configs)
 	}
 	if err != nil {
 		_ = log.Close()
@@ -126,7 +134,10 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	if l.found.config.Sum == before.Sum {
 		if first := l.found.claim; !bytes.Equal(first.GetValue(), claim.Value) {
 			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first; "+
-				"if you cannot, dsvctl log rebuild --close drops its change", first.GetId()))
+				"if you cannot, dsvctl log rebuild --close ends it", first.GetId()))
+		}
+		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
+			return err
 		}
 		if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
 			return err

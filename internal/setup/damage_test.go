@@ -41,7 +41,7 @@ func eachPiece(n *core.Node, each func(*metapb.State) error) {
 
 // closeCore closes the log, and returns the tool and what it says.
 func closeCore(c *core.Cluster) (*run, *strings.Builder) {
-	configs, _, err := closedChain(reportsOf(c), c.Config().ClusterID, c.Operator)
+	configs, _, err := toolOf(c.Config().ClusterID).closedChain(reportsOf(c), c.Operator)
 	c.Must(err)
 	for _, p := range []dsv.Partition{0, commitlog.Control} {
 		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: configs[len(configs)-1]}})
@@ -114,7 +114,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		if _, _, _, err := r.states(reportsOf(c), true); err != nil {
 			t.Errorf("rebuild --close --newest: %v", err)
 		}
-		configs, now, _ := closedChain(reportsOf(c), r.t.Cluster.ID, c.Operator)
+		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
 		eachPiece(c.Nodes[0], func(p *metapb.State) error {
 			_, err := replica.JudgeState(0, p, configs, now)
 			return err

@@ -24,8 +24,8 @@
 //	people/cluster.yaml     what NAME.key says of the cluster, for people who made their key
 //	admin.token             the text of the administrator's token (0600), made with the log
 //	token                   the text of a token for every day, with all rights on secrets
-//	log.config              epoch and SHA-256 of the newest CONFIG that a command here has seen or
-//	                        sent; a log without it is not used
+//	log.config              the CONFIGs that commands here have seen or sent; a log that lacks
+//	                        one is not used, and a log made anew has them all
 //	log.progress            that the log has had its first records; with it, or with
 //	                        admin.token alone, an empty log is refused
 //

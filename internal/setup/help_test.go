@@ -206,3 +206,10 @@ func edit(t *testing.T, path, old, new string) {
 		t.Fatal(err)
 	}
 }
+
+// toolOf is a command for a cluster, in a directory that remembers nothing.
+func toolOf(cluster string) *run {
+	r := new(run)
+	r.t.Cluster.ID = cluster
+	return r
+}

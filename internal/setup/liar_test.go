@@ -73,7 +73,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		c.Must(err)
 		// The steps of rebuild, without TLS.
 		var l newLog
-		l.configs, l.now, err = closedChain(r.answered(nodes), id, c.Operator)
+		l.configs, l.now, err = r.closedChain(r.answered(nodes), c.Operator)
 		c.Must(err)
 		c.Must(l.begin(ctx, c.LogConfig("tool", dsv.NewIncarnation()), c.Operator))
 		defer l.Close()

@@ -90,7 +90,7 @@ func (r *run) firstOperator() ed25519.PrivateKey {
 
 // logOptions reads the keys from the directory. The caller wipes Key.
 func (r *run) logOptions() (LogOptions, error) {
-	known, err := r.known()
+	_, known, err := r.known()
 	if err != nil {
 		return LogOptions{}, err
 	}

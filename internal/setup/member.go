@@ -61,6 +61,9 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 		return err
 	}
 	defer l.close()
+	if err := r.knowsMembers(l.found.config, ch.New.ID); err != nil {
+		return err
+	}
 	if slices.Contains(l.found.config.Removed, ch.Old) {
 		return r.finishRemoval(ctx, l, ch, key)
 	}
@@ -122,7 +125,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
 		return err
 	}
-	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today", r.lay.PeopleCluster())
+	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s", r.lay.PeopleCluster(), r.Dir)
 	if ch.Old == "" {
 		return nil
 	}
@@ -132,6 +135,18 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 		}
 	}
 	return r.dropMember(ch.Old)
+}
+
+// knowsMembers refuses a directory whose topology lacks a member of c, but for the one that is being added. A
+// command would not ask that node, and so misjudge what the cluster has.
+func (r *run) knowsMembers(c meta.Config, adding dsv.NodeID) error {
+	for _, a := range c.Addresses {
+		if a.Member != adding && !slices.Contains(r.t.members(), a.Member) {
+			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, whose API is at %s, so nothing was done. It was added from another copy of this directory, or that command was interrupted: "+
+				"use that copy, or run that command again. If that copy is lost, write the nodes that dsvctl member list shows into this file, and set the people again", a.Member, a.API))
+		}
+	}
+	return nil
 }
 
 // trusted returns the nodes to ask. It leaves out a stolen node, which must not delay its own removal.
@@ -153,14 +168,15 @@ func (r *run) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, 
 	if err := errors.Join(r.addMember(&l.found.config, ch.New), l.spread(ctx)); err != nil {
 		return err
 	}
-	if ch.New.ID != "" {
-		nodes, err := r.trusted(key, ch)
-		if err != nil {
-			return err
-		}
-		if err := r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch.Old); err != nil {
-			return err
-		}
+	nodes, err := r.trusted(key, ch)
+	if err == nil && ch.New.ID != "" {
+		err = r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch.Old)
+	}
+	if err != nil {
+		return err
+	}
+	if c := l.found.config; c.Fewest(wholeOf(r.look(ctx, nodes, c.Epoch))) < c.Q.N { // nobody knows any more who its heirs were
+		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return r.dropMember(ch.Old)
 }
@@ -193,11 +209,17 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 		return err
 	}
 	n = r.t.Nodes[slices.IndexFunc(r.t.Nodes, same)]
-	if at := slices.IndexFunc(stored, same); at >= 0 { // an earlier run came so far
-		if was := stored[at]; was.Host != n.Host || was.Ports != n.Ports {
-			return conflict(string(n.ID), fmt.Sprintf("is a member at %s already. If that is wrong, run dsvctl member remove %s, and give the new node another name", join(was.Host, was.Ports.API), n.ID))
-		}
-		r.t.Nodes, n = stored, stored[at]
+	addr := meta.Address{Member: n.ID, Peer: join(n.Host, n.Ports.Peer), Gossip: join(n.Host, n.Ports.Gossip), API: join(n.Host, n.Ports.API)}
+	at, has := slices.BinarySearchFunc(c.Addresses, n.ID, func(a meta.Address, id dsv.NodeID) int { return cmp.Compare(a.Member, id) })
+	was := addr // as an earlier run has made it
+	if j := slices.IndexFunc(stored, same); j >= 0 {
+		r.t.Nodes, n = stored, stored[j]
+		was.API = join(n.Host, n.Ports.API)
+	} else if has {
+		was = c.Addresses[at]
+	}
+	if was != addr {
+		return conflict(string(n.ID), fmt.Sprintf("is a member at %s already. If that is wrong, run dsvctl member remove %s, and give the new node another name", was.API, n.ID))
 	}
 	if path := r.lay.MemberKey(n.ID); c.MemberKeys[i] != nil && !exists(path) {
 		return conflict(path, "is missing, and the cluster counts that key: bring back a copy of the node's folder, or run dsvctl nodes new-key, and run this again")
@@ -222,9 +244,7 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 	defer key.Wipe()
 	if c.MemberKeys[i] == nil {
 		c.MemberKeys[i] = public(key)
-		at, _ := slices.BinarySearchFunc(c.Addresses, n.ID, func(a meta.Address, id dsv.NodeID) int { return cmp.Compare(a.Member, id) })
-		c.Addresses = slices.Insert(slices.Clone(c.Addresses), at, meta.Address{Member: n.ID, Peer: join(n.Host, n.Ports.Peer),
-			Gossip: join(n.Host, n.Ports.Gossip), API: join(n.Host, n.Ports.API)})
+		c.Addresses = slices.Insert(slices.Clone(c.Addresses), at, addr)
 	}
 	return r.node(n)
 }

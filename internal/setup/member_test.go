@@ -3,6 +3,7 @@ package setup
 import (
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -50,6 +51,11 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Fatalf("%s: epoch %d", name, c.Epoch)
 		}
 	}
+	older := filepath.Join(t.TempDir(), "copy")
+	if err := os.CopyFS(older, os.DirFS(l.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	private(t, older)
 	if out, err := change(MemberChange{New: n6}); err != nil || !strings.Contains(out, l.Node("n6")) || !strings.Contains(out, l.PeopleCluster()) {
 		t.Fatalf("%v\n%s", err, out)
 	}
@@ -63,6 +69,9 @@ func TestMembersComeAndGo(t *testing.T) {
 	}
 	if _, err := change(MemberChange{New: n6}); err != nil || inForce(t, l, "0").Epoch != 2 {
 		t.Errorf("run again: %v", err)
+	}
+	if err := ChangeMembers(t.Context(), older, l.OperatorKey(1), MemberChange{Old: "n1", Dry: true}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "lacks n6") {
+		t.Errorf("from an older copy of the directory: %v", err)
 	}
 	if _, err := change(MemberChange{New: Node{ID: "n6", Host: "127.0.0.6", Ports: n6.Ports}}); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("run again with another address: %v", err)
@@ -86,7 +95,7 @@ func TestMembersComeAndGo(t *testing.T) {
 			t.Errorf("%+v: %v", ch, err)
 		}
 	}
-	if _, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || len(stored(t, l).Nodes) != 5 {
+	if out, err := change(MemberChange{Old: "n1", Stolen: true}); err != nil || !strings.Contains(out, "WARNING: not all owners") || len(stored(t, l).Nodes) != 5 {
 		t.Errorf("run again after the last CONFIG: %v, %d nodes", err, len(stored(t, l).Nodes))
 	}
 	if c := inForce(t, l, "0"); c.Epoch != 3 || !slices.Equal(c.Stolen, []dsv.NodeID{"n1"}) {

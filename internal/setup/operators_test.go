@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"encoding/base64"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -291,12 +292,36 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	}
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
-	if err := r.closeLog(ctx, []*reported{stopped}, r.t.Cluster.ID, key); err != nil {
+	if err := r.closeLog(ctx, []*reported{stopped}, key); err != nil {
 		t.Fatal(err)
 	}
 	before := len(readLog(t, l))
 	err = ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard)
 	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "log rebuild --close") || len(readLog(t, l)) != before {
 		t.Errorf("got %v", err)
+	}
+}
+
+// A key is replaced, and no node reads that before the log is lost. The new log has the change all the same. Nodes
+// that tell of another one are not believed.
+func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	key, err := OperatorKey(l.OperatorKey(1))
+	stolen, err2 := OperatorKey(l.OperatorKey(2))
+	if err := errors.Join(err, err2, ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), io.Discard)); err != nil {
+		t.Fatal(err)
+	}
+	r := &run{lay: l, t: stored(t, l)}
+	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
+	node := &reported{Report: rescue.Report{Configs: [][]byte{first}}}
+	if all, now, err := r.closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
+		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(stolen), err)
+	}
+	all, his, _ := meta.ReadChain(node.Configs, r.t.Cluster.ID)
+	pb, _ := his.Sign(stolen, his)
+	node.Configs, _ = meta.WriteChain(append(all, pb))
+	if _, _, err := r.closedChain([]*reported{node}, key); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("with a CONFIG of the replaced key: %v", err)
 	}
 }

@@ -80,6 +80,9 @@ func SetPeople(dir, asked string, out io.Writer) error {
 	if err := r.tellPeople(); err != nil {
 		return err
 	}
+	if reflect.DeepEqual(g, old) {
+		r.say("\nThese are the same people with the same keys. Whoever has lost a key needs a new name.")
+	}
 	for _, p := range old.People {
 		if !slices.ContainsFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }) {
 			r.say("\n%s is no longer one of them.", p.Name)

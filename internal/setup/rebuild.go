@@ -86,6 +86,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
 	}
+	if err := r.knowsMembers(l.now, ""); err != nil {
+		return err
+	}
 	if r.restoring = r.newKeysOnly(l.now); len(keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
@@ -108,7 +111,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		if err := l.begin(ctx, cfg, key); err != nil { // first: writes wait from the end of the old log on
 			return err
 		}
-		if err := r.closeLog(ctx, nodes, r.t.Cluster.ID, key); err != nil {
+		if err := r.closeLog(ctx, nodes, key); err != nil {
 			return err
 		}
 		r.ask(ctx, nodes, true)
@@ -123,10 +126,10 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 			return err
 		}
 	}
-	if l.configs, l.now, err = closedChain(r.answered(nodes), r.t.Cluster.ID, key); err != nil {
+	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err != nil {
 		return err
 	}
-	if err := r.remember(l.now); err != nil {
+	if err := r.remember(l.configs); err != nil {
 		return err
 	}
 	next := l.now
@@ -251,20 +254,23 @@ func (r *run) mayClose(nodes []*reported, newest bool) error {
 
 // closeLog ends the log with a last record in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
-func (r *run) closeLog(ctx context.Context, nodes []*reported, cluster string, key ed25519.PrivateKey) error {
-	configs, closed, err := closedChain(r.answered(nodes), cluster, key)
+func (r *run) closeLog(ctx context.Context, nodes []*reported, key ed25519.PrivateKey) error {
+	configs, _, err := r.closedChain(r.answered(nodes), key)
 	if err != nil || len(configs) == 0 {
 		return err
 	}
-	if err := r.remember(closed); err != nil { // it may reach only some partitions
+	if err := r.remember(configs); err != nil { // it may reach only some partitions
 		return err
 	}
-	last := configs[len(configs)-1]
 	follow := r.following(nodes)
 	errs := make([]error, len(follow))
 	var wg sync.WaitGroup
 	for i, n := range follow { // all at once: if this run broke off, one alone could have it and keep it for later
-		wg.Go(func() { errs[i] = n.Node.Close(ctx, last) })
+		wg.Go(func() {
+			for _, c := range configs[min(len(n.Configs), len(configs)-1):] { // the last one counts only after those before it
+				errs[i] = n.Node.Close(ctx, c)
+			}
+		})
 	}
 	wg.Wait()
 	for i, n := range follow {
@@ -277,12 +283,24 @@ func (r *run) closeLog(ctx context.Context, nodes []*reported, cluster string, k
 	return nil
 }
 
-// closedChain is newestChain up to the CONFIG that closes the log, which is the same whenever it is signed. If the
-// control topic is damaged, only the other partitions have that one, and their states do not count without it.
-func closedChain(nodes []*reported, cluster string, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
-	configs, now, err = newestChain(nodes, cluster)
-	if err != nil || len(configs) == 0 || now.Closed {
-		return configs, now, err
+// closedChain returns the CONFIGs that the nodes or this directory know, up to the one that closes the log, which is
+// the same whenever it is signed. If the control topic is damaged, only the other partitions have that one, and their
+// states do not count without it.
+func (r *run) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
+	configs, now, err = newestChain(nodes, r.t.Cluster.ID)
+	known, newest, err2 := r.known()
+	switch err = cmp.Or(err, err2); {
+	case err != nil || len(configs) == 0:
+		return nil, now, err
+	case meta.Includes(configs, newest):
+	case meta.Includes(known, now) && newest.Generation == now.Generation: // the log was lost before a node had read these
+		configs, now = known, newest
+	default:
+		return nil, now, conflict(r.lay.known(), "has changes of members or keys that do not fit those of the nodes that answer. Start all nodes, stop those that may be in foreign hands, and run this again. "+
+			"If another copy of this directory was used since, use that one. To give these changes up, delete the file: a key that they have replaced then counts again")
+	}
+	if now.Closed {
+		return configs, now, nil
 	}
 	before := now
 	now.Closed = true

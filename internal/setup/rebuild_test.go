@@ -228,7 +228,7 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) // it may be closed again with another key
-	configs, now, err := closedChain([]*reported{{Report: rescue.Report{Configs: [][]byte{first}}}}, top.Cluster.ID, other)
+	configs, now, err := toolOf(top.Cluster.ID).closedChain([]*reported{{Report: rescue.Report{Configs: [][]byte{first}}}}, other)
 	if err != nil {
 		t.Fatal(err)
 	}
