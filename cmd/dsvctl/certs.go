@@ -1,14 +1,12 @@
 package main
 
 import (
-	"errors"
 	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -25,11 +23,7 @@ func certsCommand(a *app) *cobra.Command {
 			if dir == "" {
 				return usage("--dir is missing: it names the directory that dsvctl init made")
 			}
-			err := run()
-			if e, ok := errors.AsType[*dsv.Error](err); ok {
-				e.Op = "certs"
-			}
-			return err
+			return run()
 		}}
 	}
 	certs := local("certs", "Show when certificates end; renew them, change their authority",

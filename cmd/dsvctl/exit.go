@@ -120,7 +120,7 @@ func hint(e *dsv.Error) string {
 	}
 	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
 	switch {
-	case stranger && e.Op == "init":
+	case stranger && e.Code == dsv.CodeLogUnavailable:
 		return "a Kafka that others run has an authority of its own: name its certificate in the topology, as log.kafka.ca"
 	case stranger:
 		return "set DSV_CA to the ca.crt of this cluster, or give --ca"

@@ -367,8 +367,8 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 }
 
 func logError(what string, err error) error {
-	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Op: "init", Path: what, Err: err,
-		Detail: "the log does not work as it should; run init again once it does"}
+	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
+		Detail: "the log does not work as it should; run the command again once it does"}
 	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
 		e.Kind, e.Code, e.Detail = dsv.KindConflict, dsv.CodeExists, "the topics are not as they must be and cannot be made so"
 	}

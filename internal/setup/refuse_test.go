@@ -93,7 +93,7 @@ func TestInitRefuses(t *testing.T) {
 	})
 	t.Run("no broker", func(t *testing.T) {
 		dir := filepath.Join(t.TempDir(), "lonely")
-		told := refuse(t, Options{Dir: dir, Topology: topology("127.0.0.1:1"), Timeout: 300 * time.Millisecond}, dsv.KindUnavailable, "run init again")
+		told := refuse(t, Options{Dir: dir, Topology: topology("127.0.0.1:1"), Timeout: 300 * time.Millisecond}, dsv.KindUnavailable, "run the command again")
 		if !strings.Contains(told, "asking 127.0.0.1:1, for up to 300ms") {
 			t.Errorf("nobody knows what it waits for:\n%s", told)
 		}

@@ -246,9 +246,9 @@ func (r *run) lockDir() (err error) {
 }
 
 func conflict(path, detail string) error {
-	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Op: "init", Path: path, Detail: detail}
+	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: path, Detail: detail}
 }
 
 func local(path string, err error) error {
-	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "init", Path: path, Detail: "cannot be used", Err: err}
+	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Path: path, Detail: "cannot be used", Err: err}
 }
