@@ -25,7 +25,7 @@ func tokenCreate(a *app) *cobra.Command {
 	var out string
 	cmd := a.remote(&cobra.Command{
 		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Make a token; its text is shown this once", Args: args(0, 0),
-		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 720h --out ci.token",
+		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		if len(r.Prefixes) == 0 {
 			return usage("--prefix is missing: name a namespace, or / for all of them")
@@ -75,7 +75,7 @@ func tokenCreate(a *app) *cobra.Command {
 	f.StringVar(&r.Name, "name", "", "for people")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
 	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes")
-	f.DurationVar(&r.Life, "ttl", 0, "life of the token, like 720h for 30 days (default: no end)")
+	f.Var((*days)(&r.Life), "ttl", "life of the token, like 30d or 12h; 0d is no end")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	a.adminFlag(cmd)
 	return cmd
