@@ -107,7 +107,8 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 	for _, whole := range []bool{false, true} {
 		for _, write := range d.ways(f, it, values, want) {
 			with, ok := write()
-			if !ok || whole && d == smart {
+			// Not every reader finds the end of an empty value before a comment.
+			if !ok || whole && d == smart || !whole && len(with) == 0 && len(bytes.TrimSpace(f.text[it.outer.to:it.all.to])) > 0 {
 				continue
 			}
 			e := edit{it.outer, with}
@@ -189,7 +190,7 @@ func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func(
 // inPlace keeps the literal parts byte for byte, and the quotes.
 func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]byte, bool) {
 	how := form{quote: it.quote}
-	if it.quote == '"' && d.escapes == "" || !d.endIsClear(f, it, how, want.value) {
+	if it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
 		return nil, false
 	}
 	out := make([]byte, 0, 2*len(want.value)+it.outer.to-it.outer.from)
@@ -212,7 +213,7 @@ func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]b
 
 // whole writes the value anew in a form.
 func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool) {
-	if !d.endIsClear(f, it, how, want.value) || how.quote == 0 && !d.bare(want.value, it.export) {
+	if !d.endIsClear(how, want.value) || how.quote == 0 && !d.bare(want.value, it.export) {
 		return nil, false
 	}
 	out := make([]byte, 0, 2*len(want.value)+2)
@@ -231,16 +232,9 @@ func (d *dialect) whole(f *File, it *item, how form, want reading) ([]byte, bool
 }
 
 // endIsClear reports whether every reader of the dialect finds the end of the
-// value. Some do not after a back-slash before the closing single quote, or where
-// an empty value stands before a comment.
-func (d *dialect) endIsClear(f *File, it *item, how form, value []byte) bool {
-	switch {
-	case how.quote == '\'' && d.lineEnd, how.quote == '"' && d == python:
-		return !bytes.HasSuffix(value, []byte{'\\'})
-	case how.quote == 0 && len(value) == 0:
-		return len(bytes.TrimSpace(f.text[it.outer.to:it.all.to])) == 0
-	}
-	return true
+// value. Some do not after a back-slash before the closing quote.
+func (d *dialect) endIsClear(how form, value []byte) bool {
+	return !bytes.HasSuffix(value, []byte{'\\'}) || !(how.quote == '\'' && d.lineEnd || how.quote == '"' && d == python)
 }
 
 // reads reports whether the dialect takes the line with the edit as it is meant.

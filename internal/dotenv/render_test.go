@@ -74,6 +74,7 @@ func TestRenderLine(t *testing.T) {
 		{"sh", "# secret(S)\nB=\"x\\ty\"\n\n  C=1  # d\nA=secret(S)", "v", "# secret(S)\nB='x\ty'\n\n  C=1  # d\nA=v"},
 		{"sh", "A = secret(S)\r\nB=rm -rf\nC=a;b", "v", "A=v\nB='rm -rf'\nC='a;b'"},
 		{"docker", "export A=secret(S) # c\nB=\"x y\"\nexport C = '1' # d", "v", "# c\nA=v\nB=x y\n# d\nC=1"},
+		{"docker", "B= # c\nC='' # d\nA=secret(S) # e\n", "", "# c\nB=\n# d\nC=\n# e\nA=\n"},
 		{"systemd", "export A=secret(S) # c\n", "v", "# c\nA=v\n"},
 		{"node", "A=\"secret(S)\"\nB=a#b", "it's \"x\"", "A=`it's \"x\"`\nB='a#b'"},
 		{"python", "A=secret(S)", "a'b\n\"c\"", "A=\"a'b\\n\\\"c\\\"\""},
