@@ -234,9 +234,9 @@ func (o *outFlags) prepare(ctx context.Context, size int) (*target, error) {
 }
 
 // renderTemplate renders what later runs will render, before anything is
-// stored.
+// stored. A byte order mark is left out: many programs take it for a part of the first name.
 func renderTemplate(e *envFile, plan dotenv.Plan, known map[string]dsv.Secret, to dotenv.Dialect) ([]byte, error) {
-	f, faults := dotenv.Parse(plan.Template)
+	f, faults := dotenv.Parse(bytes.TrimPrefix(plan.Template, []byte("\ufeff")))
 	if len(faults) > 0 {
 		return nil, faulty(e.name, faults)
 	}
@@ -245,8 +245,8 @@ func renderTemplate(e *envFile, plan dotenv.Plan, known map[string]dsv.Secret, t
 	}
 	rendered, faults := dotenv.Render(f, e.lookup(known), to)
 	if len(faults) > 0 {
-		if bytes.HasPrefix(plan.Template, []byte("\ufeff")) || bytes.Contains(plan.Template, []byte("\r\n")) {
-			faults[0].Detail += ". The cause may be a byte order mark or the line ends of Windows: save the file as UTF-8 with LF"
+		if bytes.Contains(plan.Template, []byte("\r\n")) {
+			faults[0].Detail += ". The cause may be the line ends of Windows: save the file with LF"
 		}
 		return nil, faulty(e.name, faults)
 	}
