@@ -3,6 +3,7 @@ package identity
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"fmt"
 	"log/slog"
@@ -44,10 +45,14 @@ type sighting struct {
 	at   time.Time
 }
 
-func (s *source) saw(id ID, c *x509.Certificate) {
+// saw notes the certificate of a peer when its connection is checked again. During the handshake
+// the peer has not proved its key yet, and anybody can show an old certificate.
+func (s *source) saw(id ID, cs tls.ConnectionState) {
 	s.seenMu.Lock()
 	defer s.seenMu.Unlock()
-	s.seen[id] = sighting{c, time.Now()}
+	if cs.HandshakeComplete {
+		s.seen[id] = sighting{cs.PeerCertificates[0], time.Now()}
+	}
 }
 
 // own is when the own certificate ends. Guests may have none.

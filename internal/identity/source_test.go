@@ -201,3 +201,21 @@ func TestWatch(t *testing.T) {
 		}
 	})
 }
+
+// Certificates are public. Who shows an old one without its key raises no warning.
+func TestEndsAreThoseOfProvedPeers(t *testing.T) {
+	ca := mustCA(t, domain)
+	own, n2 := mustIdentity(t, ca, RoleNode, "n1"), mustIdentity(t, ca, RoleNode, "n2")
+	stranger := mustIdentity(t, ca, RoleNode, "n2")
+	stranger.source.now.Load().cert.PrivateKey = own.source.now.Load().cert.PrivateKey
+	server := own.ServerTLS(allowRole(RoleNode))
+	_, _, called, _ := shake(server, stranger.ClientTLS(own.ID()))
+	_, _, _, calls := shake(stranger.ServerTLS(allowRole(RoleNode)), own.ClientTLS(n2.ID()))
+	if called == nil || calls == nil || len(own.Ends()) != 1 {
+		t.Errorf("a stranger: %v, %v, ends %v", called, calls, own.Ends())
+	}
+	cs, _, err, _ := shake(server, n2.ClientTLS(own.ID()))
+	if err != nil || server.VerifyConnection(cs) != nil || len(own.Ends()) != 2 {
+		t.Errorf("n2 itself: %v, ends %v", err, own.Ends())
+	}
+}

@@ -42,7 +42,7 @@ func (i *Identity) ServerTLS(allow func(ID) error) *tls.Config {
 			if err := allow(id); err != nil {
 				return fmt.Errorf("%w: %s: %w", ErrNotAllowed, id, err)
 			}
-			i.source.saw(id, cs.PeerCertificates[0])
+			i.source.saw(id, cs)
 			return nil
 		},
 	}
@@ -65,7 +65,7 @@ func (i *Identity) ClientTLS(want ID) *tls.Config {
 			if id != want {
 				return fmt.Errorf("%w: it is %s, not %s", ErrWrongPeer, id, want)
 			}
-			i.source.saw(id, cs.PeerCertificates[0])
+			i.source.saw(id, cs)
 			return nil
 		},
 	}
@@ -152,7 +152,7 @@ func (i *Identity) BrokerTLS(host string) *tls.Config {
 				return fmt.Errorf("%w: %w", ErrWrongPeer, err)
 			}
 			if id, err := certID(leaf); err == nil { // brokers may have certificates without one
-				i.source.saw(id, leaf)
+				i.source.saw(id, cs)
 			}
 			return nil
 		},

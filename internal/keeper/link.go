@@ -101,6 +101,9 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 	resp, err := l.http.RoundTrip(req)
 	if err == nil {
 		a, err = readAnswer(resp)
+		if resp.TLS != nil && l.http.TLSClientConfig.VerifyConnection != nil {
+			_ = l.http.TLSClientConfig.VerifyConnection(*resp.TLS) // so the node learns when the keeper's certificate ends
+		}
 	}
 	switch {
 	case err == nil || errors.As(err, new(refusal)):
