@@ -212,3 +212,6 @@ func (i *Identity) Ends() []End {
 	}
 	return peers
 }
+
+// Ended reports whether the own certificate has ended.
+func (i *Identity) Ended() bool { return i.source.now.Load().own().State() == "ended" }

@@ -35,7 +35,13 @@ func (n *Node) checks(context.Context) []api.Check {
 	if o.rep.Filling() {
 		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
 	}
-	return []api.Check{check, shards}
+	cert := api.Check{Name: "certificate", OK: true}
+	for _, id := range []*identity.Identity{n.id, n.apiID} {
+		if id != nil && id.Ended() {
+			cert.OK, cert.Reason = false, "it has ended: renew it"
+		}
+	}
+	return []api.Check{check, shards, cert}
 }
 
 // keyAtRisk reports whether fewer than threshold + 1 keepers hold a share of this node's root

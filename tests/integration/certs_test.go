@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -155,6 +156,17 @@ func TestCertificates(t *testing.T) {
 			}
 			return err
 		})
+		until(t, fmt.Sprintf("%s is not ready", w.NodeID(i)), func() error {
+			resp, err := unchecked.Get(w.Endpoint(i) + "/readyz")
+			if err != nil {
+				return err
+			}
+			defer resp.Body.Close()
+			if text, _ := io.ReadAll(resp.Body); resp.StatusCode != 503 || !strings.Contains(string(text), "[-]certificate") {
+				return fmt.Errorf("%d %s", resp.StatusCode, text)
+			}
+			return nil
+		})
 	}
 	ctl(t, 2, "status", "--addr", w.Endpoint(1), "--ca", w.Layout().CACert(), "--token-file", w.Layout().Token())
 	collected := w.said(t, "n1", "root key collected", 0)
@@ -191,6 +203,8 @@ func (w *world) trustAnew(t *testing.T) {
 	}
 }
 
+var unchecked = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}}
+
 // insecureStatus asks node i without a look at its certificate.
 func (w *world) insecureStatus(i int) (s dsv.Status, err error) {
 	token, err := w.Token()
@@ -202,7 +216,7 @@ func (w *world) insecureStatus(i int) (s dsv.Status, err error) {
 		return s, err
 	}
 	req.Header.Set("Authorization", "Bearer "+string(token.Reveal()))
-	resp, err := (&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}).RoundTrip(req)
+	resp, err := unchecked.Do(req)
 	if err != nil {
 		return s, err
 	}
