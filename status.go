@@ -29,7 +29,7 @@ type Status struct {
 	Log        LogStatus         `json:"log"`
 	Partitions []PartitionStatus `json:"partitions"`
 	Alarms     []string          `json:"alarms"`   // divergence, clock, damaged rows
-	Warnings   []string          `json:"warnings"` // what will hurt later: certificates that end
+	Warnings   []string          `json:"warnings"` // what will hurt later: certificates that end, files that a node refuses
 }
 
 // MemberStatus is one node.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -128,7 +129,7 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 		st.Alarms = append(st.Alarms, c.cfg.Probe.Alarms()...)
 		st.Warnings = append(st.Warnings, c.cfg.Probe.Warnings()...)
 	}
-	c.askMembers(ctx, rest, self.Position)
+	st.Warnings = append(st.Warnings, c.askMembers(ctx, rest, self.Position)...)
 	st.Members = append([]dsv.MemberStatus{self}, rest...)
 	conf := c.rep.Config()
 	for i := range st.Members {
@@ -165,11 +166,12 @@ func (c *Coordinator) answers(m dsv.MemberStatus) bool {
 func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 
 // askMembers asks every other member about its copy. A member that does not
-// answer in time keeps what it said before, with shards and holes unknown.
-func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) {
+// answer in time keeps what it said before, with shards and holes unknown. It returns their warnings.
+func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) []string {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	var wg sync.WaitGroup
+	warnings := make([]string, len(members))
 	for i := range members {
 		m := &members[i]
 		wg.Go(func() {
@@ -180,12 +182,16 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.KeyAtRisk, m.DiskFree, m.DiskFloor = info.KeyAtRisk, info.DiskFree, info.DiskFloor
 				m.StaleKeepers, m.Whole, m.Stalled, m.Level = info.StaleKeepers, info.Whole, info.Stalled, int(info.Level)
+				if info.Warning != "" {
+					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, info.Warning)
+				}
 			case dsv.CodeOf(err) == dsv.CodeSealed:
 				m.Sealed = true
 			}
 		})
 	}
 	wg.Wait()
+	return slices.DeleteFunc(warnings, func(w string) bool { return w == "" })
 }
 
 // setState sums the status up as one state, with the reasons for it.

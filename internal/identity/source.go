@@ -35,6 +35,8 @@ type source struct {
 	mu  sync.Mutex // held while now is replaced
 	now atomic.Pointer[material]
 
+	refused atomic.Bool // the last Reload had an error
+
 	seenMu sync.Mutex
 	seen   map[ID]sighting
 }
@@ -73,11 +75,15 @@ func (i *Identity) Reload() (changed bool, err error) {
 		return false, nil
 	}
 	id, m, err := s.read()
-	if err != nil {
-		return false, err
+	if err == nil {
+		changed, err = s.replace(i.id, id, m)
 	}
-	return s.replace(i.id, id, m)
+	s.refused.Store(err != nil)
+	return changed, err
 }
+
+// Refuses reports whether the files had a fault when they were last read.
+func (i *Identity) Refuses() bool { return i.source.refused.Load() }
 
 func (s *source) replace(own, id ID, m *material) (bool, error) {
 	s.mu.Lock()

@@ -166,6 +166,9 @@ func (p probe) Warnings() (list []string) {
 			list = append(list, w)
 		}
 	}
+	if w := p.n.refusal(); w != "" {
+		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
+	}
 	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
 		list = append(list, "the log grows because this node may not delete old records: "+o.rep.MayNotTrim())
 	}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv/internal/api"
@@ -82,9 +84,25 @@ func (n *Node) hasRoom() bool {
 
 // describe tells other nodes what their status shows of this one.
 func (n *Node) describe(i *wire.Info) {
-	i.KeyAtRisk, i.StaleKeepers = n.keyAtRisk(), n.staleKeepers()
+	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.Whole = i.Whole && n.settled()
+}
+
+// refusal names the files that this node does not take, in words that follow its name. The
+// cause stays in the log: it may quote a file.
+func (n *Node) refusal() string {
+	var what []string
+	if slices.ContainsFunc(n.ids, (*identity.Identity).Refuses) {
+		what = append(what, "its certificate files")
+	}
+	if n.oldPeople.Load() {
+		what = append(what, "its file of the people")
+	}
+	if what == nil {
+		return ""
+	}
+	return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is

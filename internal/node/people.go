@@ -75,6 +75,7 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 			n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 		}
 		told = fmt.Sprint(err)
+		n.oldPeople.Store(err != nil)
 	}
 	renew()
 	n.wg.Go(func() {

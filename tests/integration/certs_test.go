@@ -132,6 +132,8 @@ func TestCertificates(t *testing.T) {
 	w.tell(t)
 	w.seed(t)
 	w.healthy(t)
+	w.refuses(t, "tls.crt", "n2 cannot take its certificate files")
+	w.refuses(t, filepath.Base(w.Layout().People()), "n2 cannot take its file of the people")
 
 	stop := w.busy(t)
 	w.renewed(t, func() { ctl(t, 0, "certs", "renew", "--dir", w.Layout().Dir) })
@@ -189,6 +191,30 @@ func TestCertificates(t *testing.T) {
 	ctl(t, 0, "certs", "renew", "--dir", w.Layout().Dir)
 	w.healthy(t)
 	w.allSeeds(t)
+}
+
+// refuses spoils a file of n2 and mends it again. For that time n2 and another node warn of it.
+func (w *world) refuses(t *testing.T, file, warning string) {
+	t.Helper()
+	path := filepath.Join(w.Layout().Node("n2"), file)
+	good, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for step, content := range [][]byte{[]byte("spoilt"), good} {
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for i := range 2 {
+			until(t, fmt.Sprintf("%s knows of %s, step %d", w.NodeID(i), file, step), func() error {
+				s, err := w.at[i].Status(t.Context())
+				if err == nil && strings.Contains(fmt.Sprint(s.Warnings), warning) != (step == 0) {
+					err = fmt.Errorf("it warns of %q", s.Warnings)
+				}
+				return err
+			})
+		}
+	}
 }
 
 // trustAnew gives the clients the ca.crt of now.
