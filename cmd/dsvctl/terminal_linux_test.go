@@ -86,6 +86,25 @@ func TestSlowPaste(t *testing.T) {
 	}
 }
 
+// A paste that the terminal marks is read to its end, with no clock: nothing of it is left for the shell.
+func TestMarkedPaste(t *testing.T) {
+	for keys, want := range map[string]string{
+		"(hunter2)\r": "hunter2", "(hunter2\r\n)": "hunter2", "a(b)(c)d\r": "abcd", "(one\rtwo\rthree)": "", "(one\r\rtwo\r)": "", "ab\x1b\r": "",
+	} {
+		in := strings.NewReader(strings.NewReplacer("(", pasteBegins, ")", pasteEnds).Replace(keys))
+		if got, err := typed(in, "@FILE"); string(got.Reveal()) != want || (err != nil) != (want == "") || in.Len() > 0 {
+			t.Errorf("%q: %q, %v, %d bytes are left", keys, got.Reveal(), err, in.Len())
+		}
+	}
+	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=x"), "secret create -n a K")
+	readUntil(t, control, "\x1b[?2004h")
+	if _, err := control.WriteString(pasteBegins + "one\rtwo" + pasteEnds); err != nil {
+		t.Fatal(err)
+	}
+	readUntil(t, control, "\x1b[?2004l")
+	readUntil(t, control, "more than one line")
+}
+
 // A terminal drops the end of a long line without a word.
 func TestLongLineFromATerminal(t *testing.T) {
 	control, tty := openTerminal(t)

@@ -159,11 +159,15 @@ func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, err
 		_ = unix.IoctlSetTermios(fd, ttySetFlush, before) // the shell gets nothing that was meant for us
 		io.WriteString(a.stderr, "\n")
 	}()
+	if a.getenv("TERM") != "dumb" { // have it mark pastes
+		io.WriteString(a.stdin, "\x1b[?2004h")
+		defer io.WriteString(a.stdin, "\x1b[?2004l")
+	}
 	io.WriteString(a.stderr, "Value of "+what+" (not shown): ")
 	return await(ctx, func() (dsv.Secret, error) {
 		value, err := typed(a.stdin, instead)
 		if moreTyped(a.stdin) && err == nil {
-			err = usage("the answer has more than one line: for such a value give " + instead)
+			err = usage(manyLines + instead)
 		}
 		if err == nil {
 			err = a.notEmpty(value.Reveal(), "the answer", valueOf(what))
@@ -201,18 +205,36 @@ func moreTyped(tty *os.File) (more bool) {
 // maxTyped bounds an answer, as terminals bound a line.
 const maxTyped = 4 << 10
 
-// typed reads the keys of one answer from a raw terminal. instead is as in prompt.
+const (
+	pasteBegins, pasteEnds = "\x1b[200~", "\x1b[201~"
+	manyLines              = "the answer has more than one line: for such a value give "
+)
+
+// typed reads the keys of one answer from a raw terminal. A paste that the terminal has marked is
+// read to its end, however long it stalls. instead is as in prompt.
 func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 	line := make([]byte, 0, maxTyped) // it never grows, which would leave a copy
 	var bad error                     // told after Enter: what is still typed must not reach the shell
+	noText := usage("the answer has a key that is no text, such as an arrow: type it again, or give " + instead)
+	mark, pasting, entered := "", false, false // entered: the paste had a line end
 	for key := make([]byte, 1); ; {
 		if n, err := keys.Read(key); n == 0 || err != nil {
 			clear(line)
 			return dsv.Secret{}, usage("the terminal ended before the answer did")
 		}
+		if mark != "" || key[0] == pasteEnds[0] {
+			mark += string(key)
+			if !strings.HasPrefix(pasteBegins, mark) && !strings.HasPrefix(pasteEnds, mark) {
+				mark, bad = "", noText
+			}
+		}
 		control := key[0] + '@' // the letter of Ctrl-letter, where it is one
-		switch {
-		case key[0] == '\r', key[0] == '\n', control == 'D' && len(line) == 0 && bad == nil:
+		switch enter := key[0] == '\r' || key[0] == '\n'; {
+		case mark == pasteBegins, mark == pasteEnds && !entered:
+			mark, pasting = "", mark == pasteBegins
+		case enter && pasting:
+			entered = true
+		case enter, mark == pasteEnds, control == 'D' && len(line) == 0 && bad == nil:
 			if bad != nil {
 				clear(line)
 				return dsv.Secret{}, bad
@@ -221,6 +243,9 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 		case control == 'C', control == 'Z', control == '\\':
 			clear(line)
 			return dsv.Secret{}, exitError(exitInterrupted)
+		case mark != "": // more of it is to come
+		case entered:
+			bad = usage(manyLines + instead)
 		case control == 'U':
 			line = line[:0]
 		case control == 'W': // the last word, with the blanks after it
@@ -229,7 +254,7 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 			_, size := utf8.DecodeLastRune(line)
 			line = line[:len(line)-size]
 		case key[0] < ' ' && key[0] != '\t':
-			bad = usage("the answer has a key that is no text, such as an arrow: type it again, or give " + instead)
+			bad = noText
 		case len(line) == maxTyped:
 			bad = usage("the answer is longer than 4 KiB: give " + instead)
 		default:
