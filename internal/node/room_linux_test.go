@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
 	"log/slog"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/memnet"
 )
@@ -58,7 +61,13 @@ func TestBackupOnAFullDisk(t *testing.T) {
 		t.Skip("it takes root to make a small disk: ", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
-	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/2", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Shares: []byte("shares")})
+	public, operator, _ := ed25519.GenerateKey(nil)
+	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
+		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
+	first, _ := conf.Sign(operator, meta.Config{})
+	configs, _ := meta.WriteChain([]*metapb.Config{first})
+	cfg.Cluster.ID = conf.ClusterID
+	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
 	if err != nil {
 		t.Fatal(err)
 	}
