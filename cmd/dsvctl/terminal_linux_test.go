@@ -109,9 +109,13 @@ func TestMarkedPaste(t *testing.T) {
 func TestLongLineFromATerminal(t *testing.T) {
 	control, tty := openTerminal(t)
 	go control.WriteString(strings.Repeat("x", 5000) + "\n\x04")
-	a := &app{stdin: tty}
+	said := new(strings.Builder)
+	a := &app{stdin: tty, stderr: said}
 	if v, err := a.value(t.Context(), "-", "K"); err == nil || !strings.Contains(err.Error(), "cuts off a line") {
 		t.Errorf("%d bytes: %v", v.Len(), err)
+	}
+	if !strings.Contains(said.String(), "shows what is typed") {
+		t.Errorf("nobody is told that the value can be seen: %q", said)
 	}
 }
 

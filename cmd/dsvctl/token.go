@@ -23,7 +23,7 @@ func tokenCommand(a *app) *cobra.Command {
 func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string
-	cmd := a.remote(&cobra.Command{
+	cmd := a.signed(&cobra.Command{
 		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Make a token; its text is shown this once", Args: args(0, 0),
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
@@ -77,8 +77,15 @@ func tokenCreate(a *app) *cobra.Command {
 	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes")
 	f.Var((*days)(&r.Life), "ttl", "life of the token, like 30d or 12h; 0d means no end")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
-	a.adminFlag(cmd)
 	return cmd
+}
+
+// signed is remote for a command that an administrator's signature is enough for. It reads and sends no other
+// token: that one may be gone, or be the administrator's by mistake.
+func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
+	cmd.PreRun = func(*cobra.Command, []string) { a.set.tokenFile, a.set.token = "", dsv.Secret{} }
+	a.adminFlag(cmd)
+	return a.remote(cmd, run)
 }
 
 // adminFlag adds the flag of commands that an administrator signs.
@@ -195,19 +202,22 @@ func prefixText(list []string) string {
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	cmd := a.remote(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
+	cmd := a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
 		Long: "Revoke a token. A write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id, err := auth.ParseID(list[0])
+			s := auth.Revocation(id)
 			if err == nil {
-				err = a.administer(cmd.Context(), c, auth.Revocation(id))
+				err = a.administer(cmd.Context(), c, s)
 			}
 			if err != nil {
 				return err
 			}
+			if s.GetAuthor() == id {
+				a.note("that was the administrator's token that signed this. If there is no other, a key of the operator makes one: dsvctl token create --verb admin --prefix / --name NAME --admin-token-file operator-1.key")
+			}
 			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})
-	a.adminFlag(cmd)
 	return cmd
 }

@@ -56,14 +56,17 @@ func isText(b []byte) bool {
 
 func valueOf(what string) string { return "the value of " + what }
 
-// notEmpty refuses an input that is empty or one line end, unless --allow-empty
-// is given: that is what a program that failed leaves in a pipe or a file.
+// notEmpty refuses an input that is empty or one line end, unless --allow-empty is given: that is what
+// a program that failed leaves in a pipe or a file, on Windows behind a byte order mark.
 func (a *app) notEmpty(input []byte, from, expected string) error {
-	if a.allowEmpty || len(withoutLineEnd(input)) > 0 {
+	text := bytes.TrimPrefix(input, []byte("\ufeff"))
+	if a.allowEmpty || len(withoutLineEnd(text)) > 0 && string(input) != "\xff\xfe" {
 		return nil
 	}
 	state := " is empty"
-	if len(input) > 0 {
+	if len(withoutLineEnd(input)) > 0 {
+		state = " has only a byte order mark"
+	} else if len(input) > 0 {
 		state = " has only a line end"
 	}
 	return usage(from + state + ", and " + expected + " was expected: give --allow-empty if that is meant")
@@ -78,6 +81,9 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 			return dsv.Secret{}, usage("standard input is named twice, and can be read once: use @FILE for the others")
 		}
 		a.stdinRead = true
+		if terminal(in) {
+			a.note("reading %s from the terminal, which shows what is typed; Ctrl-D ends it", expected)
+		}
 	} else {
 		f, err := await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer
 		if _, interrupted := errors.AsType[exitError](err); interrupted {
@@ -166,6 +172,7 @@ func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, err
 	io.WriteString(a.stderr, "Value of "+what+" (not shown): ")
 	return await(ctx, func() (dsv.Secret, error) {
 		value, err := typed(a.stdin, instead)
+		value = dsv.SecretOf(bytes.TrimPrefix(value.Reveal(), []byte("\ufeff")))
 		if moreTyped(a.stdin) && err == nil {
 			err = usage(manyLines + instead)
 		}

@@ -120,6 +120,8 @@ func (s *scanner) statement() {
 	text := "begins with no name: write NAME=value"
 	if st.name != "" {
 		text = s.assignment(&st)
+	} else if bytes.HasPrefix(s.text[st.all.from:], []byte("\ufeff")) {
+		text = "begins with a byte order mark, which an editor does not show: save the file that this line comes from without one"
 	}
 	if text != "" {
 		s.faults = append(s.faults, invalid(st.line, faultName(st), text))
