@@ -25,7 +25,7 @@
 //	admin.token             the text of the administrator's token (0600), made with the log
 //	token                   the text of a token for every day, with all rights on secrets
 //	log.config              the CONFIGs that commands here have seen or sent; a log that lacks
-//	                        one is not used, and a log made anew has them all
+//	                        one is not used, and a log made anew has their keys
 //	log.progress            that the log has had its first records; with it, or with
 //	                        admin.token alone, an empty log is refused
 //

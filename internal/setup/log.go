@@ -194,6 +194,7 @@ func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 	if err != nil {
 		return cfg, err
 	}
+	cfg.Generation = w.known.Generation
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
 	if g, err := rescue.Newer(ctx, cfg, w.known); err == nil { // else the caller will find out why

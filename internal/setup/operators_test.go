@@ -312,11 +312,14 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	if err := errors.Join(err, err2, ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), io.Discard)); err != nil {
 		t.Fatal(err)
 	}
-	r := &run{lay: l, t: stored(t, l)}
+	r := commandIn(t, l, io.Discard)
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	node := &reported{Report: rescue.Report{Configs: [][]byte{first}}}
 	if all, now, err := r.closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
 		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(stolen), err)
+	}
+	if _, _, err := r.closedChain([]*reported{node}, stolen); dsv.KindOf(err) != dsv.KindInvalid {
+		t.Errorf("with the replaced key: %v", err)
 	}
 	all, his, _ := meta.ReadChain(node.Configs, r.t.Cluster.ID)
 	pb, _ := his.Sign(stolen, his)

@@ -293,11 +293,16 @@ func (r *run) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []
 	case err != nil || len(configs) == 0:
 		return nil, now, err
 	case meta.Includes(configs, newest):
-	case meta.Includes(known, now) && newest.Generation == now.Generation: // the log was lost before a node had read these
+	case !meta.Includes(known, now) || newest.Generation != now.Generation || !newest.SameMembers(now): // nothing here checks that a change of members is still safe
+		return nil, now, conflict(r.lay.known(), "has a change of members or keys that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
+			"If another copy of this directory was used since, use that one. Else delete the file, which gives up every change that no node has read, and repeat those commands when the new log is there")
+	case !newest.HasOperator(key):
+		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator")
+	default: // the log was lost, or a command interrupted, before a node had read these
+		if !slices.EqualFunc(slices.Concat(newest.Operators, newest.MemberKeys), slices.Concat(now.Operators, now.MemberKeys), bytes.Equal) {
+			r.say("the new log has a new key that no node has read yet: if the command that made it did not end, run it again afterwards")
+		}
 		configs, now = known, newest
-	default:
-		return nil, now, conflict(r.lay.known(), "has changes of members or keys that do not fit those of the nodes that answer. Start all nodes, stop those that may be in foreign hands, and run this again. "+
-			"If another copy of this directory was used since, use that one. To give these changes up, delete the file: a key that they have replaced then counts again")
 	}
 	if now.Closed {
 		return configs, now, nil

@@ -1,0 +1,129 @@
+package setup
+
+import (
+	"encoding/base64"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+func noFault(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func commandIn(t *testing.T, l Layout, out io.Writer) *run {
+	return &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: out}
+}
+
+// interrupt does enforce up to and including remember: the append of the CONFIG fails.
+func interrupt(t *testing.T, l Layout, command string, change func(*run, meta.Config) meta.Config) {
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	log, err := r.openLog(t.Context(), command)
+	noFault(t, err)
+	defer log.close()
+	before := log.found.config
+	next := change(r, before)
+	pb, err := next.Sign(key, before)
+	noFault(t, err)
+	claim := &auth.Setting{Type: claimType, Id: command, Value: next.Sum[:]}
+	auth.SignAs(auth.Operator, key, before.ID(), claim)
+	noFault(t, appendSetting(t.Context(), log.Log, claim))
+	noFault(t, r.remember(append(slices.Clip(log.found.configs), pb)))
+}
+
+func nodeOfTheFirstDay(r *run) []*reported {
+	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
+	return []*reported{{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}}
+}
+
+// makeAnew leaves the log as a finished log rebuild --close does.
+func makeAnew(t *testing.T, l Layout) {
+	ctx, r := t.Context(), commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	old, err := r.openLog(ctx, "test")
+	noFault(t, err)
+	defer old.close()
+	cfg, err := old.w.logConfig(ctx)
+	noFault(t, err)
+	var n newLog
+	n.configs, n.now, err = r.closedChain(nodeOfTheFirstDay(r), key)
+	noFault(t, err)
+	noFault(t, n.begin(ctx, cfg, key))
+	defer n.Close()
+	noFault(t, r.remember(n.configs))
+	noFault(t, appendConfig(ctx, old.Log, n.configs[1], old.Partitions()...))
+	piece, next := &metapb.State{}, n.now
+	next.Generation = n.generation
+	for range n.Partitions() {
+		next.Places = append(next.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
+	}
+	pb, err := next.Sign(key, n.now)
+	noFault(t, err)
+	for _, c := range append(n.configs, pb) {
+		noFault(t, appendConfig(ctx, n.Log, c, n.Partitions()...))
+	}
+	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
+	noFault(t, err)
+	noFault(t, appendOne(ctx, n.Log, body, commitlog.Control))
+}
+
+// A command that was interrupted before it sent its CONFIG can be run again, also in a later log.
+func TestRunAgain(t *testing.T) {
+	for _, anew := range []bool{false, true} {
+		t.Run(fmt.Sprint("anew=", anew), func(t *testing.T) {
+			l := begin(t)
+			do(t, Options{Dir: l.Dir})
+			if anew {
+				makeAnew(t, l)
+			}
+			noFault(t, ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard)) // the log works
+			n6 := Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}
+			interrupt(t, l, "dsvctl member add n6", func(r *run, c meta.Config) meta.Config {
+				c = c.Add("n6", nil)
+				noFault(t, r.addMember(&c, n6))
+				return c
+			})
+			if err := ChangeMembers(t.Context(), l.Dir, l.OperatorKey(1), MemberChange{New: n6}, io.Discard); err != nil {
+				t.Errorf("run again: %v", err)
+			}
+		})
+	}
+}
+
+// A removal that no node has read may not be safe any more. No new log brings it into force.
+func TestANewLogRemovesNobodyUnasked(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	ch := MemberChange{Old: "n1", New: Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}, Gone: true}
+	interrupt(t, l, ch.command(), func(r *run, c meta.Config) meta.Config {
+		next, _, err := plan(c, ch)
+		noFault(t, err)
+		noFault(t, r.addMember(&next, ch.New))
+		return next.Retire("n1")
+	})
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	if _, _, err := r.closedChain(nodeOfTheFirstDay(r), key); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("got %v", err)
+	}
+	noFault(t, os.Remove(l.known()))
+	if _, now, err := r.closedChain(nodeOfTheFirstDay(r), key); err != nil || now.Removed != nil {
+		t.Errorf("once the change is given up: %v are removed, %v", now.Removed, err)
+	}
+}
