@@ -18,6 +18,10 @@ import (
 // maxSoftware is the most bytes of a State's software.
 const maxSoftware = 128
 
+// staleAfter is how long what is known of a member keeps out States that seem older. It may be forged: then it
+// would keep out the true ones for ever.
+const staleAfter = time.Minute
+
 // delegate is what memberlist calls. Some of its methods run under memberlist's
 // lock, so none of them calls memberlist.
 type delegate struct{ g *Gossip }
@@ -34,13 +38,16 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if id := dsv.NodeID(n.Name); id != d.g.cfg.Self && d.g.members[id] == nil || len(n.Meta) != len(dsv.Incarnation{}) {
 		return errStranger
 	}
+	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 {
+		return errStranger // memberlist would join nobody any more
+	}
 	return nil
 }
 
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
 	d.about(n.Name, func(m *member) {
 		if !bytes.Equal(m.said.GetIncarnation(), n.Meta) {
-			m.said = &wire.State{Incarnation: n.Meta}
+			m.said, m.heard = &wire.State{Incarnation: n.Meta}, time.Now()
 		}
 		m.addr, m.alive, m.seen = n.FullAddress(), true, time.Now()
 	})
@@ -81,10 +88,11 @@ func (d *delegate) hear(b []byte) {
 		return
 	}
 	d.about(s.Node, func(m *member) {
-		if s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation) {
+		older := s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation)
+		if older && time.Since(m.heard) < staleAfter {
 			return
 		}
-		if m.said = s; m.alive { // that it leaves may come late
+		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late
 			m.seen = time.Now()
 		}
 	})

@@ -68,11 +68,14 @@ func TestNotAccepted(t *testing.T) {
 	}
 	for name, n := range map[string]*memberlist.Node{
 		"a stranger": {Name: "n3", Meta: now[:]}, "no metadata": {Name: "n2"}, "junk": {Name: "n2", Meta: []byte("junk")},
+		"other versions": {Name: "n2", Meta: now[:], DMin: 7},
 	} {
+		n.PMin, n.PCur, n.PMax = 1, 2, 5
 		if d.NotifyAlive(n) == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}
+	n2.PMin, n2.PCur, n2.PMax = 1, 2, 5
 	if err := d.NotifyAlive(n2); err != nil {
 		t.Error(err)
 	}
@@ -105,7 +108,7 @@ func FuzzDelegate(f *testing.F) {
 		d.NotifyJoin(&memberlist.Node{Name: "n2", Meta: make([]byte, 16)})
 		d.NotifyMsg(b)
 		d.hear(b)
-		if n := (&memberlist.Node{Name: "n2", Meta: b}); d.NotifyAlive(n) == nil {
+		if n := (&memberlist.Node{Name: "n2", Meta: b, PMin: 1, PCur: 2, PMax: 5}); d.NotifyAlive(n) == nil {
 			d.NotifyUpdate(n)
 		}
 		if m := g.Member("n2"); len(g.members) != 1 || len(m.Software) > maxSoftware {

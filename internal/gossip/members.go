@@ -36,6 +36,7 @@ type member struct {
 	addr  memberlist.Address
 	alive bool
 	seen  time.Time // zero: never
+	heard time.Time // when said was taken
 }
 
 // Member is another member of the cluster.
