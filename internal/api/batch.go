@@ -22,7 +22,6 @@ func (c *call) batch() error {
 	if err != nil {
 		return err
 	}
-	m.Hold = c.hold
 	r, err := c.coord.Batch(c.ctx, c.session, c.path.NS, ops, m)
 	if err != nil {
 		return err

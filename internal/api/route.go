@@ -136,7 +136,7 @@ func (c *call) run() error {
 			s.metrics.refused.WithLabelValues("unauthenticated").Inc()
 			return err
 		}
-		c.caller = c.session.Caller.ID
+		c.caller, c.session.Hold = c.session.Caller.ID, c.hold
 		if !s.inFlight.take(c.caller, 1) {
 			s.metrics.refused.WithLabelValues("in_flight").Inc()
 			return errShare("this token has too many requests in flight on this node")

@@ -19,13 +19,13 @@ const maxPadded = 2 * dsv.MaxBatchBytes
 
 // batchGet reads many secrets as of one point in the order: a snapshot says which versions to
 // read.
-func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, hold func(int) error) (dsv.BatchResult, error) {
+func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	versions := make([]meta.Version, len(ops))
 	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.findVersions(tx, ns, ops, versions) })
-	for i := 0; i < len(versions) && err == nil && hold != nil; i++ {
-		err = hold(versions[i].PaddedSize)
+	for i := 0; i < len(versions) && err == nil; i++ {
+		err = s.hold(versions[i].PaddedSize)
 	}
 	if err != nil {
 		return dsv.BatchResult{}, err

@@ -36,11 +36,15 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	return out, nil
 }
 
+// What a version and each of its intervals take in memory and in an answer, roughly.
+const versionBytes, intervalBytes = 768, 128
+
 // versions reads every version of a secret, the first one first. With an error, it still returns
 // the versions that this node knows.
 func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, fresh bool) (list []meta.Version, pos dsv.Position, err error) {
 	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.History), fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
-		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path); len(list) == 0 {
+		count := func(v meta.Version) error { return s.hold(versionBytes + intervalBytes*len(v.Intervals)) }
+		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); len(list) == 0 {
 			m.err = errNotFound
 		}
 		return m, err

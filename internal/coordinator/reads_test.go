@@ -279,16 +279,38 @@ func TestEmptyListsAreNotNull(t *testing.T) {
 	})
 }
 
-// A batch of gets counts against its caller before any value is in memory.
-func TestBatchOfGetsIsCountedFirst(t *testing.T) {
+// Large answers count against their caller before they are in memory.
+func TestLargeAnswersAreCountedFirst(t *testing.T) {
 	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
-		n, held, full := c.Nodes[0], 0, dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "full")
-		_, err := n.Put(path("K"), string(make([]byte, 5000)))
-		c.Must(err)
-		r, err := n.Coord.Batch(ctx, n.Session(), path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}},
-			coordinator.Meta{Hold: func(bytes int) error { held += bytes; return full }})
-		if dsv.KindOf(err) != dsv.KindTooMany || held < 5000 || r.Found != nil {
-			t.Errorf("%d bytes were counted: %v", held, err)
+		n := c.Nodes[0]
+		for i := range 20 {
+			_, err := n.Put(path("K"), string(make([]byte, 5000+i)))
+			c.Must(err)
+		}
+		for name, ask := range map[string]func(*coordinator.Session) error{
+			"batch": func(s *coordinator.Session) error {
+				_, err := n.Coord.Batch(ctx, s, path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
+				return err
+			},
+			"history": func(s *coordinator.Session) error {
+				_, err := n.Coord.History(ctx, s, path("K"), dsv.ReadOptions{})
+				return err
+			},
+			"shards": func(s *coordinator.Session) error {
+				_, err := n.Coord.Shards(ctx, s, path("K"))
+				return err
+			},
+		} {
+			s, held := n.Session(), 0
+			s.Hold = func(bytes int) error {
+				if held += bytes; held > 4000 {
+					return dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "full")
+				}
+				return nil
+			}
+			if err := ask(s); dsv.KindOf(err) != dsv.KindTooMany || held > 8000 {
+				t.Errorf("%s: %d bytes were counted: %v", name, held, err)
+			}
 		}
 	})
 }

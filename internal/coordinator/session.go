@@ -17,6 +17,15 @@ import (
 type Session struct {
 	Caller *auth.Caller
 	Signer *auth.Signer
+	// Hold is told of memory, in bytes, before a large answer takes it, and may refuse that. It may be nil.
+	Hold func(bytes int) error
+}
+
+func (s *Session) hold(bytes int) error {
+	if s.Hold == nil {
+		return nil
+	}
+	return s.Hold(bytes)
 }
 
 // signers keeps the signers of callers, by SHA-256 of their tokens' text: to derive a key

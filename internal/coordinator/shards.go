@@ -49,7 +49,9 @@ func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v
 	}
 	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))
 	defer g.Close()
-	g.More(len(holders))
+	if ctx.Err() == nil { // else the time is over, and they all count as silent
+		g.More(len(holders))
+	}
 	for {
 		r, ok := g.Next(ctx, holderWait)
 		if !ok {

@@ -18,8 +18,6 @@ type Meta struct {
 	RequestID      string
 	IdempotencyKey string    // "" = none
 	RequestedAt    time.Time // kept beside the version; decides nothing
-	// Hold is told how many bytes a batch of gets is about to read, and may refuse that. It may be nil.
-	Hold func(bytes int) error
 }
 
 func (m Meta) check() error {
@@ -53,7 +51,7 @@ func (c *Coordinator) Batch(ctx context.Context, s *Session, ns dsv.Namespace, o
 	var out dsv.BatchResult
 	var err error
 	if ops[0].Kind == dsv.OpGet {
-		out, err = c.batchGet(ctx, s, ns, ops, m.Hold)
+		out, err = c.batchGet(ctx, s, ns, ops)
 	} else {
 		out.Written, out.Position, err = c.run(ctx, s, c.request(s, ns, ops, m), false)
 	}

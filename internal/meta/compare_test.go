@@ -132,7 +132,7 @@ func (r *run) compareNamespace(tx store.Txn, n dsv.Namespace) (versions int) {
 			r.fatalf("%s: %+v, twin %+v", at, got, s)
 		}
 		listed = append(listed, Listed{Key: at.Key, Version: got.LastVersion, Live: live})
-		vs, err := History(tx, w.p, at)
+		vs, err := History(tx, w.p, at, nil)
 		var want []Version
 		for _, v := range s.versions {
 			want = append(want, *v)

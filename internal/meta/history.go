@@ -169,16 +169,18 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 	return found, true, nil
 }
 
-// History returns all versions of a secret, oldest first; none if it never
-// existed.
-func History(tx store.Txn, p dsv.Partition, path dsv.Path) (versions []Version, err error) {
+// History returns all versions of a secret, oldest first; none if it never existed. If count is not nil, it
+// is called with each, and its error ends the reading.
+func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) error) (versions []Version, err error) {
 	s, ok, err := LookupSecret(tx, p, path)
 	if err != nil || !ok {
 		return nil, err
 	}
 	err = scan(tx, versionPrefix(p, path), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
 		v, err := s.versionOfRow(tx, p, it)
-		versions = append(versions, v)
+		if versions = append(versions, v); err == nil && count != nil {
+			err = count(v)
+		}
 		return true, err
 	})
 	return versions, err

@@ -77,7 +77,7 @@ func (a *audit) secrets() error {
 		if err != nil {
 			return err
 		}
-		vs, err := History(a.tx, a.p, path)
+		vs, err := History(a.tx, a.p, path, nil)
 		if err != nil {
 			return err
 		}

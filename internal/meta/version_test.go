@@ -144,7 +144,7 @@ func TestIntervals(t *testing.T) {
 				t.Errorf("as of a%+d: version %d %v %v, want %d", c.t-a, v.Number, ok, err, c.n)
 			}
 		}
-		vs := must(History(tx, w.p, path("A")))(t)
+		vs := must(History(tx, w.p, path("A"), nil))(t)
 		if len(vs) != 4 || vs[2].Number != 3 || len(vs[2].Intervals) != 3 {
 			t.Errorf("history %+v", vs)
 		}

@@ -114,6 +114,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if wire.Unmarshal(resp, info, maxPartitions) != nil {
 		return nil, errMessage
 	}
+	info.Warning = clip(info.Warning)
 	return info, nil
 }
 

@@ -154,10 +154,10 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 // the setting in the log: it counts if the operator or an administrator signed it with a key in
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
 func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
-	made, err := readSetting(s, at)
-	if err == nil {
-		err = judgeSigner(tx, s, at) // first, because later errors reveal which tokens exist
+	if err := judgeSigner(tx, s, at); err != nil { // first: later errors can be long, and reveal which tokens exist
+		return nil, err
 	}
+	made, err := readSetting(s, at)
 	if err != nil {
 		return nil, err
 	}

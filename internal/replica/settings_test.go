@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -235,6 +236,20 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
 		if !n.Rep.Book().Has(tok.ID) {
 			t.Error("a token that is signed for the CONFIG in force does not count")
+		}
+	})
+}
+
+// A stranger cannot have a node make a long list of faults.
+func TestUnsignedSettingIsNotRead(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		stranger := auth.NewToken()
+		value, err := proto.Marshal(&metapb.Token{Id: stranger.ID, Prefixes: slices.Repeat([]string{"!"}, 16_000)})
+		c.Must(err)
+		s := &metapb.Setting{Type: auth.TokenType, Id: stranger.ID, Revision: 1, Value: value}
+		stranger.Sign(c.Config().ID(), s)
+		if _, err := c.Nodes[0].Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+			t.Errorf("got %.200v", err)
 		}
 	})
 }

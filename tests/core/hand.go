@@ -214,7 +214,7 @@ func (h *Hand) Status(i int) (s meta.TxStatus) {
 func (h *Hand) Answer(i, op int) (replica.Answer, error) {
 	q := replica.FetchRequest{Path: Path(h.NS.String(), h.ops[op].Key), Set: h.Set(op)}
 	h.c.Nodes[i].View(func(tx store.Txn) error {
-		versions, err := meta.History(tx, h.Tx.Partition, q.Path)
+		versions, err := meta.History(tx, h.Tx.Partition, q.Path, nil)
 		for _, v := range versions {
 			if v.ShareSet == q.Set {
 				q.Version = v.Number
