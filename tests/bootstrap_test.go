@@ -17,10 +17,10 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
-	"github.com/dsvault/dsv/tests/cluster"
 )
 
 // firstStart is a cluster that was set up and never ran. Its keepers have numbers from 1.
@@ -36,7 +36,7 @@ func newFirstStart(t *testing.T, keepers, threshold int) *firstStart {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ports, err := cluster.FreePorts(1 + 3*3 + keepers)
+	ports, err := dev.FreePorts(1 + 3*3 + keepers)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,9 +4,12 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"runtime"
+	"strconv"
+	"syscall"
 )
 
-// FreePorts returns n ports from 10000 to 27999 that nobody listens on now, by TCP or UDP. They
+// FreePorts returns n ports from 10000 to 27999 that it could Claim. They
 // lie below the range from which the kernel takes the ports of outgoing connections (32768 on,
 // by default). In that range an outgoing connection could take a port before its listener starts.
 func FreePorts(n int) ([]int, error) {
@@ -15,7 +18,7 @@ func FreePorts(n int) ([]int, error) {
 	seen := map[int]bool{}
 	for range 100 * n {
 		p := first + rand.IntN(last-first)
-		if seen[p] || !Free(p) {
+		if seen[p] || !Claim(p) {
 			continue
 		}
 		seen[p] = true
@@ -26,8 +29,20 @@ func FreePorts(n int) ([]int, error) {
 	return nil, errors.New("no free ports")
 }
 
-// Free reports whether one can listen on a port, on every address, by TCP and by UDP.
-func Free(port int) bool {
+// Claim reports whether one can listen on a port, on every address, by TCP and by UDP. On Linux no other
+// Claim gets that port while this process runs, also while nothing listens there: a socket in the abstract
+// namespace holds its name.
+func Claim(port int) bool {
+	if runtime.GOOS == "linux" {
+		fd, err := syscall.Socket(syscall.AF_UNIX, syscall.SOCK_DGRAM, 0)
+		if err != nil {
+			return false
+		}
+		if syscall.CloseOnExec(fd); syscall.Bind(fd, &syscall.SockaddrUnix{Name: "@dsv-port-" + strconv.Itoa(port)}) != nil {
+			_ = syscall.Close(fd)
+			return false
+		}
+	}
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{Port: port})
 	if err != nil {
 		return false

@@ -24,6 +24,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
@@ -204,7 +205,7 @@ func (c *Cluster) setDrain(id dsv.NodeID) error {
 // plan takes free ports and describes the processes.
 func (c *Cluster) plan() error {
 	brokers := max(c.opt.Kafka, 1)
-	ports, err := FreePorts(5*c.opt.Nodes + 2*c.opt.Keepers + 30)
+	ports, err := dev.FreePorts(5*c.opt.Nodes + 2*c.opt.Keepers + 30)
 	if err != nil {
 		return err
 	}

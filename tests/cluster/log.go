@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/tests/kafka"
 )
 
@@ -71,7 +72,7 @@ func (c *Cluster) DamageLog(ctx context.Context, p dsv.Partition) error {
 // MoveLog starts another embedded broker with an empty disk, and writes its address into the
 // files of the nodes, as the operator would. It returns the old one, which runs on.
 func (c *Cluster) MoveLog(ctx context.Context) (old *Process, err error) {
-	ports, err := FreePorts(1)
+	ports, err := dev.FreePorts(1)
 	if err != nil {
 		return nil, err
 	}

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // replace: three of five machines get empty disks, one after the other, each as soon as
@@ -52,7 +52,7 @@ func (d *drill) replace() {
 	d.Step("n4 and n5 are off, and every secret is read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)
 	d.Step("n5 starts at another address, and the others take it at a SIGHUP", func(ctx context.Context) error {
-		ports, err := cluster.FreePorts(1)
+		ports, err := dev.FreePorts(1)
 		if err := errors.Join(err, d.c.Node(4).Stop()); err != nil {
 			return err
 		}

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/internal/dev"
 )
 
 // TestReshare: keeper k3 moves to another address, under writes, while a node is killed
@@ -112,7 +112,7 @@ func TestReshare(t *testing.T) {
 // freeAddr is an address that nobody listens on.
 func freeAddr(t *testing.T) string {
 	t.Helper()
-	ports, err := cluster.FreePorts(1)
+	ports, err := dev.FreePorts(1)
 	if err != nil {
 		t.Fatal(err)
 	}
