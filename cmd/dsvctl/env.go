@@ -135,7 +135,7 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
-		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template, template)); err != nil {
+		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template, template, replaced(t.templateOut, e.was, template)...)); err != nil {
 			return nil, err
 		}
 		return prepare(ctx, t.templateOut, len(template), 0)
@@ -162,10 +162,28 @@ func revealsNothing(name string, template []byte) error {
 	return nil
 }
 
-// losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty.
+// replaced lists the plain values of a file for which a template has a reference, but for those that the
+// template's source has too.
+func replaced(name string, source, template []byte) (names []string) {
+	old := peek(name)
+	was, _ := dotenv.Parse(source)
+	next, _ := dotenv.Parse(template)
+	if old == nil || was == nil || next == nil {
+		return nil
+	}
+	there, stored := old.PlainValues(), was.PlainValues()
+	for _, x := range old.Assignments() {
+		if x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && len(next.Only([]string{x.Name}).References()) > 0 {
+			names = append(names, x.Name)
+		}
+	}
+	return names
+}
+
+// losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty, or those in more.
 // Somebody may have added them by hand, and have no other copy.
-func (t *targets) losesNothing(name string, text, template []byte) error {
-	if lost := dotenv.Dropped(peekText(name), text, template); len(lost) > 0 && !t.overwrite {
+func (t *targets) losesNothing(name string, text, template []byte, more ...string) error {
+	if lost := append(dotenv.Dropped(peekText(name), text, template), more...); len(lost) > 0 && !t.overwrite {
 		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then give --overwrite")
 	}
 	return nil

@@ -79,7 +79,9 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 	}
 	found = slices.DeleteFunc(found, func(n string) bool { return slices.Contains(except, n) })
 	var pick func(string) bool
-	if !all {
+	if !all && len(found) == 0 {
+		return nil, nil, usage("--except leaves nothing of --names, so nothing was stored or written")
+	} else if !all {
 		pick = func(n string) bool { return slices.Contains(found, n) }
 	}
 	m, faults := e.file.Mark(pick, s.literal, except...)
@@ -141,12 +143,15 @@ func (e *envFile) named(flag string, names []string) (found []string, faults []d
 const withoutIt = "; to go on without it, leave it out of "
 
 // notStored returns a fault for each found name whose value would stay in the file, whole or in part.
-// left lists the plain values that cannot be stored; they are no fault if only a pattern matched them.
+// left lists the plain values that cannot be stored; they are no fault if only a pattern matched them, and others too.
 // NAME=secret(NAME) is no fault either, so that a command can be run again.
 func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault {
 	var faults []dsv.Fault
+	storable := slices.ContainsFunc(found, func(n string) bool {
+		return !slices.ContainsFunc(left, func(f dsv.Fault) bool { return f.Name == n })
+	})
 	for _, f := range left {
-		if slices.Contains(names, f.Name) {
+		if slices.Contains(names, f.Name) || len(names) > 0 && !storable {
 			f.Detail += withoutIt + "--names"
 			faults = append(faults, f)
 		}

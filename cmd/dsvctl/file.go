@@ -132,11 +132,13 @@ func (t *target) keepOwner(was fs.FileInfo) bool {
 // whether that is an open file of a process, like /dev/stdout.
 func follow(name string) (path string, process bool) {
 	path = name
+	if here, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
+		path = here + "/" + name // not Join: behind a link, .. leads elsewhere than the text says
+	}
 	for range 40 { // as many as Linux follows
-		if dir, err := filepath.EvalSymlinks(filepath.Dir(path)); err == nil {
-			if dir, err = filepath.Abs(dir); err == nil {
-				path = filepath.Join(dir, filepath.Base(path))
-			}
+		dir, base := filepath.Split(path)
+		if dir, err := filepath.EvalSymlinks(dir); err == nil {
+			path = filepath.Join(dir, base)
 		}
 		if strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/") {
 			return path, true
@@ -146,7 +148,7 @@ func follow(name string) (path string, process bool) {
 			break
 		}
 		if !filepath.IsAbs(to) {
-			to = filepath.Join(filepath.Dir(path), to)
+			to = filepath.Dir(path) + "/" + to
 		}
 		path = to
 	}

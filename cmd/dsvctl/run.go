@@ -52,7 +52,7 @@ cannot be run.`,
 				return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 			}
 			program, err := exec.LookPath(list[0])
-			if err != nil {
+			if err != nil && !slices.Contains(allow, "PATH") {
 				return a.notRun(list[0], err)
 			}
 			c, err := a.client()
@@ -79,7 +79,16 @@ cannot be run.`,
 			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
-			return a.notRun(list[0], syscall.Exec(program, list, env))
+			if i := slices.IndexFunc(env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }); i >= 0 && slices.Contains(allow, "PATH") {
+				_ = os.Setenv("PATH", env[i][len("PATH="):]) // as env(1) does
+				if program, err = exec.LookPath(list[0]); err != nil {
+					return a.notRun(list[0], err)
+				}
+			}
+			if err = syscall.Exec(program, list, env); err == syscall.ENOENT && program != "" {
+				err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
+			}
+			return a.notRun(list[0], err)
 		},
 	}
 	f := cmd.Flags()

@@ -35,9 +35,6 @@ func devCommand(h hangups) *cobra.Command {
 			if opt.Memory && cmd.Flags().Changed("dir") {
 				return dsv.Invalid("dir", "has no meaning with --memory, which writes no file")
 			}
-			if dir, err := filepath.Abs(opt.Dir); err == nil && opt.Dir != "" { // the exports are for another shell
-				opt.Dir = dir
-			}
 			return runDev(cmd, opt, telemetry, h)
 		},
 	}

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"net"
+	"regexp"
 	"strconv"
 	"strings"
 )
@@ -21,9 +22,9 @@ func (c *Cluster) Endpoints() []string {
 func (c *Cluster) Exports() []string {
 	var caFile, caPEM, tokenFile, token, adminFile string
 	if c.mem != nil {
-		caPEM, token = "'"+string(c.mem.ca.PEM())+"'", string(c.mem.token.Reveal())
+		caPEM, token = word(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
 	} else {
-		caFile, tokenFile, adminFile = c.lay.CACert(), c.lay.Token(), c.lay.AdminToken()
+		caFile, tokenFile, adminFile = word(c.lay.CACert()), word(c.lay.Token()), word(c.lay.AdminToken())
 	}
 	return []string{
 		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),
@@ -34,4 +35,14 @@ func (c *Cluster) Exports() []string {
 		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
 		"export DSV_NAMESPACE=dev",
 	}
+}
+
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+
+// word quotes s for a shell, if it has to.
+func word(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -57,6 +57,9 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	if opt.Logger == nil {
 		opt.Logger = slog.New(slog.DiscardHandler)
 	}
+	if opt.Dir != "" {
+		opt.Dir = disk.Abs(opt.Dir) // the exports are for another shell
+	}
 	life, stop := context.WithCancel(context.Background())
 	c := &Cluster{opt: opt, nodes: map[dsv.NodeID]*node.Node{}, stopKeepers: stop}
 	err := c.start(ctx, life)

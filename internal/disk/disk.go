@@ -5,6 +5,7 @@ package disk
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"syscall"
 )
 
@@ -58,4 +59,13 @@ func Used(dir string) (bytes int64) {
 		}
 	}
 	return bytes
+}
+
+// Abs is filepath.Abs, but goes by the true working directory. $PWD may lead through a link, and .. behind
+// that is another place. Without a working directory it returns path.
+func Abs(path string) string {
+	if here, err := syscall.Getwd(); err == nil && !filepath.IsAbs(path) {
+		return filepath.Join(here, path)
+	}
+	return path
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -43,10 +44,7 @@ func LoadConfig(path string, env Env) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	dir, err := filepath.Abs(filepath.Dir(path))
-	if err != nil {
-		return Config{}, err
-	}
+	dir := disk.Abs(filepath.Dir(path))
 	f := &Faults{}
 	c := f.node(text, dir, env)
 	if !f.Unread() {

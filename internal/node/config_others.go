@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -120,8 +121,8 @@ func (c *BrokerConfig) Check() error {
 		checkFiles(f, "tls", c.TLS)
 		checkRole(f, "tls", c.TLS, identity.RoleBroker)
 	}
-	if dir, err := filepath.Abs(c.DataDir); err == nil && c.DataDir != "" {
-		c.DataDir = dir
+	if c.DataDir != "" {
+		c.DataDir = disk.Abs(c.DataDir)
 	}
 	checkTelemetry(f, c.Telemetry)
 	return f.Err("broker config", "")

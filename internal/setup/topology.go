@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
@@ -73,9 +74,9 @@ func LoadTopology(path string) (Topology, error) {
 	if !f.Unread() {
 		t.check(f)
 	}
-	dir, err := filepath.Abs(filepath.Dir(path))
+	dir := disk.Abs(filepath.Dir(path))
 	for _, p := range t.Log.Kafka.Files() {
-		if *p != "" && err == nil && !filepath.IsAbs(*p) {
+		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
