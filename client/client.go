@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -104,7 +105,7 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 func transport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, ClientSessionCache: tls.NewLRUClientSessionCache(64)},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: isNode, ClientSessionCache: tls.NewLRUClientSessionCache(64)},
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConns:        1024,
 		MaxIdleConnsPerHost: 256,
@@ -112,6 +113,17 @@ func transport(roots *x509.CertPool) *http.Transport {
 		DisableCompression:  true,
 		Proxy:               http.ProxyFromEnvironment,
 	}
+}
+
+// isNode refuses the certificate of a broker or a keeper. It is of the same authority, and may name a node's host.
+// Its SPIFFE ID is spiffe://DOMAIN/dsv/CLUSTER/ROLE/NAME.
+func isNode(s tls.ConnectionState) error {
+	for _, id := range s.PeerCertificates[0].URIs {
+		if p := strings.Split(id.Path, "/"); id.Scheme == "spiffe" && len(p) == 5 && p[1] == "dsv" && p[3] != "node" {
+			return &tls.CertificateVerificationError{Err: errors.New("it is that of a " + p[3] + ", not of a node")}
+		}
+	}
+	return nil
 }
 
 // trust is a transport that reads the file of authorities again. So a program that runs for long

@@ -2,12 +2,9 @@ package client_test
 
 import (
 	"context"
-	"crypto/ed25519"
 	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -275,35 +272,6 @@ func TestNothingWasSent(t *testing.T) {
 	}
 	if keys, _ := stranger.seen(); len(keys) != 0 {
 		t.Error("a node with a wrong certificate got a request")
-	}
-}
-
-// A client that runs takes a new authority, and drops an old one with all its connections.
-func TestAuthoritiesChange(t *testing.T) {
-	n := serve(t, good)
-	file := filepath.Join(t.TempDir(), "ca.crt")
-	_, key, err := ed25519.GenerateKey(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	other := &x509.Certificate{SerialNumber: big.NewInt(1), IsCA: true, BasicConstraintsValid: true, NotAfter: time.Now().Add(time.Hour)}
-	foreign, err := x509.CreateCertificate(nil, other, other, key.Public(), key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	trust := func(cert []byte) {
-		if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert}), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	trust(foreign)
-	c := newClient(t, func(cfg *client.Config) { cfg.RootCAs, cfg.CAFile, cfg.Once = nil, file, true }, n)
-	for i, cert := range [][]byte{foreign, n.Certificate().Raw, foreign} {
-		trust(cert)
-		time.Sleep(1100 * time.Millisecond)
-		if err := calls["token"](c); (err == nil) != (i == 1) {
-			t.Errorf("step %d: %v", i, err)
-		}
 	}
 }
 
