@@ -92,6 +92,9 @@ func (d *delegate) hear(b []byte) {
 		if older && time.Since(m.heard) < staleAfter {
 			return
 		}
+		if bytes.Equal(s.To, d.g.cfg.Incarnation[:]) {
+			m.met = s.Incarnation
+		}
 		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late
 			m.seen = time.Now()
 		}
@@ -102,7 +105,7 @@ func (d *delegate) hear(b []byte) {
 func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
 
 // LocalState is this node's half of a push/pull.
-func (d *delegate) LocalState(bool) []byte { return d.g.state() }
+func (d *delegate) LocalState(bool) []byte { return d.g.state(nil) }
 
 // MergeRemoteState takes the other's half.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }

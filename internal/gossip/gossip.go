@@ -178,21 +178,21 @@ func (g *Gossip) joinLoop() {
 	}
 }
 
-// state is what this node says of itself now.
-func (g *Gossip) state() []byte {
+// state is what this node says of itself now, to the process with an incarnation, or to anybody if that is nil.
+func (g *Gossip) state(to []byte) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.own.Counter++
+	g.own.To = to
 	g.own.Sealed = g.cfg.Sealed()
 	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
 	return g.sealed(g.own)
 }
 
 func (g *Gossip) tell() {
-	b := g.state()
 	for _, to := range g.alive() {
-		if err := g.ml.SendToAddress(to, b); err != nil && g.ctx.Err() == nil {
-			g.cfg.Logger.Debug("gossip: send", "to", to.Name, "err", err)
+		if err := g.ml.SendToAddress(to.addr, g.state(to.said.GetIncarnation())); err != nil && g.ctx.Err() == nil {
+			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -27,6 +28,7 @@ type Member struct {
 	LastSeen time.Time // last sign of life here
 	Sealed   bool      // or it has not said anything yet
 	Empty    bool      // see Config
+	Current  bool      // its process has spoken to this one, so this is no recording of an earlier day
 	Software string
 }
 
@@ -37,6 +39,7 @@ type member struct {
 	alive bool
 	seen  time.Time // zero: never
 	heard time.Time // when said was taken
+	met   []byte    // incarnation of the last process that has named this one
 }
 
 // Member is another member of the cluster.
@@ -48,6 +51,7 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 		return Member{Status: Unknown}
 	}
 	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Software: m.said.GetSoftware()}
+	out.Current = m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation())
 	patience := time.Duration(2*len(g.members)+1) * probeEvery
 	switch {
 	case !m.alive && m.said.GetLeaving():
@@ -60,13 +64,13 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	return out
 }
 
-// alive are the addresses of the other nodes that are alive.
-func (g *Gossip) alive() (to []memberlist.Address) {
+// alive are the other nodes that are alive.
+func (g *Gossip) alive() (to []member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, m := range g.members {
 		if m.alive {
-			to = append(to, m.addr)
+			to = append(to, *m)
 		}
 	}
 	return to

@@ -64,7 +64,7 @@ func TestPacketPlayedAgainAsVersionZero(t *testing.T) {
 		to.Addr = tap.LocalAddr().String()
 		victim, _ := net.ResolveUDPAddr("udp", addr)
 		for range 20 {
-			_ = n2.ml.SendToAddress(to, n2.state())
+			_ = n2.ml.SendToAddress(to, n2.state(nil))
 			b := make([]byte, 2048)
 			n, _, _ := tap.ReadFrom(b)
 			b[0] = 0

@@ -37,7 +37,7 @@ func (n *Node) empty() bool {
 
 // filled are the other members that serve and have their shards.
 func (n *Node) filled() []dsv.NodeID {
-	return n.others(func(m gossip.Member) bool { return !m.Sealed && !m.Empty })
+	return n.others(func(m gossip.Member) bool { return m.Current && !m.Sealed && !m.Empty })
 }
 
 func (n *Node) others(are func(gossip.Member) bool) (list []dsv.NodeID) {

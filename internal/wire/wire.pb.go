@@ -1414,6 +1414,7 @@ type State struct {
 	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node stops on purpose
 	Software      string                 `protobuf:"bytes,6,opt,name=software,proto3" json:"software,omitempty"`
 	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"` // it began with an empty disk, and does not have its shards yet
+	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`        // incarnation of the process that it is sent to, if it is for one
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1495,6 +1496,13 @@ func (x *State) GetEmpty() bool {
 		return x.Empty
 	}
 	return false
+}
+
+func (x *State) GetTo() []byte {
+	if x != nil {
+		return x.To
+	}
+	return nil
 }
 
 // StagedRow remembers a stage without its shards.
@@ -1751,7 +1759,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x04line\x18\x01 \x01(\x05R\x04line\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\tR\x04code\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xbb\x01\n" +
+	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xcb\x01\n" +
 	"\x05State\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x18\n" +
@@ -1759,7 +1767,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x06sealed\x18\x04 \x01(\bR\x06sealed\x12\x18\n" +
 	"\aleaving\x18\x05 \x01(\bR\aleaving\x12\x1a\n" +
 	"\bsoftware\x18\x06 \x01(\tR\bsoftware\x12\x14\n" +
-	"\x05empty\x18\a \x01(\bR\x05empty\"\xbe\x01\n" +
+	"\x05empty\x18\a \x01(\bR\x05empty\x12\x0e\n" +
+	"\x02to\x18\b \x01(\fR\x02to\"\xbe\x01\n" +
 	"\tStagedRow\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x1c\n" +
