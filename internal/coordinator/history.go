@@ -42,8 +42,15 @@ const versionBytes, intervalBytes = 768, 128
 // versions reads every version of a secret, the first one first. With an error, it still returns
 // the versions that this node knows.
 func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, fresh bool) (list []meta.Version, pos dsv.Position, err error) {
+	counted := uint64(0) // a read may look several times
+	count := func(v meta.Version) error {
+		if v.Number <= counted {
+			return nil
+		}
+		counted = v.Number
+		return s.hold(versionBytes + intervalBytes*len(v.Intervals))
+	}
 	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.History), fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
-		count := func(v meta.Version) error { return s.hold(versionBytes + intervalBytes*len(v.Intervals)) }
 		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); len(list) == 0 {
 			m.err = errNotFound
 		}

@@ -154,7 +154,11 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 // the setting in the log: it counts if the operator or an administrator signed it with a key in
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
 func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
-	if err := judgeSigner(tx, s, at); err != nil { // first: later errors can be long, and reveal which tokens exist
+	err := checkSetting(s)
+	if err == nil {
+		err = judgeSigner(tx, s, at) // before the rest, whose errors can be long, and reveal which tokens exist
+	}
+	if err != nil {
 		return nil, err
 	}
 	made, err := readSetting(s, at)
@@ -177,16 +181,21 @@ func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, err
 	return made, nil
 }
 
+// checkSetting refuses a setting that neither makes nor removes a token.
+func checkSetting(s *metapb.Setting) error {
+	if _, err := auth.ParseID(s.GetId()); err != nil || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
+		return dsv.Invalid("setting", "is not a token")
+	}
+	if removes := len(s.GetValue()) == 0; removes && s.GetRevision() != 2 || !removes && s.GetRevision() != 1 {
+		return dsv.Invalid("revision", "must be 1 with a value, to make a token, or 2 without one, to remove it")
+	}
+	return nil
+}
+
 // readSetting returns the token that a setting would make, nil if it is to remove one.
 func readSetting(s *metapb.Setting, at int64) (*metapb.Token, error) {
-	if _, err := auth.ParseID(s.GetId()); err != nil || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
-		return nil, dsv.Invalid("setting", "is not a token")
-	}
-	switch {
-	case s.GetRevision() == 2 && len(s.GetValue()) == 0:
+	if len(s.GetValue()) == 0 {
 		return nil, nil
-	case s.GetRevision() != 1 || len(s.GetValue()) == 0:
-		return nil, dsv.Invalid("revision", "must be 1 with a value, to make a token, or 2 without one, to remove it")
 	}
 	made := new(metapb.Token)
 	if proto.Unmarshal(s.GetValue(), made) != nil || made.GetId() != s.GetId() || made.GetLifeUs() < 0 || made.GetLifeUs() > maxLife {

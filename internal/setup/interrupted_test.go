@@ -2,10 +2,12 @@ package setup
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -14,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 func noFault(t *testing.T, err error) {
@@ -125,5 +128,51 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	noFault(t, os.Remove(l.known()))
 	if _, now, err := r.closedChain(nodeOfTheFirstDay(r), key); err != nil || now.Removed != nil {
 		t.Errorf("once the change is given up: %v are removed, %v", now.Removed, err)
+	}
+}
+
+func TestInitOnAnEmptiedLaterLog(t *testing.T) {
+	l, b := beginWithBroker(t)
+	do(t, Options{Dir: l.Dir})
+	makeAnew(t, l)
+	noFault(t, ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard))
+	noFault(t, errors.Join(b.Fake().DeleteTopic("prod.log"), b.Fake().DeleteTopic("prod.control"))) // as OPERATIONS.md says
+	noFault(t, errors.Join(faults.Recreate(b, "prod.log.1"), faults.Recreate(b, "prod.control.1")))
+	var out strings.Builder
+	if err := Run(t.Context(), Options{Dir: l.Dir}, &out); dsv.KindOf(err) != dsv.KindConflict {
+		t.Errorf("got %v\n%s", err, &out)
+	}
+}
+
+// A run that broke off has left the CONFIG of its log behind. A node that tells of it does not count, unless the
+// others or the directory know that log, too.
+func TestOneNodeBringsNoLog(t *testing.T) {
+	l := begin(t)
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	all, closed, err := r.closedChain(nodeOfTheFirstDay(r), key)
+	noFault(t, err)
+	next := closed
+	next.Generation, next.Places = 1, slices.Repeat([]meta.Place{{Next: 1}}, next.Partitions+1)
+	pb, err := next.Sign(key, closed)
+	noFault(t, err)
+	later, _ := meta.WriteChain(append(all, pb))
+	count := func(honest, telling int) int {
+		var nodes []*reported
+		for i := range honest + telling {
+			if nodes = append(nodes, nodeOfTheFirstDay(r)...); i >= honest {
+				nodes[i].Configs = later
+			}
+		}
+		r.doubtNewLogs(nodes)
+		return len(r.answered(nodes))
+	}
+	if a, b, c := count(2, 1), count(2, 3), count(0, 1); a != 2 || b != 5 || c != 1 {
+		t.Errorf("%d of 3, %d of 5 and %d of 1 count", a, b, c)
+	}
+	noFault(t, r.remember(append(all, pb)))
+	if n := count(2, 1); n != 3 {
+		t.Errorf("the directory knows that log, and %d of 3 count", n)
 	}
 }

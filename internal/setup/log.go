@@ -135,6 +135,13 @@ func (w *logWork) do(ctx context.Context) error {
 	}
 	w.say("log   topics %s.log (%d partitions) and %s.control are right", t.topics(), t.Log.Partitions, t.topics())
 	if cfg.Generation > 0 {
+		l, found, err := w.open(ctx, commitlog.Control)
+		if err != nil {
+			return err
+		}
+		if _ = l.Close(); found.config.Generation != cfg.Generation {
+			return gone("its newest topics are empty")
+		}
 		w.say("log   it was made anew %d times, and has all that the nodes had applied", cfg.Generation)
 		return nil
 	}

@@ -162,6 +162,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if made, err := rescue.Newer(ctx, cfg, l.now); err != nil || made != l.generation {
 		return logError("topics", cmp.Or(err, rescue.ErrOther))
 	}
+	if err := r.remember(append(l.configs, pb)); err != nil {
+		return err
+	}
 	r.say("log   the new topics have all of it")
 	return r.awaitNodes(ctx, nodes, l.generation)
 }
@@ -169,17 +172,10 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 // newestLog returns the newest log that nodes follow.
 func (r *run) newestLog(nodes []*reported) (newest int, err error) {
 	_, signed, err := newestChain(r.answered(nodes), r.t.Cluster.ID)
-	var tell []*reported
 	for _, n := range r.answered(nodes) {
 		if n.Generation <= signed.Generation+rescue.Ahead {
 			newest = max(newest, n.Generation)
 		}
-		if _, own, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID); own.Generation == signed.Generation {
-			tell = append(tell, n)
-		}
-	}
-	if len(tell) > 0 && len(tell) < len(r.answered(nodes)) {
-		r.say("only %s tells of log %d", ids(tell), signed.Generation)
 	}
 	return newest, err
 }
@@ -222,6 +218,7 @@ func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
 		})
 	}
 	wg.Wait()
+	r.doubtNewLogs(nodes)
 	for _, n := range nodes {
 		if n.err != nil {
 			r.say("%s  %v", n.ID, n.err)
@@ -293,11 +290,11 @@ func (r *run) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []
 	case err != nil || len(configs) == 0:
 		return nil, now, err
 	case meta.Includes(configs, newest):
-	case !meta.Includes(known, now) || newest.Generation != now.Generation || !newest.SameMembers(now): // nothing here checks that a change of members is still safe
+	case !meta.Includes(known, now), newest.Generation != now.Generation, !newest.SameMembers(now): // nothing here checks that a change of members is still safe
 		return nil, now, conflict(r.lay.known(), "has a change of members or keys that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
 			"If another copy of this directory was used since, use that one. Else delete the file, which gives up every change that no node has read, and repeat those commands when the new log is there")
 	case !newest.HasOperator(key):
-		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator")
+		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+", run this again, and replace them once more")
 	default: // the log was lost, or a command interrupted, before a node had read these
 		if !slices.EqualFunc(slices.Concat(newest.Operators, newest.MemberKeys), slices.Concat(now.Operators, now.MemberKeys), bytes.Equal) {
 			r.say("the new log has a new key that no node has read yet: if the command that made it did not end, run it again afterwards")

@@ -51,7 +51,7 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 		places, from, err = r.commonStates(have)
 		return places, from, true, err
 	}
-	if len(own) == 0 {
+	if 2*len(own) <= len(have) { // else a node that lies could outvote the backups
 		return nil, nil, false, conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
 	}
 	silent := 0
@@ -293,4 +293,26 @@ func ids(nodes []*reported) string {
 		names = append(names, string(n.ID))
 	}
 	return strings.Join(names, ", ")
+}
+
+// doubtNewLogs sets nodes aside that tell of a log which may never have been complete. A run that broke off leaves
+// the signed CONFIG of its log where any node can read it. So such a CONFIG counts only if this directory has seen
+// that log complete, or if k nodes, or all that answer, have it.
+func (r *run) doubtNewLogs(nodes []*reported) {
+	have := r.answered(nodes)
+	_, known, _ := r.known() // the caller finds any fault
+	generations := make([]int, len(have))
+	for i, n := range have {
+		_, own, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID)
+		generations[i] = own.Generation
+	}
+	if len(have) == 0 {
+		return
+	}
+	vouched := slices.Sorted(slices.Values(generations))[len(have)-min(r.t.Quorum.K, len(have))]
+	for i, n := range have {
+		if generations[i] > max(vouched, known.Generation) {
+			n.err = fmt.Errorf("tells of log %d, which too few other nodes know, so what it has does not count", generations[i])
+		}
+	}
 }
