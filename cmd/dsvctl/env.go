@@ -109,7 +109,7 @@ type targets struct {
 func (t *targets) register(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&t.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
 	cmd.Flags().StringVar(&t.templateOut, "template-out", "", "write the template to this file")
-	cmd.Flags().BoolVar(&t.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks")
+	cmd.Flags().BoolVar(&t.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks; only .env files are compared")
 	cmd.MarkFlagsMutuallyExclusive("in-place", "template-out")
 }
 

@@ -40,6 +40,7 @@ func envCheck(a *app) *cobra.Command {
 				return err
 			}
 			a.tellBeside(e.file)
+			a.tellGlued(e.file)
 			return a.printChecked(e, all)
 		},
 	}

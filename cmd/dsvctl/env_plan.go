@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -59,18 +60,21 @@ func (a *app) ask(ctx context.Context, s *sources, r dotenv.Ref) (dsv.Secret, bo
 }
 
 // fits refuses a plan that no batch takes, and one that stores an empty value
-// without --allow-empty, before anything is asked.
+// without --allow-empty, or a value under itself as its name, before anything is asked.
 func (a *app) fits(e *envFile, plan dotenv.Plan) error {
 	total := 0
-	var empty []dsv.Fault
+	var faults []dsv.Fault
 	for _, st := range plan.Stores {
 		total += st.Value.Len()
 		if st.Value.Len() == 0 && !a.allowEmpty {
-			empty = append(empty, dsv.Fault{Line: st.Line, Name: st.Key.String(), Code: dsv.CodeInvalid, Detail: "has an empty value: give --allow-empty if that is meant"})
+			faults = append(faults, dsv.Fault{Line: st.Line, Name: st.Key.String(), Code: dsv.CodeInvalid, Detail: "has an empty value: give --allow-empty if that is meant"})
+		}
+		if name := st.Key.String(); bytes.Equal(st.Value.Reveal(), []byte(name)) && !slices.ContainsFunc(e.file.Assignments(), func(x dotenv.Assignment) bool { return x.Name == name }) {
+			faults = append(faults, dsv.Fault{Line: st.Line, Code: dsv.CodeInvalid, Detail: "has the value itself in enc(), where it would stay readable: enc() takes a name, like enc(PASSWORD)"})
 		}
 	}
-	if len(empty) > 0 {
-		return faulty(e.name, empty)
+	if len(faults) > 0 {
+		return faulty(e.name, faults)
 	}
 	if len(plan.Stores) > dsv.MaxBatchOps || total > dsv.MaxBatchBytes {
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.name+" stores more than 256 secrets or 4 MiB: split it")

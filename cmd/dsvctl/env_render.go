@@ -160,13 +160,17 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 
 // tellUnlike names the lines that not every program reads alike.
 func (a *app) tellUnlike(rendered []byte) {
-	var list []string
-	for _, u := range dotenv.Unlike(rendered) {
-		list = append(list, u.Name+" ("+u.Detail+")")
+	tell := func(who string, lines []dsv.Fault) {
+		var list []string
+		for _, u := range lines {
+			list = append(list, u.Name+" ("+u.Detail+")")
+		}
+		if len(list) > 0 {
+			a.note("note: %s read these lines in another way: %s. --dialect writes for one program", who, strings.Join(list, ", "))
+		}
 	}
-	if len(list) > 0 {
-		a.note("note: some programs read these lines in another way: %s. --dialect writes for one program", strings.Join(list, ", "))
-	}
+	tell("some programs", dotenv.Unlike(rendered))
+	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
 // tellTwoWays names the lines that the writer of the file may have meant in another way.
@@ -208,6 +212,8 @@ func (o *outFlags) check(from, template string) error {
 	switch {
 	case o.name == "" && o.mode != "":
 		return usage("--mode applies to a file: give --out too")
+	case o.name == "" && sameFile("/dev/stdout", from):
+		return usage("standard output is the template " + from + ", which would get the values: write to another file")
 	case o.name != "" && (sameFile(o.name, from) || template != "" && sameFile(o.name, template)):
 		return usage(o.name + " is the template: its values would take its place. Give another name to --out")
 	}

@@ -37,7 +37,8 @@ A plain "${APP_NAME}" gets the value of APP_NAME, from a line above or the envir
 One that has no value is an error. The variables replace those that are set already,
 and most programs prefer them to their own .env files. dsvctl is replaced by the program:
 terminal, signals and exit code are the program's. It does not get the variables
-DSV_* that dsvctl itself was given.
+DSV_* that dsvctl itself was given. Signals that were ignored, like SIGPIPE under
+systemd, may not be ignored any more.
 
 Exit codes before it starts: those of dsvctl; 127 there is no such program; 126 it
 cannot be run.`,

@@ -45,6 +45,8 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), valueOf(what), dsv.MaxValue)
 	if line := withoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !a.exact && isText(line) {
 		return dsv.SecretOf(line), nil
+	} else if err == nil && !a.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
+		a.note("note: the value of %s is no plain text in UTF-8, so it keeps its line end", what)
 	}
 	return v, err
 }

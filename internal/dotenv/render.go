@@ -33,8 +33,12 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 
 // write writes f, of which full has the variables filled in.
 func write(f, full *File, all func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
+	ours := func(r Ref) bool { // a variable that the reader does not fill in, or wrongly: dotenvx looks into its value again
+		value, _ := all(r)
+		return r.at.of(f.text)[0] == '$' && (!to.of().fillsIn(r.at.of(f.text)) || to.of() == dotenvx && bytes.ContainsRune(value.Reveal(), '$'))
+	}
 	for i := range full.items {
-		if !slices.ContainsFunc(full.items[i].refs, func(r Ref) bool { return r.at.of(f.text)[0] == '$' && !to.of().fillsIn(r.at.of(f.text)) }) {
+		if !slices.ContainsFunc(full.items[i].refs, ours) {
 			full.items[i] = f.items[i] // the reader fills it in
 		}
 	}
@@ -248,7 +252,13 @@ func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 
 // Unlike lists the lines of what smart has written that a common reader takes in
 // another way, or not at all. Detail names these readers.
-func Unlike(text []byte) []dsv.Fault {
+func Unlike(text []byte) []dsv.Fault { return unlike(text, node, next, dotenvx, python, compose, sh) }
+
+// UnlikeInServices is Unlike for docker --env-file and systemd. Docker differs about every quote.
+func UnlikeInServices(text []byte) []dsv.Fault { return unlike(text, docker, systemd) }
+
+func unlike(text []byte, readers ...*dialect) []dsv.Fault {
+	dollars := map[string]bool{} // names whose value has a $
 	f := &File{text: text}
 	statements, _ := smartGrammar.scan(text) // not Parse: a value may look like a reference
 	var out []dsv.Fault
@@ -260,11 +270,13 @@ func Unlike(text []byte) []dsv.Fault {
 		it.cut()
 		var who []string
 		want := it.filledIn(text, nil)
-		for _, d := range []*dialect{node, next, dotenvx, python, compose, sh} {
+		again := slices.ContainsFunc(want.active, func(a span) bool { return dollars[string(bytes.Trim(a.of(want.value), "${}"))] })
+		dollars[it.name] = again || !want.expands() && bytes.ContainsRune(want.value, '$')
+		for _, d := range readers {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {
 				continue // it fills ${NAME} in, too, but takes x for ${NAME:-x} even if the file sets NAME
 			}
-			if d.fills == "" && want.expands() || !d.reads(f, it, edit{it.outer, it.outer.of(text)}, want) {
+			if d.fills == "" && want.expands() || d == dotenvx && again || !d.reads(f, it, edit{it.outer, it.outer.of(text)}, want) {
 				who = append(who, d.name)
 			}
 		}

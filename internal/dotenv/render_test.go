@@ -290,3 +290,19 @@ func TestReadingCatchesABrokenEncoder(t *testing.T) {
 		}
 	}
 }
+
+// dotenvx looks for $ again in what it fills in, and docker keeps quotes.
+func TestReadersThatChangeValues(t *testing.T) {
+	f, _ := Parse([]byte("A=secret(V)\nB=\"${A}\"\n"))
+	lookup := func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("pa$$w0rd")), true }
+	if out, faults := Render(f, lookup, Dialect{d: dotenvx}); string(out) != "A='pa$$w0rd'\nB='pa$$w0rd'\n" {
+		t.Errorf("for dotenvx: %q, %v", out, faults)
+	}
+	out, _ := Render(f, lookup, Dialect{})
+	if told := Unlike(out); len(told) != 2 || !strings.Contains(told[1].Detail, "dotenvx") {
+		t.Errorf("of %q it tells %v", out, told)
+	}
+	if told := UnlikeInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(told) != 2 || told[0].Detail != "docker" || told[1].Detail != "docker, systemd" {
+		t.Errorf("it tells %v", told)
+	}
+}
