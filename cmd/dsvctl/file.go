@@ -56,6 +56,8 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 		return nil, cannotWrite(name, err)
 	case was.IsDir():
 		return nil, usage(name + " is a directory: name a file")
+	case !process && planted(path, was):
+		return nil, usage(name + " belongs to another user, in a directory where anybody can make files: name another file")
 	case process || !was.Mode().IsRegular():
 		t.size = -1
 		if fd, ok := openHere(path); ok {
@@ -94,6 +96,14 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 		t.mode = mode
 	}
 	return t, nil
+}
+
+// planted reports whether somebody may have made a file in order to read what is written to it. The rule is that of
+// Linux's fs.protected_regular.
+func planted(path string, file fs.FileInfo) bool {
+	dir, err := os.Stat(filepath.Dir(path))
+	owner := file.Sys().(*syscall.Stat_t).Uid
+	return err == nil && dir.Mode()&fs.ModeSticky != 0 && dir.Mode()&0o002 != 0 && int(owner) != os.Geteuid() && owner != dir.Sys().(*syscall.Stat_t).Uid
 }
 
 // private refuses a file that is there and that others can read: secrets do not

@@ -25,8 +25,8 @@ const Ahead = 100
 // Begin makes the topics of a new generation of the log after cfg.Generation, and returns it. It
 // gives up all other incomplete generations for good: the tool that began them has stopped, or
 // finds out at its end (see Newer). So there are never two new logs, each with nodes that follow
-// it. now is the newest CONFIG, and key is an operator's key in it.
-func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey) (*commitlog.Log, int, error) {
+// it. now is the newest CONFIG, and key is an operator's key in it. The number of the new log is above used.
+func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used int) (*commitlog.Log, int, error) {
 	later, err := commitlog.Generations(ctx, cfg)
 	if err != nil {
 		return nil, 0, err
@@ -47,7 +47,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 			end, e := l.EndOffset(ctx, p)
 			empty, err = empty && end == l.First(), errors.Join(err, e)
 		}
-		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g <= cfg.Generation+Ahead {
+		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= cfg.Generation+Ahead {
 			unused = g // Kafka's administrator has made its topics for us
 		} else if err == nil {
 			err = mark(ctx, l, next, key)
@@ -60,7 +60,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
 		return nil, 0, errors.Join(ErrOther, err)
 	}
-	next.Generation = cmp.Or(unused, cfg.Generation+1)
+	next.Generation = cmp.Or(unused, max(cfg.Generation, used)+1)
 	for unused == 0 && slices.Contains(later, next.Generation) {
 		next.Generation++
 	}

@@ -81,7 +81,7 @@ func begin(c *core.Cluster, after int) making {
 	c.T.Helper()
 	cfg := logConfig(c)
 	cfg.Generation = after
-	l, g, err := rescue.Begin(ctx, cfg, c.Config(), c.Operator)
+	l, g, err := rescue.Begin(ctx, cfg, c.Config(), c.Operator, 0)
 	c.Must(err)
 	c.T.Cleanup(func() { _ = l.Close() })
 	return making{Log: l, generation: g}
@@ -278,7 +278,7 @@ func TestTwoMakeTheLogAnew(t *testing.T) {
 		second.fill(c, st)
 		newest(c, second.generation)
 		cfg := logConfig(c)
-		if _, _, err := rescue.Begin(ctx, cfg, c.Config(), c.Operator); !errors.Is(err, rescue.ErrOther) {
+		if _, _, err := rescue.Begin(ctx, cfg, c.Config(), c.Operator, 0); !errors.Is(err, rescue.ErrOther) {
 			t.Errorf("a third one begins: %v", err)
 		}
 

@@ -1,11 +1,16 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/dsvault/dsv"
@@ -21,12 +26,28 @@ import (
 type newLog struct {
 	*commitlog.Log
 	generation int
+	used       int              // see run.used
 	configs    []*metapb.Config // that have counted
 	now        meta.Config      // the newest of them
 }
 
+// used returns the highest number of a log for which this directory has signed a CONFIG, 0 for none. No number is
+// taken twice, even if its topics are gone: with the CONFIG of a run that broke off, a node could open the new log
+// before old tokens are revoked there.
+func (r *run) used() (int, error) {
+	text, err := os.ReadFile(r.lay.used())
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	n, err2 := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err = cmp.Or(err, err2); err != nil {
+		return 0, local(r.lay.used(), err)
+	}
+	return n, nil
+}
+
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
-	if l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key); err != nil {
+	if l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used); err != nil {
 		return logError("topics", err)
 	}
 	return nil

@@ -210,6 +210,6 @@ func edit(t *testing.T, path, old, new string) {
 // toolOf is a command for a cluster, in a directory that remembers nothing.
 func toolOf(cluster string) *run {
 	r := new(run)
-	r.t.Cluster.ID = cluster
+	r.t.Cluster.ID, r.t.Quorum.K = cluster, 3
 	return r
 }

@@ -144,8 +144,8 @@ func TestInitOnAnEmptiedLaterLog(t *testing.T) {
 	}
 }
 
-// A run that broke off has left the CONFIG of its log behind. A node that tells of it does not count, unless the
-// others or the directory know that log, too.
+// A run that broke off has left the CONFIG of its log behind. If a node tells of it, the tool takes neither side, unless
+// the others or the directory know that log, too.
 func TestOneNodeBringsNoLog(t *testing.T) {
 	l := begin(t)
 	r := commandIn(t, l, io.Discard)
@@ -158,21 +158,43 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 	pb, err := next.Sign(key, closed)
 	noFault(t, err)
 	later, _ := meta.WriteChain(append(all, pb))
-	count := func(honest, telling int) int {
+	goesOn := func(honest, telling int) bool {
 		var nodes []*reported
 		for i := range honest + telling {
 			if nodes = append(nodes, nodeOfTheFirstDay(r)...); i >= honest {
 				nodes[i].Configs = later
 			}
 		}
-		r.doubtNewLogs(nodes)
-		return len(r.answered(nodes))
+		return r.sameLog(nodes) == nil
 	}
-	if a, b, c := count(2, 1), count(2, 3), count(0, 1); a != 2 || b != 5 || c != 1 {
-		t.Errorf("%d of 3, %d of 5 and %d of 1 count", a, b, c)
+	if goesOn(2, 1) || goesOn(1, 2) || !goesOn(2, 3) || !goesOn(0, 1) || !goesOn(0, 0) {
+		t.Errorf("it goes on with 1 of 3: %v, 2 of 3: %v, 3 of 5: %v, 1 of 1: %v", goesOn(2, 1), goesOn(1, 2), goesOn(2, 3), goesOn(0, 1))
 	}
 	noFault(t, r.remember(append(all, pb)))
-	if n := count(2, 1); n != 3 {
-		t.Errorf("the directory knows that log, and %d of 3 count", n)
+	if !goesOn(2, 1) {
+		t.Error("the directory knows that log, and it does not go on")
+	}
+}
+
+// The CONFIG of a run that broke off counts in any log of its number. So that number is not taken again, also when its
+// topics are gone.
+func TestANumberIsTakenOnce(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	noFault(t, os.WriteFile(l.used(), []byte("1\n"), 0o600))
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	old, err := r.openLog(ctx, "test")
+	noFault(t, err)
+	defer old.close()
+	cfg, err := old.w.logConfig(ctx)
+	noFault(t, err)
+	next := newLog{now: old.found.config}
+	next.used, err = r.used()
+	noFault(t, errors.Join(err, next.begin(ctx, cfg, key)))
+	defer next.Close()
+	if next.generation != 2 {
+		t.Errorf("it begins log %d", next.generation)
 	}
 }

@@ -24,6 +24,7 @@ const (
 	tokenFile     = "token"
 	progressFile  = "log.progress"
 	knownFile     = "log.config"
+	usedFile      = "log.number"
 	peopleFile    = "people.pub"
 	memberKeyFile = "member.key"
 )
@@ -47,6 +48,7 @@ func (l Layout) Token() string         { return filepath.Join(l.Dir, tokenFile) 
 func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 func (l Layout) known() string         { return filepath.Join(l.Dir, knownFile) }
+func (l Layout) used() string          { return filepath.Join(l.Dir, usedFile) }
 func (l Layout) progress() string      { return filepath.Join(l.Dir, progressFile) }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -83,6 +84,9 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		return err
 	}
 	var l newLog
+	if l.used, err = r.used(); err != nil {
+		return err
+	}
 	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
 	}
@@ -97,7 +101,13 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		return logError("topics", err)
 	case made > cfg.Generation && len(r.answered(nodes)) > 0:
 		r.say("log   it is made anew already")
+		if log, err := r.openLog(ctx, ""); err == nil { // so that this directory remembers it
+			log.close()
+		}
 		return r.awaitNodes(ctx, nodes, made)
+	}
+	if err := r.sameLog(r.answered(nodes)); err != nil {
+		return err
 	}
 	defer func() {
 		if l.Log != nil {
@@ -129,7 +139,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err != nil {
 		return err
 	}
-	if err := r.remember(l.configs); err != nil {
+	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.generation), 0o600)); err != nil {
 		return err
 	}
 	next := l.now
@@ -159,7 +169,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if err := l.fill(ctx, pb, from); err != nil {
 		return err
 	}
-	if made, err := rescue.Newer(ctx, cfg, l.now); err != nil || made != l.generation {
+	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.generation {
 		return logError("topics", cmp.Or(err, rescue.ErrOther))
 	}
 	if err := r.remember(append(l.configs, pb)); err != nil {
@@ -218,7 +228,6 @@ func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
 		})
 	}
 	wg.Wait()
-	r.doubtNewLogs(nodes)
 	for _, n := range nodes {
 		if n.err != nil {
 			r.say("%s  %v", n.ID, n.err)
@@ -286,7 +295,7 @@ func (r *run) closeLog(ctx context.Context, nodes []*reported, key ed25519.Priva
 func (r *run) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
 	configs, now, err = newestChain(nodes, r.t.Cluster.ID)
 	known, newest, err2 := r.known()
-	switch err = cmp.Or(err, err2); {
+	switch err = cmp.Or(err, err2, r.sameLog(nodes)); {
 	case err != nil || len(configs) == 0:
 		return nil, now, err
 	case meta.Includes(configs, newest):

@@ -295,24 +295,24 @@ func ids(nodes []*reported) string {
 	return strings.Join(names, ", ")
 }
 
-// doubtNewLogs sets nodes aside that tell of a log which may never have been complete. A run that broke off leaves
-// the signed CONFIG of its log where any node can read it. So such a CONFIG counts only if this directory has seen
-// that log complete, or if k nodes, or all that answer, have it.
-func (r *run) doubtNewLogs(nodes []*reported) {
-	have := r.answered(nodes)
-	_, known, _ := r.known() // the caller finds any fault
-	generations := make([]int, len(have))
-	for i, n := range have {
+// sameLog refuses if some nodes tell of a log that may never have been complete. A run that broke off leaves the signed
+// CONFIG of its log where any node can read it. So such a CONFIG counts only if this directory has seen that log
+// complete, or if k nodes, or all that answer, have it. Else nothing says which side is right.
+func (r *run) sameLog(have []*reported) error {
+	_, known, err := r.known()
+	logOf := func(n *reported) int {
 		_, own, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID)
-		generations[i] = own.Generation
+		return own.Generation
 	}
-	if len(have) == 0 {
-		return
+	have = slices.Clone(have)
+	slices.SortStableFunc(have, func(a, b *reported) int { return logOf(b) - logOf(a) })
+	ahead := 0
+	for ahead < len(have) && logOf(have[ahead]) > max(known.Generation, logOf(have[min(r.t.Quorum.K, len(have))-1])) {
+		ahead++
 	}
-	vouched := slices.Sorted(slices.Values(generations))[len(have)-min(r.t.Quorum.K, len(have))]
-	for i, n := range have {
-		if generations[i] > max(vouched, known.Generation) {
-			n.err = fmt.Errorf("tells of log %d, which too few other nodes know, so what it has does not count", generations[i])
-		}
+	if err != nil || ahead == 0 {
+		return err
 	}
+	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s tells of a later log than %s and this directory. If that log was ever in use, start more nodes that have followed it, "+
+		"or stop those that have not. If it was not, %[1]s may be in foreign hands: stop it. Then run this again", ids(have[:ahead]), ids(have[ahead:])))
 }
