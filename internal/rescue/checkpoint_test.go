@@ -249,6 +249,10 @@ func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
 		}
 		c.Enforce(c.Config().Retire(old.ID), commitlog.Control, 0)
 		old.Stop()
+		at := c.Tick(0)
+		c.Nodes[3].Applied(0, at)
+		heir.Applied(0, at)
+		heir.Ready()
 		c.Nodes[0].Stop()
 		c.Nodes[2].Stop()
 		read(c, heir, "new")
