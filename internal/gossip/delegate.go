@@ -84,15 +84,16 @@ func (d *delegate) NotifyMsg(b []byte) {
 func (d *delegate) hear(b []byte) {
 	s := new(wire.State)
 	strange := func(r rune) bool { return r < ' ' || r > '~' }
-	if wire.Unmarshal(b, s, 0) != nil || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
+	if wire.Unmarshal(b, s, 0) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
 		return
 	}
 	d.about(s.Node, func(m *member) {
+		m.last = s.Incarnation
 		older := s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation)
 		if older && time.Since(m.heard) < staleAfter {
 			return
 		}
-		if bytes.Equal(s.To, d.g.cfg.Incarnation[:]) {
+		if bytes.Contains(s.To, d.g.cfg.Incarnation[:]) {
 			m.met = s.Incarnation
 		}
 		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
+
 	"github.com/dsvault/dsv"
 )
 
@@ -153,6 +155,36 @@ func TestRecordedGossipEndsNoWait(t *testing.T) {
 		time.Sleep(time.Second)
 		if l := filled(); len(l) >= 3 {
 			t.Errorf("after %d old packets n1 takes %v for filled, and begins anew", len(old), l)
+		}
+	})
+}
+
+// deaf gets no packets, as behind a firewall that lets only TCP in.
+type deaf struct{ Transport }
+
+func (deaf) PacketCh() <-chan *memberlist.Packet { return nil }
+
+// A node that gets no packets learns all the same that the others are current.
+func TestCurrentWithoutPackets(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, g *group) {
+		g.start("n1")
+		g.start("n2")
+		c := g.config("n3")
+		tr, err := g.net.Transport(c.Bind)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Transport = deaf{tr}
+		g.live["n3"] = New(c)
+		g.live["n3"].SetMembers(map[dsv.NodeID]string{"n1": host("n1") + ":7946", "n2": host("n2") + ":7946"})
+		if err := g.live["n3"].Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(rejoinEvery + time.Second)
+		for _, id := range g.ids[:2] {
+			if m := g.live["n3"].Member(id); !m.Current {
+				t.Errorf("%s is %+v", id, m)
+			}
 		}
 	})
 }

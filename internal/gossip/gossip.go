@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -165,7 +166,8 @@ func (g *Gossip) joinLoop() {
 		case <-g.ctx.Done():
 			return
 		}
-		if join := g.toJoin(); len(g.alive()) < len(join) {
+		met := slices.DeleteFunc(g.alive(), func(m member) bool { return !m.current() }) // where no packet arrives, only this brings States
+		if join := g.toJoin(); len(met) < len(join) {
 			for _, addr := range join {
 				if _, err := g.ml.Join([]string{addr}); g.ctx.Err() != nil {
 					return
@@ -178,12 +180,18 @@ func (g *Gossip) joinLoop() {
 	}
 }
 
-// state is what this node says of itself now, to the process with an incarnation, or to anybody if that is nil.
-func (g *Gossip) state(to []byte) []byte {
+// state is what this node says of itself now to one member, or to all if to is nil.
+func (g *Gossip) state(to *member) []byte {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.own.Counter++
-	g.own.To = to
+	if g.own.To = nil; to != nil {
+		g.own.To = to.last
+	} else {
+		for _, m := range g.members {
+			g.own.To = append(g.own.To, m.last...)
+		}
+	}
 	g.own.Sealed = g.cfg.Sealed()
 	g.own.Empty = g.cfg.Empty != nil && g.cfg.Empty()
 	return g.sealed(g.own)
@@ -191,7 +199,7 @@ func (g *Gossip) state(to []byte) []byte {
 
 func (g *Gossip) tell() {
 	for _, to := range g.alive() {
-		if err := g.ml.SendToAddress(to.addr, g.state(to.said.GetIncarnation())); err != nil && g.ctx.Err() == nil {
+		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
 			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)
 		}
 	}

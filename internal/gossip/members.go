@@ -40,7 +40,10 @@ type member struct {
 	seen  time.Time // zero: never
 	heard time.Time // when said was taken
 	met   []byte    // incarnation of the last process that has named this one
+	last  []byte    // incarnation in the last State that came, even if it was not taken
 }
+
+func (m *member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
 
 // Member is another member of the cluster.
 func (g *Gossip) Member(id dsv.NodeID) Member {
@@ -51,7 +54,7 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 		return Member{Status: Unknown}
 	}
 	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Software: m.said.GetSoftware()}
-	out.Current = m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation())
+	out.Current = m.current()
 	patience := time.Duration(2*len(g.members)+1) * probeEvery
 	switch {
 	case !m.alive && m.said.GetLeaving():

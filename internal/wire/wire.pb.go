@@ -1414,7 +1414,7 @@ type State struct {
 	Leaving       bool                   `protobuf:"varint,5,opt,name=leaving,proto3" json:"leaving,omitempty"` // the node stops on purpose
 	Software      string                 `protobuf:"bytes,6,opt,name=software,proto3" json:"software,omitempty"`
 	Empty         bool                   `protobuf:"varint,7,opt,name=empty,proto3" json:"empty,omitempty"` // it began with an empty disk, and does not have its shards yet
-	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`        // incarnation of the process that it is sent to, if it is for one
+	To            []byte                 `protobuf:"bytes,8,opt,name=to,proto3" json:"to,omitempty"`        // incarnations of the processes that it may be sent to, one behind the other
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
