@@ -304,7 +304,7 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 			return errors.New("it has a CONFIG that never counted")
 		}
 		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
-			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands", c.Generation, now.Generation)
+			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
 	case bytes.Equal(r.GetKey(), storesKey(p)):
 		row := new(metapb.StoresRow)

@@ -88,6 +88,17 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 // have no such settings.
 const markType = "log"
 
+const filledType = "log filled"
+
+// Filled returns the record with which the operator says that all other partitions of the log that made begins have
+// their state. It belongs in the control topic, between made and the state. Without it, whoever has the key of
+// the log could complete that topic with copies, and nodes would wait for states that never come.
+func Filled(made meta.Config, key ed25519.PrivateKey) *auth.Setting {
+	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation)}
+	auth.SignAs(auth.Operator, key, made.ID(), s)
+	return s
+}
+
 // mark records in the control topic that this tool was there. The incarnation tells tools apart.
 func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
 	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: cfg.Incarnation[:]}

@@ -375,29 +375,3 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 		}
 	})
 }
-
-// Whatever time the broker gives the records, they stay for as long as the nodes are told, and go then.
-func TestTrimmingIgnoresTheBrokersClock(t *testing.T) {
-	for _, jump := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
-		synctest.Test(t, func(t *testing.T) {
-			const keep = time.Minute
-			c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, KeepLog: keep})
-			c.Broker.Jump(jump)
-			began := time.Now()
-			for range 100 {
-				c.Tick(0)
-			}
-			l := c.OpenLog("tool", dsv.NewIncarnation())
-			c.Eventually(10*keep, func() error {
-				time.Sleep(time.Second)
-				if at, err := l.Begin(ctx, 0); err != nil || at == 0 {
-					return fmt.Errorf("after a jump of %v the log begins at %d: %v", jump, at, err)
-				}
-				return nil
-			})
-			if took := time.Since(began); took < keep {
-				t.Errorf("after a jump of %v records went after %v", jump, took)
-			}
-		})
-	}
-}

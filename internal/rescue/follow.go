@@ -51,7 +51,7 @@ var errForeign = errors.New("the new log is signed by keys of the operator that 
 type control struct {
 	now   meta.Config // in force
 	made  meta.Config // with which this generation begins; the zero Config for the first
-	whole bool        // it has its whole state, after that CONFIG
+	whole bool        // it has its whole state, after that CONFIG and the operator's word (see Filled)
 	marks []*auth.Setting
 }
 
@@ -59,11 +59,15 @@ type control struct {
 func (c *control) begun(operators [][]byte, cluster string) int {
 	by := map[string]bool{}
 	for _, s := range c.marks {
-		if slices.ContainsFunc(operators, func(key []byte) bool { return auth.Signed(key, cluster, s) }) {
+		if signedBy(operators, cluster, s) {
 			by[string(s.GetValue())] = true
 		}
 	}
 	return len(by)
+}
+
+func signedBy(keys [][]byte, scope string, s *auth.Setting) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool { return auth.Signed(key, scope, s) })
 }
 
 // readControl reads the control topic, which is never trimmed. It is not whole if a second tool of
@@ -81,6 +85,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	}
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation}
 	var want []byte
+	filled := false // the operator has said so
 	err = read(ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
@@ -94,8 +99,11 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				return false, err
 			}
 			if c.now, _ = chain.Now(); counts && c.now.Places != nil && c.now.Generation == cfg.Generation {
-				c.made, want = c.now, c.now.Places[c.now.Partitions].Sum[:]
+				c.made = c.now
 			}
+		}
+		if s := m.GetSetting(); !filled && s.GetType() == filledType && signedBy(c.made.Operators, c.made.ID(), s) {
+			filled, want = true, c.made.Places[c.made.Partitions].Sum[:]
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), want); ok {
 			if want = rest; len(rest) == 0 {

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http/httptest"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -79,6 +81,19 @@ func TestFalsePiecesOfAState(t *testing.T) {
 		if x, y := state(c, a.Store, 0), state(c, empty.Store, 0); x != y {
 			t.Errorf("it has %v, and the log %v", y, x)
 		}
+	})
+}
+
+// A tool has written its CONFIG and broken off. Whoever has the key of the log copies it into the control
+// topic, with the true settings. Nodes must not leave their state for a log that has none.
+func TestStrangerCompletesANewLog(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		a := c.Nodes[0]
+		a.Stop()
+		m := begin(c, 0)
+		m.stranger = true
+		m.fill(c, a.Store, 0)
+		newest(c, 0)
 	})
 }
 
@@ -171,4 +186,30 @@ func TestNewLogOfAThief(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Whatever time the broker gives the records, they stay for as long as the nodes are told, and go then.
+func TestTrimmingIgnoresTheBrokersClock(t *testing.T) {
+	for _, jump := range []time.Duration{-24 * time.Hour, 24 * time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			const keep = time.Minute
+			c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{K: 2, N: 4, W: 3}, KeepLog: keep})
+			c.Broker.Jump(jump)
+			began := time.Now()
+			for range 100 {
+				c.Tick(0)
+			}
+			l := c.OpenLog("tool", dsv.NewIncarnation())
+			c.Eventually(10*keep, func() error {
+				time.Sleep(time.Second)
+				if at, err := l.Begin(ctx, 0); err != nil || at == 0 {
+					return fmt.Errorf("after a jump of %v the log begins at %d: %v", jump, at, err)
+				}
+				return nil
+			})
+			if took := time.Since(began); took < keep {
+				t.Errorf("after a jump of %v records went after %v", jump, took)
+			}
+		})
+	}
 }

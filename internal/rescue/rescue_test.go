@@ -75,6 +75,7 @@ type making struct {
 	generation int
 	beside     func(dsv.Partition) // writes before the state of a partition
 	keys       [][]byte            // of the members, if they get new ones
+	stranger   bool                // he can copy CONFIGs, and sign nothing
 }
 
 func begin(c *core.Cluster, after int) making {
@@ -111,6 +112,9 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 			}
 			for _, x := range append(configs, pb) {
 				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Config{Config: x}})
+			}
+			if p == commitlog.Control && !m.stranger {
+				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: rescue.Filled(next, c.Operator)}})
 			}
 			if m.beside != nil {
 				m.beside(p)

@@ -55,14 +55,15 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 
 // fill writes the state of all partitions. The control topic comes last: with it the log is
 // complete, and nodes follow it.
-func (l *newLog) fill(ctx context.Context, next *metapb.Config, from [][]*reported) error {
+func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Setting, from [][]*reported) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var wg sync.WaitGroup
 	data := len(from) - 1
 	for i := range data {
 		wg.Go(func() {
-			if err := l.fillOne(ctx, dsv.Partition(i), next, from[i]); err != nil {
+			p := dsv.Partition(i)
+			if err := l.fillOne(ctx, p, next, nil, from[i]); err != nil {
 				cancel(err)
 			}
 		})
@@ -71,14 +72,19 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, from [][]*report
 	if err := context.Cause(ctx); err != nil {
 		return err
 	}
-	return l.fillOne(ctx, commitlog.Control, next, from[data])
+	return l.fillOne(ctx, commitlog.Control, next, filled, from[data])
 }
 
 // fillOne writes the state of a partition, which each node of from has. If one sends something else, the
 // next one is asked.
-func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, from []*reported) error {
+func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, filled *auth.Setting, from []*reported) error {
 	for _, c := range append(slices.Clone(l.configs), next) {
 		if err := appendConfig(ctx, l.Log, c, p); err != nil {
+			return err
+		}
+	}
+	if filled != nil {
+		if err := appendSetting(ctx, l.Log, filled); err != nil {
 			return err
 		}
 	}

@@ -261,6 +261,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	must(err)
 	must(appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
 	must(appendConfig(ctx, his, pb, commitlog.Control))
+	must(appendSetting(ctx, his, rescue.Filled(fork, stolen)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 	must(err)
 	must(appendOne(ctx, his, body, commitlog.Control))

@@ -166,7 +166,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, from); err != nil {
+	if err := l.fill(ctx, pb, rescue.Filled(next, key), from); err != nil {
 		return err
 	}
 	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.generation {
