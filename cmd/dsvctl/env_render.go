@@ -147,13 +147,17 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
 		a.mask(known)
 	}
+	f, open := a.stdout.(*os.File)
 	if file != nil {
-		return file.commit(rendered)
+		f, open = file.f, file.size < 0
 	}
-	if f, ok := a.stdout.(*os.File); ok && a.getenv("GITHUB_ACTIONS") != "true" {
+	if open && a.getenv("GITHUB_ACTIONS") != "true" {
 		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() && st.Mode().Perm()&0o044 != 0 {
 			a.note("WARNING: the values go to a file that others can read: --out FILE makes one for you alone")
 		}
+	}
+	if file != nil {
+		return file.commit(rendered)
 	}
 	return a.data(rendered)
 }

@@ -78,7 +78,8 @@ func Parse(text []byte) (*File, []dsv.Fault) {
 // above at its line end.
 func (st statement) continues(before statement, text []byte) bool {
 	long := before.value.of(text)
-	return st.line == before.line+1 && !before.alone && before.quote == 0 && !st.export && !inherited.MatchString(st.name) &&
+	return st.line == before.line+1 && !before.alone && before.quote == 0 && !st.export &&
+		(!inherited.MatchString(st.name) || string(st.value.of(text)) == "=") &&
 		(bytes.HasPrefix(long, []byte("-----BEGIN ")) || len(long) >= 60 && bytes.IndexByte(long, ' ') < 0) &&
 		(st.alone || st.quote == 0 && len(bytes.Trim(st.value.of(text), "=")) == 0 && (st.outer.to-st.all.from)%4 == 0) // base64 ends with = there
 }

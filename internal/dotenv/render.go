@@ -276,7 +276,10 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {
 				continue // it fills ${NAME} in, too, but takes x for ${NAME:-x} even if the file sets NAME
 			}
-			if d.fills == "" && want.expands() || d == dotenvx && again || !d.reads(f, it, edit{it.outer, it.outer.of(text)}, want) {
+			ignored := func(a span) bool { return !d.fillsIn(a.of(want.value)) }
+			if d == python && !d.endIsClear(form{quote: it.quote}, want.value) {
+				who = append(who, "python: it may lose the next lines, too")
+			} else if want.expands() && slices.ContainsFunc(want.active, ignored) || d == dotenvx && again || !d.reads(f, it, edit{it.outer, it.outer.of(text)}, want) {
 				who = append(who, d.name)
 			}
 		}

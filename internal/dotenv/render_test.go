@@ -143,10 +143,11 @@ func TestRenderRefuses(t *testing.T) {
 // TestUnlike: smart says which lines of people not every program reads alike.
 func TestUnlike(t *testing.T) {
 	var got []string
-	for _, u := range Unlike([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nH")) {
+	for _, u := range Unlike([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nJ=x$A\nK=\"a\\\\\"\nH")) {
 		got = append(got, fmt.Sprint(u.Line, " ", u.Name, ": ", u.Detail))
 	}
-	if diff := cmp.Diff([]string{"3 C: node, next, dotenvx", "4 D: sh", "5 E: node", "6 F: node, next, dotenvx, sh", "7 G: node, next, dotenvx", "8 I: node, next"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"3 C: node, next, dotenvx", "4 D: sh", "5 E: node", "6 F: node, next, dotenvx, sh", "7 G: node, next, dotenvx, python", "8 I: node, next, python",
+		"9 J: node, python", "10 K: node, next, dotenvx, python: it may lose the next lines, too"}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -257,7 +257,7 @@ func TestUnlikeKnowsNoReferences(t *testing.T) {
 func TestBrokenValue(t *testing.T) {
 	long := "TOKEN=" + strings.Repeat("Zm9v", 16) + "\n"
 	for text, bad := range map[string]bool{
-		long + "YmFyYmF6Zm9vYg==\n": true, long + "YmFyYmF6Zm9vYmFy": true, long + "1234abcd\n": true, "K=-----BEGIN KEY-----\nMIIEabcd\n": true, long + "Ym+/\n": true,
+		long + "YmFyYmF6Zm9vYg==\n": true, long + "YmFyYmF6Zm9vYmFy": true, long + "1234abcd\n": true, "K=-----BEGIN KEY-----\nMIIEabcd\n": true, long + "Ym+/\n": true, long + "LQ==\n": true,
 		long + "HTTP_PROXY\n": false, long + "EMPTY=\n": false, long + "apiKey=\n": false, long + "\napiKey=\n": false, long + "apiKey=x": false, "A=b\napiKey=\n": false, "K='-----BEGIN KEY-----\nMIIEabcd'\n": false,
 	} {
 		_, faults := Parse([]byte(text))
