@@ -64,6 +64,9 @@ warning, and so are comments: check that none of it is secret.`,
 
 // marked reads the file and, where asked, takes its plain values as enc().
 func (a *app) marked(ctx context.Context, name string, s *sources, all bool, names, except []string) (*envFile, map[string]dsv.Secret, error) {
+	if !all && len(names) == 0 && len(except) > 0 {
+		return nil, nil, usage("--except needs --all or --names, so nothing was stored or written")
+	}
 	values, err := s.read(ctx, a)
 	if err != nil {
 		return nil, nil, err

@@ -144,9 +144,21 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		a.tellTwoWays(full, to)
 	}
 	a.tellGlued(full)
+	for _, f := range e.file.TooEarly() {
+		a.note("WARNING: line %d: %s %s", f.Line, f.Name, f.Detail)
+	}
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
 		a.mask(known)
 	}
+	a.warnOfOutput(file)
+	if file != nil {
+		return file.commit(rendered)
+	}
+	return a.data(rendered)
+}
+
+// warnOfOutput warns if a shell has sent secrets to a file that others can read. file is nil for standard output.
+func (a *app) warnOfOutput(file *target) {
 	f, open := a.stdout.(*os.File)
 	if file != nil {
 		f, open = file.f, file.size < 0
@@ -156,10 +168,6 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 			a.note("WARNING: the values go to a file that others can read: --out FILE makes one for you alone")
 		}
 	}
-	if file != nil {
-		return file.commit(rendered)
-	}
-	return a.data(rendered)
 }
 
 // tellUnlike names the lines that not every program reads alike.

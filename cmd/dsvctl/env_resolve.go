@@ -197,5 +197,5 @@ func trouble(err error, ns dsv.Namespace) string {
 	case dsv.KindGone:
 		return "was destroyed"
 	}
-	return "may not be read by this caller"
+	return "may not be read in " + ns.String() + " by this caller"
 }

@@ -40,6 +40,10 @@ terminal, signals and exit code are the program's. It does not get the variables
 DSV_* that dsvctl itself was given. Signals that were ignored, like SIGPIPE under
 systemd, may not be ignored any more.
 
+Names that can make programs run other code are refused, unless --allow has them.
+No such list is complete: if others may write to the namespace, name the secrets with
+--env-file or --only.
+
 Exit codes before it starts: those of dsvctl; 127 there is no such program; 126 it
 cannot be run.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
@@ -304,7 +308,8 @@ const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MO
  R_PROFILE R_PROFILE_USER R_ENVIRON ERL_FLAGS ERL_AFLAGS ERL_ZFLAGS GOFLAGS RUSTC_WRAPPER MAKEFLAGS
  GIT_SSH GIT_SSH_COMMAND GIT_EXEC_PATH GIT_EXTERNAL_DIFF GIT_PROXY_COMMAND GIT_TEMPLATE_DIR GTK_MODULES QT_PLUGIN_PATH
  PAGER MANPAGER GIT_PAGER PSQL_PAGER EDITOR VISUAL GIT_EDITOR GIT_SEQUENCE_EDITOR PSQL_EDITOR BROWSER LESS LESSOPEN LESSCLOSE
- GIT_ASKPASS SSH_ASKPASS SUDO_ASKPASS RSYNC_RSH SVN_SSH TAR_OPTIONS GNUMAKEFLAGS MAKEFILES HOME XDG_CONFIG_HOME PYTHONUSERBASE `
+ GIT_ASKPASS SSH_ASKPASS SUDO_ASKPASS RSYNC_RSH SVN_SSH TAR_OPTIONS GNUMAKEFLAGS MAKEFILES HOME XDG_CONFIG_HOME PYTHONUSERBASE
+ CC CXX SHELL BUN_OPTIONS YARN_YARN_PATH PYTEST_ADDOPTS PYTEST_PLUGINS PYTHONPLATLIBDIR GUNICORN_CMD_ARGS CATALINA_OPTS `
 
 func loader(name string) bool {
 	for _, prefix := range []string{"LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"} {

@@ -31,10 +31,12 @@ func tokenCreate(a *app) *cobra.Command {
 			return usage("--prefix is missing: name a namespace, or / for all of them")
 		}
 		for i, p := range r.Prefixes {
-			switch p {
-			case "": // all, for a node; here it is a variable that is not set
+			switch {
+			case strings.ContainsAny(p, ",*"):
+				return usage("--prefix " + p + " is no namespace: repeat --prefix for more than one; each covers all below it")
+			case p == "": // all, for a node; here it is a variable that is not set
 				return usage("--prefix is empty: name a namespace, or / for all of them")
-			case "/":
+			case p == "/":
 				r.Prefixes[i] = ""
 			}
 		}
@@ -63,13 +65,16 @@ func tokenCreate(a *app) *cobra.Command {
 		}
 		text := t.Text()
 		defer text.Wipe()
-		if file != nil {
-			if err := file.commit(append(bytes.Clone(text.Reveal()), '\n')); err != nil {
-				a.note("the token was made but not written; revoke it: dsvctl token revoke %s", t.ID)
-				return err
-			}
+		a.warnOfOutput(file)
+		if file == nil {
+			err = a.printNewToken(t.ID, r, text, out)
+		} else if err = file.commit(append(bytes.Clone(text.Reveal()), '\n')); err == nil {
+			return a.printNewToken(t.ID, r, text, out)
 		}
-		return a.printNewToken(t.ID, r, text, out)
+		if err != nil {
+			a.note("the token was made but not written; revoke it: dsvctl token revoke %s", t.ID)
+		}
+		return err
 	})
 	f := cmd.Flags()
 	f.StringVar(&r.Name, "name", "", "for people")
@@ -207,11 +212,11 @@ func tokenRevoke(a *app) *cobra.Command {
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id, err := auth.ParseID(list[0])
-			s := auth.Revocation(id)
-			if err == nil {
-				err = a.administer(cmd.Context(), c, s)
-			}
 			if err != nil {
+				return usage("ID is not the id of a token, 16 characters of [0-9a-f]: dsvctl token list shows them")
+			}
+			s := auth.Revocation(id)
+			if err := a.administer(cmd.Context(), c, s); err != nil {
 				return err
 			}
 			if s.GetAuthor() == id {

@@ -45,7 +45,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			m.Left = append(m.Left, invalid(it.line, it.name, why))
 			continue
 		}
-		if ways, cure := f.twoWays(it, read, literal); ways != "" {
+		if ways, cure := f.twoWaysToStore(it, read, literal); ways != "" {
 			faults = append(faults, invalid(it.line, it.name, twoWaysText+ways+"; "+cure))
 			continue
 		}
@@ -148,9 +148,23 @@ func (f *File) forShell(it *item, raw []byte) bool {
 // tilde is where a shell puts a home directory.
 var tilde = regexp.MustCompile(`(^|:)~[\w.+-]*([/:]|$)`)
 
-// escape matches escapes that not every reader knows in double quotes. Others do not know \" and \$
-// either, but nobody writes these for two characters.
-var escape = regexp.MustCompile(`\\[\\t]`)
+// These match escapes that not every reader knows in double quotes: anyEscape all of them, and escape
+// those that are worth a note at each run. A template needs the others, like \$.
+var (
+	escape    = regexp.MustCompile(`\\[\\t]`)
+	anyEscape = regexp.MustCompile("\\\\[\\\\$`\"'abfnrtv\n]")
+)
+
+// twoWaysToStore is twoWays for a value that leaves the file: nobody can look at its line again.
+// A JSON document or a key in PEM makes sense in one way only.
+func (f *File) twoWaysToStore(it *item, read reading, literal bool) (ways, cure string) {
+	if ways, cure = f.twoWays(it, read, literal); ways != "" || literal || it.quote != '"' || !anyEscape.Match(it.value.of(f.text)) ||
+		json.Valid(read.value) && bytes.ContainsAny(read.value[:1], "{[") || bytes.HasPrefix(read.value, []byte("-----BEGIN ")) {
+		return ways, cure
+	}
+	return "with a back-slash and what follows it for one character, or for two",
+		`--literal takes \" \$ \n \r for one, and \' \a \b \f \v for two; else write the value itself, in single quotes`
+}
 
 // namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in
 // in single quotes too.

@@ -148,7 +148,7 @@ func (t *templater) assignment(name string) (value []byte, ok bool) {
 			continue
 		}
 		read := it.read(f.text)
-		ways, cure := f.twoWays(it, read, t.literal)
+		ways, cure := f.twoWaysToStore(it, read, t.literal)
 		switch {
 		case ways != "":
 			t.fault(it.line, name, twoWaysText+ways+"; "+cure)

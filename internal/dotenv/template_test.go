@@ -111,7 +111,7 @@ func TestTemplateFaults(t *testing.T) {
 		"X=enc(A)enc(GIVEN)\nA=$b\nb=1":           {"2 A"},
 		"X=enc(A)enc(GIVEN)\nA=$PATH":             {"2 A"},
 		"X=enc(A)enc(GIVEN)\nA='${HOME}'":         nil,
-		"X=enc(A)enc(GIVEN)\nA=\"\\${HOME}\"":     nil,
+		"X=enc(A)enc(GIVEN)\nA=\"\\${HOME}\"":     {"2 A"},
 		"X=enc(A)enc(GIVEN)\nA=$2y$10$N9qo8uLOic": nil,
 		"X=enc(A)enc(GIVEN)\nA=pa$$w0rd`!":        {"2 A"},
 		"X=enc(A)enc(B)\nA=${X}\nB=`x`":           {"0 GIVEN", "2 A", "3 B"},
@@ -192,6 +192,7 @@ func TestTwoWays(t *testing.T) {
 		"`correct horse`": "`correct horse`", "abc#def": "abc#def", "#fff": "#fff", "http://h/#frag": "http://h/#frag", "x$PASS" + hash: "x$PASS" + hash,
 		`"ab\tcd"`: "ab\tcd", `"C:\\dir"`: `C:\dir`, `'\\host\dir'`: `\\host\dir`,
 		`pa\$word`: "pa$word", `'pa\$word'`: `pa\$word`, "'x${X}'\nX=1": "x${X}",
+		`"pa\$WORD"`: "pa$WORD", `"\"hi\""`: `"hi"`, "\"a\\`b\"": "a`b", `"k9\bTz"`: `k9\bTz`, `"k9\'Tz"`: `k9\'Tz`, `"k9\nTz"`: "k9\nTz", `"k9\rTz"`: "k9\rTz",
 		// written for a shell
 		"x; export A": "x; export A", "x1 B_PASSWORD=y": "x1 B_PASSWORD=y", " B_PASSWORD=y": "B_PASSWORD=y", "x && B=y": "x && B=y", "x;": "x;",
 		"abc\\\nB=1": `abc\`, `two\ words`: `two\ words`, `a\&b`: `a\&b`, `CORP\\me`: `CORP\\me`, `a"b"c`: `a"b"c`, `-Da="b c"`: `-Da="b c"`,
@@ -206,8 +207,8 @@ func TestTwoWays(t *testing.T) {
 			t.Errorf("%s: %q, %+v", line, m.Values["A"].Reveal(), faults)
 		}
 	}
-	for _, line := range []string{hash, "'pa$WORD'", `"pa\$WORD"`, "US$", "'a`b`'", "'a#b'", "{bcrypt}" + hash, "pbkdf2_sha256$600000$kQ2w9Zp1$Y2Fmb3JtYWxseWhhc2hlZA==", "$argon2id$v=19$m=65536,t=3,p=4$c2FsdA$SGFzaA", "a # b",
-		`"say \"hi\""`, `"C:\dir"`, `'C:\dir'`, "'x; export A'", `"-----BEGIN KEY-----\nAAA=\n"`, `"{\"key\":\"-----BEGIN KEY-----\\nAAA=\"}"`} {
+	for _, line := range []string{hash, "'pa$WORD'", "US$", "'a`b`'", "'a#b'", "{bcrypt}" + hash, "pbkdf2_sha256$600000$kQ2w9Zp1$Y2Fmb3JtYWxseWhhc2hlZA==", "$argon2id$v=19$m=65536,t=3,p=4$c2FsdA$SGFzaA", "a # b",
+		`"C:\dir"`, `'C:\dir'`, "'x; export A'", `"-----BEGIN KEY-----\nAAA=\n"`, `"{\"key\":\"-----BEGIN KEY-----\\nAAA=\"}"`} {
 		if m, faults := parse(t, []byte("A="+line)).Mark(all, false); faults != nil || len(m.Values) != 1 {
 			t.Errorf("%s: %+v", line, faults)
 		}
