@@ -122,7 +122,7 @@ func secretList(a *app) *cobra.Command {
 			if stolen {
 				names.Names = slices.DeleteFunc(names.Names, func(n dsv.Name) bool { return !n.Stolen })
 			} else if len(names.Names) == 0 {
-				a.note("nothing is found in %s: check how it is written", ns)
+				a.note("nothing is found in %s: check how it is written. Namespaces below it are not included", ns)
 			}
 			return a.print(names, func(w io.Writer) {
 				row(w, "KEY", "VERSION", "STATE")

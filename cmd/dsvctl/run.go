@@ -160,6 +160,9 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, names []strin
 	}
 	if len(names) == 0 {
 		all, err := allNames(ctx, c, ns, dsv.ListOptions{Consistency: how})
+		if dsv.KindOf(err) == dsv.KindDenied {
+			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -79,9 +80,19 @@ func Parse(text []byte) (*File, []dsv.Fault) {
 func (st statement) continues(before statement, text []byte) bool {
 	long := before.value.of(text)
 	return st.line == before.line+1 && !before.alone && before.quote == 0 && !st.export &&
-		(!inherited.MatchString(st.name) || string(st.value.of(text)) == "=") &&
+		(!inherited.MatchString(st.name) || st.wraps(long)) &&
 		(bytes.HasPrefix(long, []byte("-----BEGIN ")) || len(long) >= 60 && bytes.IndexByte(long, ' ') < 0) &&
 		(st.alone || st.quote == 0 && len(bytes.Trim(st.value.of(text), "=")) == 0 && (st.outer.to-st.all.from)%4 == 0) // base64 ends with = there
+}
+
+// wraps reports a line that looks like a variable, and yet fits behind long: that is as wide as xxd, openssl, base64
+// and base32 make their lines, and the same alphabet goes on.
+func (st statement) wraps(long []byte) bool {
+	const hex = "0123456789abcdefABCDEF"
+	if len(bytes.Trim(long, hex)) == 0 && (!st.alone || strings.Trim(st.name, hex) != "") {
+		return false
+	}
+	return (len(long) == 60 || len(long) == 64 || len(long) == 76) && long[len(long)-1] != '=' && !strings.Contains(st.name, "_")
 }
 
 // crlf looks at the first line end that is not inside a value: a template has

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -96,9 +97,6 @@ func matrix(t *testing.T, dialect string, shapes []struct{ line, want string }, 
 		t.Errorf("only %d values are written", len(r.want))
 	}
 	compare(t, dialect, r.want, read(t, r.text))
-	if dialect == "dotenv" {
-		dialect = "node" // smart has one name for both
-	}
 	if dialect != "fish" { // it reads no .env file
 		r = untold(t, dialect)
 		compare(t, "of smart, "+dialect, r.want, read(t, r.text))
@@ -109,7 +107,7 @@ func matrix(t *testing.T, dialect string, shapes []struct{ line, want string }, 
 func untold(t *testing.T, reader string) rendering {
 	r := renderAll(t, "smart", nasty(), contexts[:1])
 	for _, u := range Unlike(r.text) {
-		if strings.Contains(u.Detail, reader) {
+		if regexp.MustCompile(`\b` + reader + `\b`).MatchString(u.Detail) {
 			delete(r.want, u.Name)
 		}
 	}

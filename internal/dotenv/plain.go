@@ -46,9 +46,7 @@ func (f *File) Plain() []string {
 		switch {
 		case it.alone:
 			at = it.all.from
-			if !inherited.MatchString(it.name) { // a word that somebody left there, or a part of a value
-				tell("a word", it.line)
-			}
+			tell("a word", it.line) // the name of a variable, or a part of a value
 		case f.ownText(it):
 			tell(it.name, it.line)
 		}

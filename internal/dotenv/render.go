@@ -252,7 +252,9 @@ func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 
 // Unlike lists the lines of what smart has written that a common reader takes in
 // another way, or not at all. Detail names these readers.
-func Unlike(text []byte) []dsv.Fault { return unlike(text, node, next, dotenvx, python, compose, sh) }
+func Unlike(text []byte) []dsv.Fault {
+	return unlike(text, node, npm, next, dotenvx, python, compose, sh)
+}
 
 // UnlikeInServices is Unlike for docker --env-file and systemd. Docker differs about every quote.
 func UnlikeInServices(text []byte) []dsv.Fault { return unlike(text, docker, systemd) }

@@ -146,8 +146,8 @@ func TestUnlike(t *testing.T) {
 	for _, u := range Unlike([]byte("A=1\nB='x y'\nC=a#b\nD=a b\nE=${A}\nF=\"a\\tb\"\nG=`x`\nI=${A:-x}\nJ=x$A\nK=\"a\\\\\"\nH")) {
 		got = append(got, fmt.Sprint(u.Line, " ", u.Name, ": ", u.Detail))
 	}
-	if diff := cmp.Diff([]string{"3 C: node, next, dotenvx", "4 D: sh", "5 E: node", "6 F: node, next, dotenvx, sh", "7 G: node, next, dotenvx, python", "8 I: node, next, python",
-		"9 J: node, python", "10 K: node, next, dotenvx, python: it may lose the next lines, too"}, got); diff != "" {
+	if diff := cmp.Diff([]string{"3 C: node, dotenv, next, dotenvx", "4 D: sh", "5 E: node, dotenv", "6 F: node, dotenv, next, dotenvx, sh", "7 G: node, dotenv, next, dotenvx, python", "8 I: node, dotenv, next, python",
+		"9 J: node, dotenv, python", "10 K: node, dotenv, next, dotenvx, python: it may lose the next lines, too"}, got); diff != "" {
 		t.Error(diff)
 	}
 }

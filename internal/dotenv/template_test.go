@@ -256,9 +256,10 @@ func TestUnlikeKnowsNoReferences(t *testing.T) {
 // TestBrokenValue: a key or token that goes on behind its line without quotes is never
 // stored half, with the rest left in the file or taken for a name.
 func TestBrokenValue(t *testing.T) {
-	long := "TOKEN=" + strings.Repeat("Zm9v", 16) + "\n"
+	long, hex := "TOKEN="+strings.Repeat("Zm9v", 16)+"\n", "K="+strings.Repeat("A0", 32)+"\n"
 	for text, bad := range map[string]bool{
 		long + "YmFyYmF6Zm9vYg==\n": true, long + "YmFyYmF6Zm9vYmFy": true, long + "1234abcd\n": true, "K=-----BEGIN KEY-----\nMIIEabcd\n": true, long + "Ym+/\n": true, long + "LQ==\n": true,
+		long + "SY4=\n": true, "K=" + strings.Repeat("SBY2", 19) + "\nWLC6HHEN\n": true, hex + "FE01\n": true, hex + "URL=\n": false, hex + "DEBUG\n": false,
 		long + "HTTP_PROXY\n": false, long + "EMPTY=\n": false, long + "apiKey=\n": false, long + "\napiKey=\n": false, long + "apiKey=x": false, "A=b\napiKey=\n": false, "K='-----BEGIN KEY-----\nMIIEabcd'\n": false,
 	} {
 		_, faults := Parse([]byte(text))
@@ -271,7 +272,7 @@ func TestBrokenValue(t *testing.T) {
 // What stays and has text of its own is named, whatever it looks like.
 func TestPlain(t *testing.T) {
 	for text, want := range map[string]string{
-		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "", "hunter2": "a word", "http_proxy": "",
+		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "a word", "hunter2": "a word", "http_proxy": "a word",
 		"URL=http://u:hunter2@h/secret(PW)": "URL", "DB=p://u:secret(PW)@h": "DB", "X='${A}'": "X", "X=$A$HOME": "", "X=\"${A}\"": "", "X=$ecret": "X",
 		"CMD=\"redis-cli -h ${A} -a hunter2\"": "CMD", "LOGIN=${A}:hunter2": "LOGIN", "X=${A}hunter2": "X", "X=${A:-hunter2}": "X", "X=${A:-}": "",
 		"# OLD_PW=hunter2": "#OLD_PW", "## export db.pw = 'x'": "#db.pw", "#PW=secret(PW)": "comments", "#MZXW6===": "comments", "# hunTer=2": "comments",

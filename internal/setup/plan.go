@@ -32,7 +32,9 @@ func (r *run) tellMachines() {
 		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n\nGive each machine its folder:",
 		len(r.t.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
 	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	nodes := map[string]int{}
 	for _, n := range r.t.Nodes {
+		nodes[n.Host]++
 		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
 	}
 	keepers := map[string]int{}
@@ -44,8 +46,12 @@ func (r *run) tellMachines() {
 		fmt.Fprintf(w, "  the brokers\t%s\tdocs/OPERATIONS.md says what for\t\n", r.lay.Broker())
 	}
 	_ = w.Flush()
-	for _, host := range slices.Sorted(maps.Keys(keepers)) {
-		if keepers[host] >= r.t.Keepers.Threshold && slices.ContainsFunc(r.t.Nodes, func(n Node) bool { return n.Host == host }) {
+	for _, host := range slices.Sorted(maps.Keys(nodes)) {
+		if nodes[host] > 1 {
+			r.say("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
+				host, nodes[host], nodes[host], q.K)
+		}
+		if keepers[host] >= r.t.Keepers.Threshold && keepers[host] > 0 {
 			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: whoever holds this machine reads its shards.", host, keepers[host], r.t.Keepers.Threshold)
 		}
 	}

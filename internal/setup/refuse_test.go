@@ -104,6 +104,6 @@ func TestInitRefuses(t *testing.T) {
 		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "new"), Topology: top}, dsv.KindInvalid, "kafka.password_file: password file")
 	})
 	t.Run("no topology and no directory", func(t *testing.T) {
-		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "none")}, dsv.KindInvalid, "nodes: is missing")
+		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "none")}, dsv.KindInvalid, "which has no cluster.yaml")
 	})
 }

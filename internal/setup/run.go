@@ -144,7 +144,10 @@ func (r *run) begin() error {
 	if err != nil {
 		return err
 	}
-	if old == nil || len(r.Topology.Nodes) > 0 {
+	if old == nil && len(r.Topology.Nodes) == 0 {
+		return dsv.Invalid("dir", "names "+r.Dir+", which has no "+topologyFile+": check it, or give the nodes of a new cluster")
+	}
+	if len(r.Topology.Nodes) > 0 {
 		if err := r.Topology.Check(); err != nil {
 			return err
 		}
