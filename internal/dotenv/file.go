@@ -62,7 +62,9 @@ func Parse(text []byte) (*File, []dsv.Fault) {
 	for i, st := range statements {
 		it, bad := f.item(st)
 		if i > 0 && st.continues(statements[i-1], text) {
-			bad = []dsv.Fault{invalid(st.line, "", "looks like the rest of the value above: put all of that value in one pair of quotes")}
+			bad = []dsv.Fault{invalid(st.line, "", "looks like the rest of the value above: put all of that value in one pair of quotes. If it is a variable of its own, put an empty line above it")}
+		} else if value := st.value.of(text); st.quote == 0 && len(value) > 0 && len(bytes.Trim(value, "=")) == 0 {
+			bad = []dsv.Fault{invalid(st.line, "", "looks like the end of a key in base64: put all of that key behind its name, in one pair of quotes. If the value is =, put that in quotes")}
 		}
 		f.names[st.name] = append(f.names[st.name], len(f.items))
 		f.items = append(f.items, it)

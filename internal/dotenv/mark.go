@@ -37,7 +37,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			continue
 		}
 		read := it.read(f.text)
-		why := unmarkable(it, read)
+		why := f.unmarkable(it, read)
 		if why == "" && pick == nil && len(f.variables(it)) > 0 { // to store it would cut it off from them
 			why = "is made of other variables"
 		}
@@ -70,9 +70,12 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	return m, nil
 }
 
-func unmarkable(it *item, read reading) string {
+func (f *File) unmarkable(it *item, read reading) string {
 	if len(read.value) == 0 {
 		return "is empty"
+	}
+	if bytes.HasPrefix(read.value, []byte("encrypted:")) && f.assigned("DOTENV_PUBLIC_KEY") {
+		return "was encrypted by dotenvx: run dotenvx decrypt first"
 	}
 	if _, err := dsv.ParseKey(it.name); err != nil {
 		return "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"

@@ -49,6 +49,8 @@ func (f *File) Plain() []string {
 			tell("a word", it.line) // the name of a variable, or a part of a value
 		case f.ownText(it):
 			tell(it.name, it.line)
+		case it.value.from == it.value.to && (!inherited.MatchString(it.name) || len(it.name) > 15 && !strings.Contains(it.name, "_")):
+			tell("a word", it.line) // base64 can end with one =
 		}
 	}
 	comments(len(f.text))

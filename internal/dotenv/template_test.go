@@ -269,10 +269,23 @@ func TestBrokenValue(t *testing.T) {
 	}
 }
 
+// The end of a key is no name, whatever stands above it. What dotenvx has encrypted is no value.
+func TestNoValue(t *testing.T) {
+	for _, text := range []string{"A=\n4wWnAQrS8PD8skGXGWZwgQ==", "A=b\n  LQ==", "\nMZXW6==="} {
+		if _, faults := Parse([]byte(text)); len(faults) != 1 || faults[0].Line != 2 || faults[0].Name != "" {
+			t.Errorf("%q: %+v", text, faults)
+		}
+	}
+	m, faults := parse(t, []byte("DOTENV_PUBLIC_KEY=03ab\nPW=encrypted:BDq\nSEP='='")).Mark(nil, false)
+	if faults != nil || len(m.Left) != 1 || m.Left[0].Name != "PW" || string(m.Values["SEP"].Reveal()) != "=" {
+		t.Errorf("%+v, %+v", m.Left, faults)
+	}
+}
+
 // What stays and has text of its own is named, whatever it looks like.
 func TestPlain(t *testing.T) {
 	for text, want := range map[string]string{
-		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "a word", "hunter2": "a word", "http_proxy": "a word",
+		"APP=demo": "APP", "PORT=80": "PORT", "EMPTY=": "", "PW=secret(PW)": "", "ALONE": "a word", "hunter2": "a word", "MTIzMTM=": "a word", "JBSWY3DPEHPK3PX2A=": "a word", "http_proxy": "a word",
 		"URL=http://u:hunter2@h/secret(PW)": "URL", "DB=p://u:secret(PW)@h": "DB", "X='${A}'": "X", "X=$A$HOME": "", "X=\"${A}\"": "", "X=$ecret": "X",
 		"CMD=\"redis-cli -h ${A} -a hunter2\"": "CMD", "LOGIN=${A}:hunter2": "LOGIN", "X=${A}hunter2": "X", "X=${A:-hunter2}": "X", "X=${A:-}": "",
 		"# OLD_PW=hunter2": "#OLD_PW", "## export db.pw = 'x'": "#db.pw", "#PW=secret(PW)": "comments", "#MZXW6===": "comments", "# hunTer=2": "comments",
