@@ -213,7 +213,7 @@ func tokenRevoke(a *app) *cobra.Command {
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id, err := auth.ParseID(list[0])
 			if err != nil {
-				return usage("ID is not the id of a token, 16 characters of [0-9a-f]: dsvctl token list shows them")
+				return usage("revoke takes a token's id, not its name: dsvctl token list shows them")
 			}
 			s := auth.Revocation(id)
 			if err := a.administer(cmd.Context(), c, s); err != nil {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -259,6 +260,8 @@ func Unlike(text []byte) []dsv.Fault {
 // UnlikeInServices is Unlike for docker --env-file and systemd. Docker differs about every quote.
 func UnlikeInServices(text []byte) []dsv.Fault { return unlike(text, docker, systemd) }
 
+var variableName = regexp.MustCompile(`\w+`)
+
 func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 	dollars := map[string]bool{} // names whose value has a $
 	f := &File{text: text}
@@ -272,7 +275,9 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 		it.cut()
 		var who []string
 		want := it.filledIn(text, nil)
-		again := slices.ContainsFunc(want.active, func(a span) bool { return dollars[string(bytes.Trim(a.of(want.value), "${}"))] })
+		again := slices.ContainsFunc(want.active, func(a span) bool {
+			return slices.ContainsFunc(variableName.FindAll(a.of(want.value), -1), func(name []byte) bool { return dollars[string(name)] })
+		})
 		dollars[it.name] = again || !want.expands() && bytes.ContainsRune(want.value, '$')
 		for _, d := range readers {
 			if d == next && want.expands() && !slices.ContainsFunc(want.active, func(a span) bool { return bytes.ContainsAny(a.of(want.value), ":-=?+`(") }) {

@@ -307,3 +307,11 @@ func TestReadersThatChangeValues(t *testing.T) {
 		t.Errorf("it tells %v", told)
 	}
 }
+
+func TestDotenvxIsNamedForEveryFormOfAVariable(t *testing.T) {
+	for _, form := range []string{"$P", "${P}", "${P:-z}", "${Q:-$P}"} {
+		if got := Unlike([]byte("P='pa$$word'\nK=\"" + form + "\"")); len(got) == 0 || got[len(got)-1].Name != "K" || !strings.Contains(got[len(got)-1].Detail, "dotenvx") {
+			t.Errorf("%s: %+v", form, got)
+		}
+	}
+}
