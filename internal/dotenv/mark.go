@@ -37,7 +37,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			continue
 		}
 		read := it.read(f.text)
-		why := f.unmarkable(it, read)
+		why := unmarkable(it, read)
 		if why == "" && pick == nil && len(f.variables(it)) > 0 { // to store it would cut it off from them
 			why = "is made of other variables"
 		}
@@ -70,12 +70,9 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	return m, nil
 }
 
-func (f *File) unmarkable(it *item, read reading) string {
+func unmarkable(it *item, read reading) string {
 	if len(read.value) == 0 {
 		return "is empty"
-	}
-	if bytes.HasPrefix(read.value, []byte("encrypted:")) && f.assigned("DOTENV_PUBLIC_KEY") {
-		return "was encrypted by dotenvx: run dotenvx decrypt first"
 	}
 	if _, err := dsv.ParseKey(it.name); err != nil {
 		return "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"
@@ -89,6 +86,9 @@ var filledIn = regexp.MustCompile(`^\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))?
 
 var alwaysSet = regexp.MustCompile(`^(HOME|PWD|USER|npm_package_\w+)$`)
 
+// byDotenvx matches a value that dotenvx has encrypted. An empty one takes 97 bytes before base64.
+var byDotenvx = regexp.MustCompile(`^encrypted:[A-Za-z0-9+/]{100}`)
+
 const twoWaysText = "is read in two ways: "
 
 // twoWays says how readers differ about a plain value, ours first, and how to choose;
@@ -100,6 +100,8 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 	switch {
 	case ticks && bytes.IndexByte(line, '`') >= 0:
 		return "up to the #, or up to the second back-tick", "put the value in single quotes"
+	case byDotenvx.Match(raw):
+		return "as it is written, or as dotenvx decrypts it", "run dotenvx decrypt first"
 	case literal && it.quote != '\'' && read.expands() && f.namesOther(it, raw): // the flag may be meant for another line
 		return "as it is written, or with ${NAME} filled in", "if it is meant as it is written, put it in single quotes; if not, keep the line readable with --except " + it.name
 	case literal:
@@ -205,6 +207,8 @@ func (f *File) TwoWays(to Dialect) []dsv.Fault {
 func (f *File) which(it *item, read reading, d *dialect) string {
 	const fill = "; to fill a variable in, write ${NAME} in double quotes, and set NAME in a line above"
 	switch {
+	case byDotenvx.Match(read.value):
+		return ". dsvctl does not decrypt it: run dotenvx decrypt first"
 	case read.expands() && len(d.activeAt(read)) > 0:
 		return ". The program gets the second; single quotes stand for the first"
 	case read.expands():

@@ -276,9 +276,11 @@ func TestNoValue(t *testing.T) {
 			t.Errorf("%q: %+v", text, faults)
 		}
 	}
-	m, faults := parse(t, []byte("DOTENV_PUBLIC_KEY=03ab\nPW=encrypted:BDq\nSEP='='")).Mark(nil, false)
-	if faults != nil || len(m.Left) != 1 || m.Left[0].Name != "PW" || string(m.Values["SEP"].Reveal()) != "=" {
-		t.Errorf("%+v, %+v", m.Left, faults)
+	for _, literal := range []bool{false, true} {
+		_, faults := parse(t, []byte("SEP='='\nPW=\"encrypted:"+strings.Repeat("BDq+", 33)+`"`)).Mark(nil, literal)
+		if len(faults) != 1 || faults[0].Name != "PW" || !strings.Contains(faults[0].Detail, "dotenvx decrypt") {
+			t.Errorf("%+v", faults)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/dsvault/dsv/internal/node"
@@ -34,13 +35,13 @@ func (r *run) tellMachines() {
 	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
 	nodes := map[string]int{}
 	for _, n := range r.t.Nodes {
-		nodes[n.Host]++
+		nodes[strings.ToLower(n.Host)]++
 		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
 	}
 	keepers := map[string]int{}
 	for _, k := range r.t.Keepers.Keepers {
 		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
-		keepers[hostOf(k.Addr)]++
+		keepers[strings.ToLower(hostOf(k.Addr))]++
 	}
 	if r.t.Log.Kafka.CA == "" {
 		fmt.Fprintf(w, "  the brokers\t%s\tdocs/OPERATIONS.md says what for\t\n", r.lay.Broker())
@@ -51,8 +52,10 @@ func (r *run) tellMachines() {
 			r.say("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
 				host, nodes[host], nodes[host], q.K)
 		}
-		if keepers[host] >= r.t.Keepers.Threshold && keepers[host] > 0 {
-			r.say("WARNING: %s has a node and %d keepers, and %d keepers open any node: whoever holds this machine reads its shards.", host, keepers[host], r.t.Keepers.Threshold)
+	}
+	for _, host := range slices.Sorted(maps.Keys(keepers)) {
+		if keepers[host] >= r.t.Keepers.Threshold {
+			r.say("WARNING: %s has %d keepers, and %d keepers open any node: whoever holds this machine reads the shards on every disk or backup that he gets.", host, keepers[host], r.t.Keepers.Threshold)
 		}
 	}
 	r.say("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
