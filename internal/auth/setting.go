@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -98,6 +99,11 @@ func (t Token) SignCommand(cluster string, store, connection, command []byte) st
 // Signed reports whether the owner of a public key has signed a setting.
 func Signed(key []byte, scope string, s *metapb.Setting) bool {
 	return proof.Verify(key, s.GetSignature(), proof.Setting, scope, signed(s)...)
+}
+
+// SignedByAny is Signed for any one of several keys.
+func SignedByAny(keys [][]byte, scope string, s *metapb.Setting) bool {
+	return slices.ContainsFunc(keys, func(key []byte) bool { return Signed(key, scope, s) })
 }
 
 func signed(s *metapb.Setting) [][]byte {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -223,9 +222,9 @@ func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
 	if err != nil {
 		return err
 	}
-	signed := func(key []byte) bool { return auth.Signed(key, auth.Scope(s, conf.Scope()), s) }
+	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
-		if !slices.ContainsFunc(conf.Operators, signed) {
+		if !auth.SignedByAny(conf.Operators, scope, s) {
 			return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "no key of the operator that is in force has signed this")
 		}
 		return nil
@@ -241,7 +240,7 @@ func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
 	if g, err := auth.FromProto(author); err == nil { // else it is revoked, or never was
 		grants = append(grants, g)
 	}
-	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, signed)
+	return auth.NewBook(0, grants).JudgeAdmin(s.GetAuthor(), at, func(key []byte) bool { return auth.Signed(key, scope, s) })
 }
 
 // SettingScope returns what settings have to be signed for now.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"slices"
 	"strconv"
 	"time"
 
@@ -59,15 +58,11 @@ type control struct {
 func (c *control) begun(operators [][]byte, cluster string) int {
 	by := map[string]bool{}
 	for _, s := range c.marks {
-		if signedBy(operators, cluster, s) {
+		if auth.SignedByAny(operators, cluster, s) {
 			by[string(s.GetValue())] = true
 		}
 	}
 	return len(by)
-}
-
-func signedBy(keys [][]byte, scope string, s *auth.Setting) bool {
-	return slices.ContainsFunc(keys, func(key []byte) bool { return auth.Signed(key, scope, s) })
 }
 
 // readControl reads the control topic, which is never trimmed. It is not whole if a second tool of
@@ -102,7 +97,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				c.made = c.now
 			}
 		}
-		if s := m.GetSetting(); !filled && s.GetType() == filledType && signedBy(c.made.Operators, c.made.ID(), s) {
+		if s := m.GetSetting(); !filled && s.GetType() == filledType && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
 			filled, want = true, c.made.Places[c.made.Partitions].Sum[:]
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), want); ok {

@@ -92,7 +92,7 @@ func TestReplaceOperator(t *testing.T) {
 func TestThiefBeforeReplaceOperator(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}
+	r := commandIn(t, l, io.Discard)
 	log, err := r.openLog(t.Context(), "test")
 	if err != nil {
 		t.Fatal(err)
@@ -122,29 +122,23 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 func TestJunkStopsNoCommand(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
-	must(err)
+	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+	noFault(t, err)
 	defer log.close()
 	key, own := identity.NewKey(), log.found.config
 	own.Operators = [][]byte{public(key)}
 	pb, err := own.Sign(signer(key), meta.Config{})
-	must(err)
-	must(appendConfig(ctx, log.Log, pb, 1))
-	must(log.Trim(ctx, 1, 1))
+	noFault(t, err)
+	noFault(t, appendConfig(ctx, log.Log, pb, 1))
+	noFault(t, log.Trim(ctx, 1, 1))
 	cfg, err := log.w.logConfig(ctx)
-	must(err)
+	noFault(t, err)
 	cfg.Key = key
 	stranger, err := commitlog.Open(ctx, cfg)
-	must(err)
+	noFault(t, err)
 	defer stranger.Close()
-	must(appendOne(ctx, stranger, []byte("junk"), commitlog.Control))
-	must(ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
+	noFault(t, appendOne(ctx, stranger, []byte("junk"), commitlog.Control))
+	noFault(t, ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
 }
 
 // Two copies of the directory are used at once. The CONFIG that loses is never seen, so nobody can bring it into
@@ -152,17 +146,11 @@ func TestJunkStopsNoCommand(t *testing.T) {
 func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	key, err := OperatorKey(l.OperatorKey(1))
-	must(err)
+	noFault(t, err)
 	open := func() *configLog {
-		log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
-		must(err)
+		log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+		noFault(t, err)
 		t.Cleanup(log.close)
 		return log
 	}
@@ -172,30 +160,30 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 		return next
 	}
 	a, b := open(), open()
-	must(a.enforce(ctx, change(a, "a"), key))
+	noFault(t, a.enforce(ctx, change(a, "a"), key))
 	if err := b.enforce(ctx, change(b, "b"), key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("the second of two: %v", err)
 	}
 
 	next := change(a, "interrupted")
 	_, err = next.Sign(key, a.found.config)
-	must(err)
+	noFault(t, err)
 	for _, c := range []struct { // a stranger's claim is none
 		key ed25519.PrivateKey
 		sum []byte
 	}{{signer(identity.NewKey()), []byte("other")}, {key, next.Sum[:]}} {
 		claim := &auth.Setting{Type: claimType, Value: c.sum}
 		auth.SignAs(auth.Operator, c.key, a.found.config.ID(), claim)
-		must(appendSetting(ctx, a.Log, claim))
+		noFault(t, appendSetting(ctx, a.Log, claim))
 	}
 	if b = open(); dsv.KindOf(b.enforce(ctx, change(b, "b"), key)) != dsv.KindConflict {
 		t.Error("another change passes one that has begun")
 	}
-	must(b.enforce(ctx, change(b, "interrupted"), key))
+	noFault(t, b.enforce(ctx, change(b, "interrupted"), key))
 
 	for at, rec := range readLog(t, l) {
 		doc := new(metapb.ConfigDocument)
-		if must(proto.Unmarshal(rec.GetConfig().GetDocument(), doc)); doc.GetSoftware() == "b" {
+		if noFault(t, proto.Unmarshal(rec.GetConfig().GetDocument(), doc)); doc.GetSoftware() == "b" {
 			t.Errorf("the CONFIG that lost stands at %s", at)
 		}
 	}
@@ -229,27 +217,21 @@ func TestFirstTokensNeedTheOperator(t *testing.T) {
 func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	stolen, err := OperatorKey(l.OperatorKey(2))
-	must(err)
-	must(ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
-	log, err := (&run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}).openLog(ctx, "test")
-	must(err)
+	noFault(t, err)
+	noFault(t, ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
+	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+	noFault(t, err)
 	defer log.close()
 	ours, err := log.w.logConfig(ctx)
-	must(err)
+	noFault(t, err)
 	was := log.found.config
 
 	cfg := ours // the thief: the replaced key, the log key, Kafka
 	cfg.Generation = 1
-	must(commitlog.Init(ctx, cfg))
+	noFault(t, commitlog.Init(ctx, cfg))
 	his, err := commitlog.Open(ctx, cfg)
-	must(err)
+	noFault(t, err)
 	defer his.Close()
 	first, _ := meta.Accept(meta.Config{}, log.found.configs[0])
 	piece, fork := &metapb.State{}, first
@@ -258,24 +240,24 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 		fork.Places = append(fork.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
 	}
 	pb, err := fork.Sign(stolen, first)
-	must(err)
-	must(appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
-	must(appendConfig(ctx, his, pb, commitlog.Control))
-	must(appendSetting(ctx, his, rescue.Filled(fork, stolen)))
+	noFault(t, err)
+	noFault(t, appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
+	noFault(t, appendConfig(ctx, his, pb, commitlog.Control))
+	noFault(t, appendSetting(ctx, his, rescue.Filled(fork, stolen)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
-	must(err)
-	must(appendOne(ctx, his, body, commitlog.Control))
+	noFault(t, err)
+	noFault(t, appendOne(ctx, his, body, commitlog.Control))
 	if g, err := rescue.Newer(ctx, ours, was); g != 0 || err != nil {
 		t.Fatalf("nodes would follow log %d, %v", g, err)
 	}
 
 	out := new(strings.Builder)
-	must(ReplaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), out))
+	noFault(t, ReplaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), out))
 	again, err := commitlog.Open(ctx, ours)
-	must(err)
+	noFault(t, err)
 	defer again.Close()
 	found, err := survey(ctx, again, log.found.configs[0], again.Partitions())
-	must(err)
+	noFault(t, err)
 	if bytes.Equal(found.config.KeyOf("n2"), was.KeyOf("n2")) {
 		t.Errorf("in the log of the nodes n2's old key still counts (epoch %d), and the tool said:\n%s", found.config.Epoch, out)
 	}
@@ -286,7 +268,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: io.Discard}
+	r := commandIn(t, l, io.Discard)
 	key, err := OperatorKey(l.OperatorKey(1))
 	if err != nil {
 		t.Fatal(err)

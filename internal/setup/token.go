@@ -5,7 +5,6 @@ import (
 	"context"
 	"os"
 	"path/filepath"
-	"slices"
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -26,21 +25,21 @@ func (f firstTokens) wipe() {
 
 // takeSetting notes a token that was made, or the first claim of the next CONFIG.
 func (s *surveyed) takeSetting(m *metapb.Setting) {
-	if m.GetType() == claimType && s.claim == nil && s.byOperator(m, s.config.ID()) {
+	if m.GetType() == claimType && s.claim == nil && s.byOperator(m) {
 		s.claim = m
 	}
 	if m.GetType() != auth.TokenType || len(m.GetValue()) == 0 {
 		return
 	}
-	if s.founder == "" && s.byOperator(m, s.config.ID()) {
+	if s.founder == "" && s.byOperator(m) {
 		s.founder = m.GetId()
 	}
 	s.made[m.GetId()] = true
 }
 
-// byOperator reports whether a key of the operator that is in force has signed a setting.
-func (s *surveyed) byOperator(m *metapb.Setting, scope string) bool {
-	return slices.ContainsFunc(s.config.Operators, func(key []byte) bool { return auth.Signed(key, scope, m) })
+// byOperator reports whether a key of the operator has signed a setting for the CONFIG in force.
+func (s *surveyed) byOperator(m *metapb.Setting) bool {
+	return auth.SignedByAny(s.config.Operators, s.config.ID(), m)
 }
 
 // tokens appends the first tokens that the log has not had yet, for the CONFIG with this id.
