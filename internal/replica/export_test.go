@@ -7,7 +7,9 @@ import (
 )
 
 // JoinAgain is what joinLoop does for a partition where this store is not in force.
-func (r *Replica) JoinAgain(p dsv.Partition) { r.joinOne(r.part(p)) }
+func (r *Replica) JoinAgain(p dsv.Partition) {
+	r.joinOne(r.part(p), (*r.part(p).stores.Load())[r.cfg.Node])
+}
 
 // Walk is the look at all shards that comes once a week.
 func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }

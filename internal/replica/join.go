@@ -136,8 +136,10 @@ func (r *Replica) joinLoop(ctx context.Context) {
 				}
 			}
 			p.complete.Store(true)
-			if !joined {
-				r.joinOne(p)
+			// The last JOIN may be applied at any moment. Behind stores that were read before that, another one is void;
+			// behind later ones it would replace this store by itself.
+			if stores := p.stores.Load(); !joined && stores != nil && !r.joined(p.id) {
+				r.joinOne(p, (*stores)[r.cfg.Node])
 			}
 		}
 		if missing == 0 {
@@ -168,11 +170,10 @@ func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]
 	return p.headNow().Offset >= ends[p.id]-1
 }
 
-func (r *Replica) joinOne(p *part) {
+func (r *Replica) joinOne(p *part, before meta.Store) {
 	if p.conf.Load() == nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() {
 		return // or the last JOIN is still to be applied
 	}
-	before := (*p.stores.Load())[r.cfg.Node]
 	if !r.mayFollow(before) {
 		return
 	}
