@@ -59,6 +59,31 @@ func TestDamagedTable(t *testing.T) {
 	}
 }
 
+// Every byte of a table counts. Badger reads the lengths at the end of a block before it checks them.
+func TestEveryByteOfATable(t *testing.T) {
+	dir := t.TempDir()
+	s := openTest(t, dir, Options{memTable: 1 << 20})
+	put(t, s, "a", "1")
+	must(t, s.Close())
+	path := filepath.Join(dir, "000001.sst")
+	good, err := os.ReadFile(path)
+	must(t, err)
+	for at := range good {
+		for _, bit := range []byte{0x01, 0x40} {
+			bad := bytes.Clone(good)
+			bad[at] ^= bit
+			must(t, os.WriteFile(path, bad, 0o600))
+			s, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
+			if err == nil { // the name of a checksum's kind may change without harm
+				same(t, "a", get(t, s, "a"), "1")
+				must(t, s.Close())
+			} else if !errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "\n") {
+				t.Errorf("byte %d: %v", at, err)
+			}
+		}
+	}
+}
+
 // A process that dies while it writes a table leaves a part of one, which no
 // row needs yet.
 func TestTableBegun(t *testing.T) {

@@ -26,7 +26,7 @@ const valueThreshold = 1 << 20
 func badgerOptions(opt Options, key []byte) badger.Options {
 	o := badger.DefaultOptions(opt.Dir)
 	o.SyncWrites = !ownSync
-	o.ChecksumVerificationMode = options.OnBlockRead // tables are verified before Open, see verifyFirst
+	o.ChecksumVerificationMode = options.OnBlockRead // tables are verified before Open, see verify
 	o.DetectConflicts = false                        // one transaction writes at a time
 	o.Compression = options.None                     // shards are random bytes
 	o.EncryptionKey = key
@@ -61,7 +61,8 @@ func openEngine(opt badger.Options) (db *badger.DB, err error) {
 // recovered makes an error of a panic, which is what Badger does on much of the damage it finds.
 func recovered(err *error) {
 	if p := recover(); p != nil {
-		*err = fmt.Errorf("%w: %v", ErrCorrupt, p)
+		text, _, _ := strings.Cut(strings.TrimSpace(fmt.Sprint(p)), "\n") // the rest is a dump
+		*err = fmt.Errorf("%w: Badger gave up reading (%s)", ErrCorrupt, strings.Trim(text, "= "))
 	}
 }
 

@@ -11,12 +11,15 @@ import (
 	"path/filepath"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/ristretto/v2"
 )
 
 // verify reports whether the directory has a store, and checks that before Badger opens it.
-// Badger would panic on a damaged table. Without MANIFEST it would ignore the tables. For a key
-// that KEYREGISTRY has lost it would make a new one with the same number, and read nonsense.
+// Badger would panic on a damaged table, in a goroutine of its own. Without MANIFEST it would ignore
+// the tables. For a key that KEYREGISTRY has lost it would make a new one with the same number,
+// and read nonsense.
 func verify(opt badger.Options) (used bool, err error) {
 	defer recovered(&err)
 	files, _ := filepath.Glob(filepath.Join(opt.Dir, "[0-9]*.*")) // tables and logs; fails for a bad pattern only
@@ -39,37 +42,65 @@ func verify(opt badger.Options) (used bool, err error) {
 	if err != nil {
 		return true, engineError(err)
 	}
+	indexes, err := ristretto.NewCache(&ristretto.Config[uint64, *fb.TableIndex]{NumCounters: 1 << 10, MaxCost: opt.IndexCacheSize, BufferItems: 64})
+	if err != nil {
+		return true, err
+	}
+	defer indexes.Close()
 	for _, path := range files {
 		id, isTable := table.ParseFileID(path)
 		listed, ok := manifest.Tables[id]
 		if isTable && !ok {
 			continue // it is left from a crash, and Badger deletes it
 		}
-		f, err := os.Open(path)
-		if err != nil {
-			return true, err
-		}
-		key := listed.KeyID
-		if isTable {
-			err = verifyFooter(f)
-		} else {
-			key, err = keyOfLog(f)
-		}
-		if err = errors.Join(err, f.Close()); err != nil {
+		if err := verifyFile(path, isTable, listed.KeyID, keys, indexes); err != nil {
 			return true, fmt.Errorf("%s: %w", filepath.Base(path), err)
 		}
-		if _, err := keys.DataKey(key); err != nil {
-			return true, fmt.Errorf("%w: %s is under key %d, which %s does not have", ErrCorrupt, filepath.Base(path), key, badger.KeyRegistryFileName)
-		}
 	}
-	if len(manifest.Tables) == 0 {
-		return true, nil
-	}
-	return true, verifyTables(opt)
+	return true, nil
 }
 
+// verifyFile checks that the key of a table or log is there, and reads all blocks of a table.
+func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistry, indexes *indexCache) (err error) {
+	defer recovered(&err)
+	var data []byte
+	if isTable {
+		data, err = os.ReadFile(path)
+	} else {
+		keyID, err = keyOfLog(path)
+	}
+	if err != nil {
+		return err
+	}
+	key, err := keys.DataKey(keyID)
+	if err != nil {
+		return fmt.Errorf("%w: it is under key %d, which %s does not have", ErrCorrupt, keyID, badger.KeyRegistryFileName)
+	}
+	if !isTable {
+		return nil
+	}
+	id, _ := table.ParseFileID(path)
+	t, err := table.OpenInMemoryTable(data, id, &table.Options{DataKey: key, IndexCache: indexes})
+	if err == nil {
+		indexes.Wait()        // else the index is decrypted again for each block
+		defer indexes.Clear() // the next table needs the room
+		err = t.VerifyChecksum()
+	}
+	if err != nil {
+		return engineError(err)
+	}
+	return nil
+}
+
+type indexCache = ristretto.Cache[uint64, *fb.TableIndex]
+
 // keyOfLog returns the number of the key of a log, or 0 if the log is empty.
-func keyOfLog(f *os.File) (uint64, error) {
+func keyOfLog(path string) (uint64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
 	head := make([]byte, 20) // the number, and the start of the cipher
 	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
@@ -79,40 +110,4 @@ func keyOfLog(f *os.File) (uint64, error) {
 		return 0, fmt.Errorf("%w: the log has no key", ErrCorrupt)
 	}
 	return key, nil
-}
-
-// verifyFooter checks the lengths at the end of a table, which Badger does not check:
-// ... index, length of index, checksum of index, length of checksum.
-func verifyFooter(f *os.File) error {
-	end, err := f.Seek(0, io.SeekEnd)
-	for range 2 {
-		var length [4]byte
-		if end -= 4; err == nil && end >= 0 {
-			_, err = f.ReadAt(length[:], end)
-		}
-		if err != nil {
-			return err
-		}
-		n := int64(binary.BigEndian.Uint32(length[:]))
-		if end -= n; n == 0 || end < 0 {
-			return fmt.Errorf("%w: the footer is wrong", ErrCorrupt)
-		}
-	}
-	return nil
-}
-
-// verifyTables opens the store without compactions, which could remove damaged rows, checks
-// all tables and closes it again.
-func verifyTables(opt badger.Options) (err error) {
-	opt.NumCompactors = 0
-	db, err := openEngine(opt)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, db.Close()) }()
-	defer recovered(&err)
-	if err := db.VerifyChecksum(); err != nil {
-		return fmt.Errorf("%w: %w", ErrCorrupt, err)
-	}
-	return nil
 }
