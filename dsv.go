@@ -300,3 +300,6 @@ func (q Quorum) Validate() error {
 	}
 	return nil
 }
+
+// AdminPrefix begins the text of an administrator's token, which signs changes and is never sent.
+const AdminPrefix = "admin."

@@ -11,6 +11,9 @@ const (
 	Unavailable = "unavailable" // some secrets have fewer than k holders that answer
 )
 
+// Nobody is MemberStatus.People of a node that no people can open.
+const Nobody = "nobody"
+
 // Status is the cluster as one node sees it. A count of -1 and a zero time or
 // duration are unknown.
 type Status struct {
@@ -53,6 +56,7 @@ type MemberStatus struct {
 	Staged       int64  `json:"staged"`
 	KeyAtRisk    bool   `json:"key_at_risk"`   // see the state KeyAtRisk
 	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than those in force
+	People       string `json:"people"`        // who can open it, like "2 of 3, keys 1a2b3c4d5e6f7a8b"; or Nobody; "" if it has not told
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 

@@ -81,6 +81,9 @@ func New(cfg Config) (*Client, error) {
 		if strings.ContainsFunc(c.auth[0], func(r rune) bool { return r < ' ' || r > '~' }) {
 			bad("token", "has a character that no token has")
 		}
+		if strings.HasPrefix(c.auth[0], "Bearer "+dsv.AdminPrefix) {
+			bad("token", "is an administrator's, which signs changes and is never sent: use another one here, like the file named token that dsvctl init made")
+		}
 	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {
 		bad("timeout", "is negative")

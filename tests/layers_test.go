@@ -62,7 +62,7 @@ var house = []row{
 	{pkg: "internal/proof", floor: leaf, why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
 	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go", "github.com/hashicorp/golang-lru/v2"},
 		why: "sealed bytes in an order: knows positions, not records"},
-	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
+	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
 		why: "keys and values with transactions: knows no type of ours"},
 	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},

@@ -13,6 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
+const twoTokens = "It takes two tokens: an ordinary one that may observe, to find the nodes, and an administrator's, which signs and is never sent."
+
 func keepersCommand(a *app) *cobra.Command {
 	return group("keepers", "Change the keepers of the nodes' root keys", keepersReshare(a))
 }
@@ -25,7 +27,7 @@ func keepersReshare(a *app) *cobra.Command {
 		Long: "Split the root key of every node anew for the keepers of LIST, of which any T can open a node. One after\n" +
 			"the other the nodes give every new keeper its share, prove that the shares make the key, and change over.\n" +
 			"They find the new keepers at the next start too, whatever their configuration files say. A node that cannot\n" +
-			"reach every new keeper stays with the old ones; then run the command again.",
+			"reach every new keeper stays with the old ones; then run the command again.\n\n" + twoTokens,
 		Example: "  dsvctl keepers reshare --threshold 2 --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		var err error
@@ -84,7 +86,7 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 	case err != nil:
 		return err
 	case first != nil:
-		a.note("Stop no keeper yet: mend that and run the command again.")
+		a.note("Stop no keeper yet: mend that and run the command again. New keepers may hold shares already: restart one that you will not use after all, so that it forgets them.")
 		return first
 	}
 	if k.Threshold == len(k.Keepers) {

@@ -23,7 +23,7 @@ func (a *app) note(format string, list ...any) {
 	fmt.Fprintln(a.stderr, shown(withoutTokens(fmt.Sprintf(format, list...))))
 }
 
-var tokenText = regexp.MustCompile(`dsv\.[0-9a-f]{16}\.[\w-]+`)
+var tokenText = regexp.MustCompile(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+`)
 
 // withoutTokens hides a token that was given in the place of a file name or the like.
 func withoutTokens(s string) string {

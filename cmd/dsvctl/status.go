@@ -53,6 +53,9 @@ func statusTable(w io.Writer, s dsv.Status) {
 		row(w, "  WARNING "+warning)
 	}
 	logLine(w, s)
+	if len(s.Members) > 0 && s.Members[0].People != "" {
+		row(w, fmt.Sprintf("people who can open %s: %s", s.Members[0].Node, s.Members[0].People))
+	}
 	row(w)
 	row(w, "NODE", "STATE", "SEALED", "POSITION", "LAG", "SHARDS", "HOLES", "STAGED", "DISK FREE", "RTT", "LAST SEEN", "VERSION", "ADDR")
 	for _, m := range s.Members {

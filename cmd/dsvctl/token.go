@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -63,7 +64,11 @@ func tokenCreate(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		text := t.Text()
+		textOf := t.Text
+		if slices.Contains(r.Verbs, auth.Admin.String()) {
+			textOf = t.AdminText
+		}
+		text := textOf()
 		defer text.Wipe()
 		a.warnOfOutput(file)
 		if file == nil {

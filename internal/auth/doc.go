@@ -11,7 +11,8 @@
 //
 // where id is 16 characters of [0-9a-f] (8 random bytes, names the token and
 // is no secret) and secret is the unpadded base64url form of 32 random bytes:
-// 64 characters in all. Exactly one text stands for a token; any other
+// 64 characters in all. An administrator's has "admin." in front, so that clients
+// can refuse to send it. Any other
 // spelling (upper case, padding, loose trailing bits, white space) is refused.
 // An Ed25519 key follows from the 32 bytes, and only its public half is ever
 // stored. The node that a caller shows the token to is the gateway. It proves to

@@ -33,10 +33,11 @@ func NewToken() Token {
 	return Token{ID: hex.EncodeToString(id[:]), Secret: dsv.SecretOf(secret)}
 }
 
-// ParseToken reads the text of a token. It accepts exactly what Text writes
+// ParseToken reads the text of a token. It accepts exactly what Text and AdminText write
 // and does not keep b. The error is KindUnauthenticated and repeats nothing of
 // b.
 func ParseToken(b []byte) (Token, error) {
+	b = bytes.TrimPrefix(b, []byte(dsv.AdminPrefix))
 	if len(b) != textSize || !bytes.HasPrefix(b, []byte(scheme)) || b[len(scheme)+idSize] != '.' {
 		return Token{}, refused()
 	}
@@ -76,9 +77,14 @@ func wellFormedID(s string) bool {
 }
 
 // Text is the form ParseToken reads. The caller wipes it.
-func (t Token) Text() dsv.Secret {
-	b := make([]byte, 0, textSize)
-	b = append(b, scheme...)
+func (t Token) Text() dsv.Secret { return t.text(scheme) }
+
+// AdminText is Text for an administrator's token. Clients refuse to send it.
+func (t Token) AdminText() dsv.Secret { return t.text(dsv.AdminPrefix + scheme) }
+
+func (t Token) text(prefix string) dsv.Secret {
+	b := make([]byte, 0, len(prefix)+textSize)
+	b = append(b, prefix...)
 	b = append(b, t.ID...)
 	b = append(b, '.')
 	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(b, t.Secret.Reveal()))

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -182,6 +183,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.KeyAtRisk, m.DiskFree, m.DiskFloor = info.KeyAtRisk, info.DiskFree, info.DiskFloor
 				m.StaleKeepers, m.Whole, m.Stalled, m.Level = info.StaleKeepers, info.Whole, info.Stalled, int(info.Level)
+				m.People = fmt.Sprintf("%.40s", info.People)
 				if info.Warning != "" {
 					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, info.Warning)
 				}
@@ -215,6 +217,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
+		case !m.Whole && !st.Log.Available:
+			why(dsv.Degraded, "%s cannot tell yet whether it has everything: it waits for the log", m.Node)
 		case !m.Whole:
 			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
 		}
@@ -233,6 +237,9 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
 		}
 	}
+	if text := unlikePeople(st.Members); text != "" {
+		why(dsv.Degraded, "%s", text)
+	}
 	for _, v := range versions(st) {
 		why(dsv.Healthy, "%s", v)
 	}
@@ -248,6 +255,26 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, a := range st.Alarms {
 		why(dsv.Degraded, "%s", a)
 	}
+}
+
+// unlikePeople tells who opens which nodes, unless the same people open all.
+func unlikePeople(members []dsv.MemberStatus) string {
+	nodes := map[string][]string{}
+	for _, m := range members {
+		if m.People != "" {
+			nodes[m.People] = append(nodes[m.People], string(m.Node))
+		}
+	}
+	if len(nodes) < 2 && nodes[dsv.Nobody] == nil {
+		return ""
+	}
+	var list []string
+	for who, ids := range nodes {
+		slices.Sort(ids)
+		list = append(list, fmt.Sprintf("%s by %s", strings.Join(ids, " "), who))
+	}
+	slices.Sort(list)
+	return fmt.Sprintf("after a power cut, one group of people could not open all nodes (%s): give each node the same people.pub, and name it in keys.people", strings.Join(list, "; "))
 }
 
 // versions tells what an upgrade still lacks: nodes that run another version, then a higher level.

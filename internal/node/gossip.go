@@ -178,7 +178,8 @@ func (p probe) Warnings() (list []string) {
 func (p probe) Self() dsv.MemberStatus {
 	self, _ := p.n.cfg.Self()
 	free, floor := p.n.disk()
-	return dsv.MemberStatus{Addr: self.API, Software: Software(), KeyAtRisk: p.n.keyAtRisk(), StaleKeepers: p.n.staleKeepers(), DiskFree: free, DiskFloor: floor}
+	return dsv.MemberStatus{Addr: self.API, Software: Software(), KeyAtRisk: p.n.keyAtRisk(), StaleKeepers: p.n.staleKeepers(),
+		People: p.n.peopleInForce(), DiskFree: free, DiskFloor: floor}
 }
 
 func (p probe) Members() []dsv.MemberStatus {

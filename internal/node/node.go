@@ -61,11 +61,13 @@ type Node struct {
 	alarms alarms
 	heard  sync.Map // by member: the *wire.Info that it sent last
 
-	noLog       atomic.Bool // this node reads no log: it waits for its topics, or for a new one
-	rotating    atomic.Bool // it is about to give up its store for a new root key
-	oldPeople   atomic.Bool // the people's shares could not be renewed from their file
-	restarts    bool        // Serve starts another Node when this one asks for that
-	newLogThere bool        // the log was made anew, as an earlier Node of this process has seen
+	noLog       atomic.Bool   // this node reads no log: it waits for its topics, or for a new one
+	rotating    atomic.Bool   // it is about to give up its store for a new root key
+	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
+	people      atomic.Value  // a string: see peopleInForce
+	hangup      chan struct{} // has an element if the people's file is to be read now
+	restarts    bool          // Serve starts another Node when this one asks for that
+	newLogThere bool          // the log was made anew, as an earlier Node of this process has seen
 
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
@@ -84,7 +86,7 @@ func New(cfg Config, world World) (*Node, error) {
 	}
 	world = world.withDefaults(cfg)
 	n := &Node{cfg: cfg, world: world, log: world.Logger.With("node", cfg.Node.ID), inc: dsv.NewIncarnation(),
-		ready: make(chan struct{}), failed: make(chan struct{})}
+		ready: make(chan struct{}), failed: make(chan struct{}), hangup: make(chan struct{}, 1)}
 	n.fileKeepers.Store(&n.cfg.Keepers)
 	var errs [7]error
 	if !world.Insecure {

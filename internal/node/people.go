@@ -54,15 +54,14 @@ func readPeople(path string) (people.Group, error) {
 }
 
 // givePeople gives the people their shares of the root key before the node serves, and again
-// within seconds when their file changes, until ctx ends. A node that remembers no key yet waits
-// for room on its disk, and does not go on without: nobody else could open it.
+// on SIGHUP and within seconds when their file changes, until ctx ends. A node that remembers no key
+// yet waits for room on its disk, and does not go on without: nobody else could open it.
 func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
 	case n.world.Memory:
 		return nil
 	case n.cfg.Keys.People == "":
-		n.log.Warn("nobody can open this node when no keeper has its root key: set keys.people")
-		return nil
+		n.log.Warn("keys.people is not set: when no keeper has the root key, only people who got shares earlier can open this node")
 	case known == nil:
 		if err := n.withRoom(ctx, func() error { return n.renewPeople(root) }); err != nil {
 			return err
@@ -76,6 +75,7 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 		}
 		told = fmt.Sprint(err)
 		n.oldPeople.Store(err != nil)
+		n.people.Store(people.InForce(n.sharesFile(), root))
 	}
 	renew()
 	n.wg.Go(func() {
@@ -83,15 +83,25 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 			select {
 			case <-ctx.Done():
 				return
+			case <-n.hangup:
 			case <-time.After(identity.LookEvery):
-				renew()
 			}
+			renew()
 		}
 	})
 	return nil
 }
 
+// peopleInForce is dsv.MemberStatus.People of this node.
+func (n *Node) peopleInForce() string {
+	who, _ := n.people.Load().(string)
+	return who
+}
+
 func (n *Node) renewPeople(root *keeper.Root) error {
+	if n.cfg.Keys.People == "" {
+		return nil
+	}
 	g, err := readPeople(n.cfg.Keys.People)
 	if err == nil {
 		err = os.MkdirAll(n.cfg.Node.DataDir, 0o700)

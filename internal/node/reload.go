@@ -14,6 +14,10 @@ import (
 // fault stays as it was, and the error names it. The configuration counts from the next start,
 // but for the addresses of other members; now is the time to learn that it would fail.
 func (n *Node) Reload() error {
+	select {
+	case n.hangup <- struct{}{}:
+	default:
+	}
 	err := reload(n.ids...)
 	if n.world.Config == nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"go.yaml.in/yaml/v3"
 
@@ -57,10 +58,28 @@ func (p Person) id() []byte {
 	return sum[:]
 }
 
+// SameKey reports whether both have one key.
+func (p Person) SameKey(q Person) bool { return bytes.Equal(p.Public, q.Public) }
+
 // Group are the people of a cluster. Any Need of them together open a node.
 type Group struct {
 	Need   int      `yaml:"need,omitempty"` // 0 in the file of one person's public key
 	People []Person `yaml:"people"`
+}
+
+// String tells the group from all others, like "2 of 3, keys 1a2b3c4d5e6f7a8b". Names and order do not count.
+func (g Group) String() string {
+	var ids [][]byte
+	for _, p := range g.People {
+		ids = append(ids, p.id())
+	}
+	return summary(g.Need, ids)
+}
+
+func summary(need int, ids [][]byte) string {
+	slices.SortFunc(ids, bytes.Compare)
+	sum := sha256.Sum256(bytes.Join(ids, nil))
+	return fmt.Sprintf("%d of %d, keys %x", need, len(ids), sum[:8])
 }
 
 // Check reports what is wrong: fewer than two are needed or more than there are, more

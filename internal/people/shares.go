@@ -101,6 +101,22 @@ func current(list []Share, c keeper.Check, g Group) bool {
 	return true
 }
 
+// InForce tells who can open root with the shares in a file, as Group.String does, or returns dsv.Nobody.
+func InForce(path string, root *keeper.Root) string {
+	list, _ := readShares(path)
+	check := root.Check()
+	var ids [][]byte
+	for _, s := range list {
+		if bytes.Equal(s.Check, check.Value[:]) {
+			ids = append(ids, s.Person)
+		}
+	}
+	if len(ids) == 0 || len(ids) < list[0].Need {
+		return dsv.Nobody
+	}
+	return summary(list[0].Need, ids)
+}
+
 // RootCheck returns the check of the root key that the shares in a file are of, nil if there is
 // none. It has no generation: the key may have got a newer one.
 func RootCheck(path string) *keeper.Check {

@@ -84,12 +84,17 @@ func SetPeople(dir, asked string, out io.Writer) error {
 		r.say("\nThese are the same people with the same keys. Whoever has lost a key needs a new name.")
 	}
 	for _, p := range old.People {
-		if !slices.ContainsFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }) {
+		switch i := slices.IndexFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }); {
+		case slices.ContainsFunc(g.People, p.SameKey):
+		case i >= 0:
+			r.say("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
+		default:
 			r.say("\n%s is no longer one of them.", p.Name)
 		}
 	}
 	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.\n"+
-		"Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.", peopleFile, configFile)
+		"It is done when dsvctl status says HEALTHY and names these people: %s.\n"+
+		"Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.", peopleFile, configFile, g)
 	return nil
 }
 
@@ -132,7 +137,7 @@ func (r *run) choose(asked string, old people.Group) (g people.Group, fresh []*p
 	return g, fresh, g.Check()
 }
 
-// person finds a public key in a file, among those of old, or in the folder of an earlier run
+// person finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
 func (r *run) person(name string, old people.Group) (people.Person, *people.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
@@ -148,8 +153,12 @@ func (r *run) person(name string, old people.Group) (people.Person, *people.Key,
 	if i := slices.IndexFunc(old.People, func(p people.Person) bool { return p.Name == name }); i >= 0 {
 		return old.People[i], nil, nil
 	}
-	if key, err := people.ReadKey(r.lay.PersonKey(name)); err == nil {
+	path := r.lay.PersonKey(name)
+	if key, err := people.ReadKey(path); err == nil && old.Need == 0 {
 		return key.Person(), nil, nil
+	}
+	if exists(path) && old.Need > 0 { // of somebody who was dismissed, perhaps, and has a copy
+		return people.Person{}, nil, conflict(path, "is there, but is not the key of one of the people: move it away, and "+name+" gets a new key. Older backups may need it")
 	}
 	key, err := people.NewKey(name)
 	if err != nil {
@@ -229,8 +238,11 @@ func (r *run) tellPeople() error {
 	}
 	var here []string
 	for _, p := range g.People {
-		if path := r.lay.PersonKey(p.Name); exists(path) {
+		path := r.lay.PersonKey(p.Name)
+		if key, err := people.ReadKey(path); err == nil && p.SameKey(key.Person()) {
 			here = append(here, path)
+		} else if exists(path) {
+			r.say("\n%s is not the key that counts for %s: do not hand it out.", path, p.Name)
 		}
 	}
 	if len(here) > 0 {

@@ -203,7 +203,7 @@ func TestTokenFileBeforeRecord(t *testing.T) {
 	recreate(t, b, commitlog.Control)
 	remember(t, l, configured)
 	token := auth.NewToken()
-	if err := os.WriteFile(l.AdminToken(), append(token.Text().Reveal(), '\n'), 0o600); err != nil {
+	if err := os.WriteFile(l.AdminToken(), append(token.AdminText().Reveal(), '\n'), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	do(t, Options{Dir: l.Dir})

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
@@ -94,14 +95,15 @@ func (r *run) firstTokens(founder string) (f firstTokens, ok bool, err error) {
 	for _, t := range []struct {
 		path, use string
 		to        *auth.Token
-	}{{r.lay.AdminToken(), "signs new tokens and other changes, and is never sent: keep it in a safe place", &f.admin},
-		{r.lay.Token(), "may do everything with secrets, and look at the cluster: for every day", &f.everyday}} {
+		text      func(auth.Token) dsv.Secret
+	}{{r.lay.AdminToken(), "signs new tokens and other changes, and is never sent: keep it in a safe place", &f.admin, auth.Token.AdminText},
+		{r.lay.Token(), "may do everything with secrets, and look at the cluster: for every day", &f.everyday, auth.Token.Text}} {
 		if !exists(t.path) {
 			if founder != "" {
 				r.say("%s is missing and was made earlier; dsvctl token create makes others", t.path)
 				return f, false, nil
 			}
-			if err := writeToken(t.path); err != nil {
+			if err := writeToken(t.path, t.text); err != nil {
 				return f, false, err
 			}
 			r.say("made  %s, which %s", t.path, t.use)
@@ -117,10 +119,10 @@ func (r *run) firstTokens(founder string) (f firstTokens, ok bool, err error) {
 }
 
 // writeToken writes a new token to a file.
-func writeToken(path string) error {
+func writeToken(path string, textOf func(auth.Token) dsv.Secret) error {
 	t := auth.NewToken()
 	defer t.Secret.Wipe()
-	text := t.Text()
+	text := textOf(t)
 	defer text.Wipe()
 	line := append(bytes.Clone(text.Reveal()), '\n')
 	defer clear(line)

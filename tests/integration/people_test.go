@@ -3,8 +3,10 @@ package integration
 import (
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -66,7 +68,26 @@ func TestEverythingOff(t *testing.T) {
 	w.allSeeds(t)
 
 	// Another person comes for the first one; the nodes run on.
-	ctl(t, 0, "people", "set", "--dir", w.Layout().Dir, "2/person-2,person-3,dana")
+	last := filepath.Join(w.Layout().Node(w.NodeID(w.Nodes()-1)), "people.pub")
+	earlier, err := os.ReadFile(last)
+	if err != nil {
+		t.Fatal(err)
+	}
+	who := regexp.MustCompile(`2 of 3, keys \w+`).FindString(ctl(t, 0, "people", "set", "--dir", w.Layout().Dir, "2/person-2,person-3,dana"))
+	for _, forgotten := range []bool{true, false} { // nobody has carried the file to the last node yet
+		now, err := os.ReadFile(last)
+		if err = errors.Join(err, os.WriteFile(last, earlier, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		earlier = now
+		until(t, "status tells who opens the nodes", func() error {
+			out, err := w.Ctl(t.Context(), "status").Output()
+			if (err != nil) != forgotten || strings.Contains(string(out), "could not open all nodes") != forgotten || who == "" || !strings.Contains(string(out), "n1: "+who) {
+				return fmt.Errorf("%v: %s", err, out)
+			}
+			return nil
+		})
+	}
 	until(t, "the nodes know the new person", func() error {
 		_, err := w.Ctl(t.Context(), "unseal", w.Layout().PersonKey("dana"), "--check").Output()
 		return err
