@@ -59,8 +59,7 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 	var done, left []dsv.NodeID
 	var first error
 	for _, m := range s.Members {
-		a.set.addr = []string{m.Addr}
-		c, err := a.client()
+		c, _, err := a.clientOf(cmd.Context(), m)
 		if err == nil {
 			err = c.ReshareKeepers(cmd.Context(), k, admin.SignCommand)
 			c.Close()

@@ -24,30 +24,24 @@ func keysCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		a.set.addr = []string{m.Addr}
-		if c, err = a.client(); err != nil {
+		c, before, err := a.clientOf(cmd.Context(), m)
+		if err != nil {
 			return err
 		}
-		return a.rotate(cmd.Context(), c, list[0])
+		return a.rotate(cmd.Context(), c, before)
 	})
 	a.adminFlag(cmd)
 	return group("keys", "Change the root keys of nodes", cmd)
 }
 
 // rotate gives the one node of c a new root key, and waits until its new store is whole.
-func (a *app) rotate(ctx context.Context, c *client.Client, node string) error {
+func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) error {
+	node := string(before.Node)
 	admin, err := a.adminToken()
 	if err != nil {
 		return err
 	}
 	defer admin.Secret.Wipe()
-	before, err := c.Status(ctx)
-	if err != nil {
-		return err
-	}
-	if string(before.Node) != node {
-		return fmt.Errorf("%s answers at the address of %s: this command must reach the node itself", before.Node, node)
-	}
 	if err := c.RotateRootKey(ctx, admin.SignCommand); err != nil {
 		return err
 	}

@@ -30,6 +30,10 @@ func nodesMayStop(a *app) *cobra.Command {
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		for end := time.Now().Add(wait); ; {
 			m, err := memberStatus(cmd.Context(), c, list[0])
+			if err == nil && len(m.MustRun) == 0 { // nodes ask their keepers once a second, and one may have restarted since
+				time.Sleep(time.Second)
+				m, err = memberStatus(cmd.Context(), c, list[0])
+			}
 			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
 				return a.tell(list[0], m.MustRun, err)
 			}
@@ -55,6 +59,23 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 		return dsv.MemberStatus{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, fmt.Sprintf("the cluster has no node %q: dsvctl status lists them", node))
 	}
 	return s.Members[i], nil
+}
+
+// clientOf returns a client of one member alone, and the status that this member gives. The caller closes it.
+func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
+	a.set.addr = []string{m.Addr}
+	c, err := a.client()
+	if err != nil {
+		return nil, dsv.Status{}, err
+	}
+	s, err := c.Status(ctx)
+	if err == nil && s.Node != m.Node {
+		err = dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s answers at %s, the address of %s: this command must reach the node itself", s.Node, m.Addr, m.Node))
+	}
+	if err != nil {
+		c.Close()
+	}
+	return c, s, err
 }
 
 func (a *app) tell(node string, why []string, err error) error {

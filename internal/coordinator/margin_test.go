@@ -103,6 +103,24 @@ func TestStatusWithFullDisks(t *testing.T) {
 	})
 }
 
+// A node that does not tell in time, or tells of a fault in its files, may not come back if it is stopped.
+func TestMayStopOnlyWhoCanStart(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		for want, describe := range map[string]func(*wire.Info){
+			"has not told in time": func(*wire.Info) { time.Sleep(400 * time.Millisecond) },
+			"cannot take its key":  func(i *wire.Info) { i.Warning = "cannot take its key" },
+		} {
+			c.Nodes[1].Peers.Describe = describe
+			if s, err := coord.Status(ctx, n.Session()); err != nil || !strings.Contains(fmt.Sprint(s.Members[1].MustRun), want) {
+				t.Errorf("n2 %s, and must run: %q, %v", want, s.Members[1].MustRun, err)
+			}
+			time.Sleep(time.Second)
+		}
+	})
+}
+
 // A log that has lost its first records serves all who have read them. Who begins with an empty disk
 // could not start: status says so, and no machine may be replaced.
 func TestStatusOfACutLog(t *testing.T) {

@@ -1,17 +1,16 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/peer"
 )
 
 // Probe is what Status asks of the rest of the node.
@@ -181,165 +180,18 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			case err == nil:
 				m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
-				m.KeyAtRisk, m.DiskFree, m.DiskFloor = info.KeyAtRisk, info.DiskFree, info.DiskFloor
-				m.StaleKeepers, m.Whole, m.Stalled, m.Level = info.StaleKeepers, info.Whole, info.Stalled, int(info.Level)
-				m.People = fmt.Sprintf("%.40s", info.People)
+				m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
+				peer.Described(m, info)
 				if info.Warning != "" {
 					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, info.Warning)
 				}
 			case dsv.CodeOf(err) == dsv.CodeSealed:
 				m.Sealed = true
+			case c.peers.Reachable(m.Node):
+				m.MustRun = []string{"it has not told in time whether it could start again: ask once more"}
 			}
 		})
 	}
 	wg.Wait()
 	return slices.DeleteFunc(warnings, func(w string) bool { return w == "" })
 }
-
-// setState sums the status up as one state, with the reasons for it.
-func (c *Coordinator) setState(st *dsv.Status) {
-	why := func(state, reason string, args ...any) {
-		if order[state] > order[st.State] {
-			st.State = state
-		}
-		st.Why = append(st.Why, fmt.Sprintf(reason, args...))
-	}
-	st.State = dsv.Healthy
-	for _, m := range st.Members {
-		switch {
-		case m.Sealed && m.State == "alive":
-			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
-		case m.Node != st.Node && !c.peers.Reachable(m.Node):
-			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
-		case stalled(st, m) && !full(m):
-			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
-		case mostlyEmpty(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
-		case m.Holes > 0:
-			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
-		case !m.Whole && !st.Log.Available:
-			why(dsv.Degraded, "%s cannot tell yet whether it has everything: it waits for the log", m.Node)
-		case !m.Whole:
-			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
-		}
-		if m.StaleKeepers {
-			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file, and send SIGHUP to its process", m.Node)
-		}
-		if m.KeyAtRisk {
-			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes; dsvctl status --addr https://%s shows which", m.Node, m.Addr)
-		}
-		if m.DiskFree < 2*m.DiskFloor && m.DiskFree >= 0 {
-			why(dsv.Degraded, "the disk of %s fills up: %d MiB are free, and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20)
-		}
-	}
-	for _, k := range st.Keepers {
-		if !k.Holds || k.Problem != "" {
-			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
-		}
-	}
-	if text := unlikePeople(st.Members); text != "" {
-		why(dsv.Degraded, "%s", text)
-	}
-	for _, v := range versions(st) {
-		why(dsv.Healthy, "%s", v)
-	}
-	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) && !stalled(st, m) }); takes < st.W {
-		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
-	}
-	if !st.Log.Available {
-		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers and their disks")
-	}
-	if st.Margin < 0 {
-		why(dsv.Unavailable, "of some secrets only %d holders answer with a shard and reads need %d", st.Margin+st.K, st.K)
-	}
-	for _, a := range st.Alarms {
-		why(dsv.Degraded, "%s", a)
-	}
-}
-
-// unlikePeople tells who opens which nodes, unless the same people open all.
-func unlikePeople(members []dsv.MemberStatus) string {
-	nodes := map[string][]string{}
-	for _, m := range members {
-		if m.People != "" {
-			nodes[m.People] = append(nodes[m.People], string(m.Node))
-		}
-	}
-	if len(nodes) < 2 && nodes[dsv.Nobody] == nil {
-		return ""
-	}
-	var list []string
-	for who, ids := range nodes {
-		slices.Sort(ids)
-		list = append(list, fmt.Sprintf("%s by %s", strings.Join(ids, " "), who))
-	}
-	slices.Sort(list)
-	return fmt.Sprintf("after a power cut, one group of people could not open all nodes (%s): give each node the same people.pub, and name it in keys.people", strings.Join(list, "; "))
-}
-
-// versions tells what an upgrade still lacks: nodes that run another version, then a higher level.
-func versions(st *dsv.Status) (todo []string) {
-	level := meta.Level
-	for _, m := range st.Members {
-		if m.Software != "" && m.Software != st.Software {
-			todo = append(todo, fmt.Sprintf("%s runs %s, and %s runs %s", m.Node, m.Software, st.Node, st.Software))
-		}
-		level = min(level, m.Level)
-	}
-	if level > st.Level {
-		todo = append(todo, fmt.Sprintf("all nodes understand records of level %d, and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade", level, st.Level))
-	}
-	return todo
-}
-
-// stalled ignores a stalled member if the log is down here too, because status reports the log once.
-func stalled(st *dsv.Status, m dsv.MemberStatus) bool { return m.Stalled && st.Log.Available }
-
-func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
-
-// setMustRun tells which members must keep running: without such a member, some secret would have
-// fewer than w holders that have their shard and take writes.
-func (c *Coordinator) setMustRun(st *dsv.Status) {
-	bad := map[dsv.NodeID]string{}
-	for _, m := range st.Members {
-		switch {
-		case !c.answers(m):
-			bad[m.Node] = fmt.Sprintf("%s does not answer", m.Node)
-		case !m.Whole:
-			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
-		case full(m):
-			bad[m.Node] = fmt.Sprintf("the disk of %s is full", m.Node)
-		case stalled(st, m):
-			bad[m.Node] = fmt.Sprintf("%s takes no writes", m.Node)
-		}
-	}
-	for i := range st.Members {
-		m := &st.Members[i]
-		m.MustRun = []string{}
-		if c.fewest(st, func(o dsv.MemberStatus) bool { return o.Node != m.Node && bad[o.Node] == "" }) < st.W {
-			for _, o := range st.Members {
-				if why := bad[o.Node]; why != "" && o.Node != m.Node {
-					m.MustRun = append(m.MustRun, why)
-				}
-			}
-			if len(m.MustRun) == 0 {
-				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders", st.W, st.N))
-			}
-		}
-		if m.KeyAtRisk {
-			m.MustRun = append(m.MustRun, "too few keepers hold a share of its root key: it might not start again without people")
-		}
-		if c.rep.Cut() {
-			m.MustRun = append(m.MustRun, cut)
-		}
-		if !st.Log.Available {
-			m.MustRun = append(m.MustRun, "the log does not answer: a node that starts now cannot read what it missed")
-		}
-		if c.rep.Sound() != nil {
-			m.MustRun = append(m.MustRun, "a part of the log is damaged: a node that starts with an empty disk cannot read it")
-		}
-	}
-}
-
-// order of the states, from good to bad.
-var order = map[string]int{dsv.Healthy: 0, dsv.Degraded: 1, dsv.ReadOnly: 2, dsv.KeyAtRisk: 3, dsv.Unavailable: 4}

@@ -39,6 +39,9 @@ func (s *Server) route(do func(string, *http.Request) (answer, error)) http.Hand
 		w.Header().Set(headClaimed, strconv.FormatUint(a.claimed, 10))
 		w.Header().Set(headClaim, a.claim)
 		w.Header().Set(headDigest, a.digest)
+		if s.cfg.Refuses != nil && s.cfg.Refuses() {
+			w.Header().Set(headRefuses, "1")
+		}
 		switch {
 		case a.stored:
 			w.WriteHeader(http.StatusCreated)

@@ -70,6 +70,7 @@ type sight struct {
 	err        error
 	generation uint64 // under which it holds something; 0 = it is empty
 	digest     string
+	refuses    bool     // its certificate files
 	holds      bool     // a share of this split
 	foreign    string   // what it holds that this node never gave it, or ""
 	other      [32]byte // the check of another split that it holds
@@ -85,7 +86,7 @@ func (c *Client) look(ctx context.Context, i int) sight {
 		a, err = c.links[i].get(ctx)
 		defer clear(a.body)
 	}
-	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest}
+	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest, refuses: a.refuses}
 	switch {
 	case err != nil || a.generation == 0:
 	case a.digest == digestOf(due):
@@ -164,7 +165,11 @@ func (c *Client) fill(ctx context.Context, i int, s sight) (held bool) {
 	case s.generation == 0:
 		c.log.Info("keeper held no share and was given its own", "keeper", c.cfg.Keepers[i].Keeper, "generation", c.split.generation)
 	}
-	c.note(i, dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation})
+	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation}
+	if s.refuses {
+		seen.Problem = "cannot take its certificate files, and would not start again: its log says why"
+	}
+	c.note(i, seen)
 	return held
 }
 

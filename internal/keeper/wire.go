@@ -14,6 +14,7 @@ const (
 	headDigest     = "Dsv-Digest"
 	headClaimed    = "Dsv-Claimed"
 	headClaim      = "Dsv-Claim"
+	headRefuses    = "Dsv-Refuses-Files"
 	headNode       = "Dsv-Node" // counts without TLS only
 
 	maxHeader = 8 << 10
@@ -26,6 +27,7 @@ type answer struct {
 	claimed    uint64 // the highest generation that was claimed; 0 = none
 	claim      string // under which word
 	stored     bool   // the share was not held before
+	refuses    bool   // the keeper cannot take its certificate files
 	body       []byte // the share: secret, and only where it was asked for
 }
 

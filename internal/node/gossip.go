@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -177,9 +178,11 @@ func (p probe) Warnings() (list []string) {
 
 func (p probe) Self() dsv.MemberStatus {
 	self, _ := p.n.cfg.Self()
-	free, floor := p.n.disk()
-	return dsv.MemberStatus{Addr: self.API, Software: Software(), KeyAtRisk: p.n.keyAtRisk(), StaleKeepers: p.n.staleKeepers(),
-		People: p.n.peopleInForce(), DiskFree: free, DiskFloor: floor}
+	var i wire.Info
+	p.n.describe(&i)
+	m := dsv.MemberStatus{Node: self.ID, Addr: self.API, Software: Software()}
+	peer.Described(&m, &i)
+	return m
 }
 
 func (p probe) Members() []dsv.MemberStatus {

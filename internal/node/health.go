@@ -86,7 +86,7 @@ func (n *Node) hasRoom() bool {
 func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
-	i.People = n.peopleInForce()
+	i.People, i.Keepers = n.peopleInForce(), n.keepersText()
 	i.Whole = i.Whole && n.settled()
 }
 

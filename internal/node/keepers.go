@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -46,6 +47,16 @@ func (n *Node) staleKeepers() bool {
 	in, file := n.keepers.Set(), n.fileKeepers.Load()
 	return in.Threshold != file.Threshold || len(in.Keepers) != len(file.Keepers) ||
 		slices.ContainsFunc(file.Keepers, func(t dsv.KeeperAddress) bool { return !slices.Contains(in.Keepers, t) })
+}
+
+// keepersText is dsv.MemberStatus.Keepers of this node.
+func (n *Node) keepersText() string {
+	in := n.keepers.Set()
+	var list []string
+	for _, k := range in.Keepers {
+		list = append(list, string(k.Keeper)+"="+k.Addr)
+	}
+	return fmt.Sprintf("%d of %s", in.Threshold, strings.Join(list, ","))
 }
 
 // reshare has the root key split anew for other keepers, and stores them for the next start.

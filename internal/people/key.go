@@ -110,7 +110,11 @@ func ReadGroup(path string) (Group, error) {
 		if _, err := dsv.ParseNodeID(p.Name); err != nil {
 			return g, fmt.Errorf("%s: the name %q is not 1 to 64 characters of [a-z0-9-]", path, p.Name)
 		}
-		if _, err := kem.NewPublicKey(p.Public); err != nil {
+		to, err := kem.NewPublicKey(p.Public)
+		if err == nil {
+			_, err = hpke.Seal(to, kdf, aead, nil, nil) // some keys fail only here
+		}
+		if err != nil {
 			return g, fmt.Errorf("%s: the key of %s is no public key", path, p.Name)
 		}
 	}

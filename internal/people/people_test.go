@@ -18,6 +18,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
@@ -322,6 +324,14 @@ func TestKeyFiles(t *testing.T) {
 	g, err := ReadGroup("alice.pub")
 	if err != nil || !bytes.Equal(g.People[0].Public, k.Person().Public) {
 		t.Errorf("the public key: %v", err)
+	}
+	clear(g.People[0].Public[len(g.People[0].Public)-32:]) // a point of low order, to which nothing can be sealed
+	crafted, _ := yaml.Marshal(g)
+	if err := os.WriteFile("crafted.pub", crafted, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadGroup("crafted.pub"); !strings.Contains(fmt.Sprint(err), "no public key") {
+		t.Errorf("a crafted key: %v", err)
 	}
 	text, err := os.ReadFile("alice.key")
 	if err != nil {

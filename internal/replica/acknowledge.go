@@ -19,8 +19,8 @@ const (
 
 // signer signs acknowledgements, many at once: the root of a tree of them.
 type signer struct {
-	cluster string
-	keys    proof.Store
+	keys  proof.Store
+	roots *roots // need not check what is signed here
 
 	mu     sync.Mutex
 	stages int // under way, those that wait for a signature too
@@ -77,7 +77,10 @@ func (s *signer) sign() {
 		return
 	}
 	s.timer.Stop()
-	for i, a := range meta.Acknowledge(s.cluster, s.keys, s.leaves...) {
+	acks := meta.Acknowledge(s.roots.cluster, s.keys, s.leaves...)
+	root, ok := meta.RootOf(acks[0], s.leaves[0])
+	s.roots.remember(root, ok)
+	for i, a := range acks {
 		s.waits[i] <- a
 	}
 	s.stages -= len(s.waits)
@@ -106,13 +109,17 @@ func (r *roots) signed(root meta.Root) bool {
 		return good
 	}
 	good = root.Signed(r.cluster)
+	r.remember(root, good)
+	return good
+}
+
+func (r *roots) remember(root meta.Root, good bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.now) >= rememberedRoots || r.now == nil {
 		r.now, r.old = map[meta.Root]bool{}, r.now
 	}
 	r.now[root] = good
-	return good
 }
 
 // Acknowledged reports whether an acknowledgement is well signed.

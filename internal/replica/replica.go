@@ -133,7 +133,7 @@ func New(cfg Config) (*Replica, error) {
 	if err := r.openStoreKeys(); err != nil {
 		return nil, err
 	}
-	r.signer.cluster, r.signer.keys, r.roots.cluster = cfg.ClusterID, r.keys, cfg.ClusterID
+	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {
 			return nil, err

@@ -178,7 +178,7 @@ func (r *run) owners() []owner {
 		list = append(list, owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)})
 	}
 	for _, k := range r.t.Keepers.Keepers {
-		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), []string{hostOf(k.Addr)}})
+		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
 	}
 	return append(list, owner{r.lay.Broker(), identity.RoleBroker, "broker", r.t.brokerHosts()},
 		owner{r.lay.Operator(), identity.RoleOperator, "operator", nil})

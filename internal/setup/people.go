@@ -236,6 +236,9 @@ func (r *run) tellPeople() error {
 	if err != nil {
 		return err
 	}
+	if g.Need == len(g.People) && g.Need > 0 {
+		r.say("\nWARNING all %d people are needed: if one of them loses the key, a power cut of everything loses every secret. Name one more.", g.Need)
+	}
 	var here []string
 	for _, p := range g.People {
 		path := r.lay.PersonKey(p.Name)

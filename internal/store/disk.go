@@ -1,6 +1,7 @@
 package store
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -106,11 +107,12 @@ func (s *Badger) keepBallast() {
 	}
 }
 
-// writeBallast returns whether the ballast file is there. It writes it if there is room, and
-// all bytes of it, since some file systems do not reserve space.
+// writeBallast returns whether the ballast file is there. It writes it if there is room. Its
+// bytes are random, since zeros take no room on some file systems and in some copies.
 func writeBallast(opt Options) (ok bool, err error) {
 	path := filepath.Join(opt.Dir, ballastName)
-	if st, err := os.Stat(path); opt.Ballast == 0 || err == nil && st.Size() == opt.Ballast {
+	var st syscall.Stat_t
+	if err := syscall.Stat(path, &st); opt.Ballast == 0 || err == nil && st.Size == opt.Ballast && st.Blocks*512 >= st.Size {
 		return true, nil
 	}
 	if have, err := opt.free(opt.Dir); err != nil || have-opt.Ballast < opt.FreeFloor {
@@ -120,7 +122,7 @@ func writeBallast(opt Options) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	_, err = io.CopyN(f, zeros{}, opt.Ballast)
+	_, err = io.CopyN(f, rand.Reader, opt.Ballast)
 	if err == nil {
 		err = f.Sync()
 	}
@@ -129,7 +131,3 @@ func writeBallast(opt Options) (ok bool, err error) {
 	}
 	return true, nil
 }
-
-type zeros struct{}
-
-func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }

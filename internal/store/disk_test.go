@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -352,4 +353,16 @@ func versions(s *Badger) (n int) {
 		n++
 	}
 	return n
+}
+
+// A copy of the directory may have a ballast that takes no room.
+func TestSparseBallast(t *testing.T) {
+	opt := Options{Dir: t.TempDir(), Ballast: 1 << 20, free: func(string) (int64, error) { return 1 << 30, nil }}
+	path := filepath.Join(opt.Dir, ballastName)
+	must(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, opt.Ballast)))
+	_, err := writeBallast(opt)
+	must(t, err)
+	if b, _ := os.ReadFile(path); len(bytes.Trim(b, "\x00")) == 0 {
+		t.Error("it is still empty")
+	}
 }

@@ -20,7 +20,7 @@
 //     newest commit, and tells when it was made, so that a copy of it does not count. If it is
 //     missing, the last close was not clean, or the rows were not checked since an earlier one
 //     that was not.
-//   - BALLAST, Options.Ballast zero bytes.
+//   - BALLAST, Options.Ballast random bytes.
 //
 // Commits are numbered from 1. The number is Badger's timestamp (managed mode).
 //

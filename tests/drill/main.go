@@ -74,6 +74,9 @@ func main() {
 
 // run plays the drills of these names; none is all.
 func run(ctx context.Context, names []string) error {
+	if *connections > 0 {
+		return hold(*connections, flag.Arg(0))
+	}
 	var known []string
 	for _, d := range drills {
 		known = append(known, d.name)

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"time"
@@ -46,40 +49,54 @@ func (d *drill) flood() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
 	d.Step("reads alone", d.readsBeside(idle))
-	from := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
-	addr := func() string { return strings.TrimPrefix(d.c.Endpoint(0), "https://") }
 	for _, n := range []int{3000, 10_000} {
-		d.Step(fmt.Sprintf("reads while a stranger opens %d connections", n), d.readsBeside(func(ctx context.Context) error {
-			return hold(n, func() (net.Conn, error) { return from.DialContext(ctx, "tcp", addr()) })
-		}))
+		d.Step(fmt.Sprintf("reads while a stranger opens %d connections", n), d.readsBeside(func(ctx context.Context) error { return d.flooder(ctx, n, "") }))
 	}
 	d.Step("reads alone", d.readsBeside(idle))
-	d.Step("reads while a token begins 1,100 requests that never end", d.readsBeside(func(ctx context.Context) error {
-		least, err := d.c.Issue(ctx, d.nodes[0], auth.Request{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
-		if err != nil {
-			return err
-		}
-		return hold(1100, func() (net.Conn, error) {
-			conn, err := tls.DialWithDialer(from, "tcp", addr(), d.c.Roots())
-			if err == nil {
-				_, err = fmt.Fprintf(conn, "POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", least.Text().Reveal())
-			}
-			return conn, err
-		})
+	var least auth.Token
+	d.Step("a token may read one namespace", func(ctx context.Context) (err error) {
+		least, err = d.c.Issue(ctx, d.nodes[0], auth.Request{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
+		return err
+	})
+	d.Step("reads while it begins 1,100 requests that never end", d.readsBeside(func(ctx context.Context) error {
+		return d.flooder(ctx, 1100, fmt.Sprintf("POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
+			"Content-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", least.Text().Reveal()))
 	}))
+	d.Step("reads alone", d.readsBeside(idle))
 }
 
-// hold opens n connections within some seconds, and keeps them a while.
-func hold(n int, open func() (net.Conn, error)) error {
-	pace := time.NewTicker(3 * time.Second / time.Duration(n))
-	defer pace.Stop()
-	for range n {
-		<-pace.C
-		conn, err := open()
+var connections = flag.Int("hold", 0, "only for the drill flood, which starts this program again as its attacker")
+
+// flooder runs hold in a process of the lowest priority. An attacker has a machine of his own: his
+// half of each handshake must not be timed as the node's, nor hold up the reader's goroutines.
+func (d *drill) flooder(ctx context.Context, n int, request string) error {
+	cmd := exec.CommandContext(ctx, "nice", "-n", "19", os.Args[0], "-hold", fmt.Sprint(n), strings.TrimPrefix(d.c.Endpoint(0), "https://"))
+	cmd.Stdin, cmd.Stderr = strings.NewReader(request), os.Stderr
+	return cmd.Run()
+}
+
+// hold opens n connections within three seconds, and keeps them a while. Each one sends what
+// standard input has, over TLS; if that is nothing, it stays silent.
+func hold(n int, addr string) error {
+	request, err := io.ReadAll(os.Stdin)
+	if err != nil {
+		return err
+	}
+	from := &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}}
+	began := time.Now()
+	for i := range n {
+		time.Sleep(time.Until(began.Add(3 * time.Second * time.Duration(i) / time.Duration(n))))
+		conn, err := from.Dial("tcp", addr)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
+		if len(request) == 0 {
+			continue
+		}
+		if _, err := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}).Write(request); err != nil {
+			return err
+		}
 	}
 	time.Sleep(4 * time.Second)
 	return nil

@@ -132,8 +132,9 @@ func TestCertificates(t *testing.T) {
 	w.tell(t)
 	w.seed(t)
 	w.healthy(t)
-	w.refuses(t, "tls.crt", "n2 cannot take its certificate files")
-	w.refuses(t, filepath.Base(w.Layout().People()), "n2 cannot take its file of the people")
+	w.refuses(t, filepath.Join(w.Layout().Keeper("k1"), "tls.crt"), "keeper k1: cannot take its certificate files")
+	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "tls.crt"), "n2 cannot take its certificate files")
+	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "people.pub"), "n2 cannot take its file of the people")
 
 	stop := w.busy(t)
 	w.renewed(t, func() { ctl(t, 0, "certs", "renew", "--dir", w.Layout().Dir) })
@@ -193,10 +194,9 @@ func TestCertificates(t *testing.T) {
 	w.allSeeds(t)
 }
 
-// refuses spoils a file of n2 and mends it again. For that time n2 and another node warn of it.
-func (w *world) refuses(t *testing.T, file, warning string) {
+// refuses spoils a file and mends it again. For that time n1 and n2 tell of it.
+func (w *world) refuses(t *testing.T, path, warning string) {
 	t.Helper()
-	path := filepath.Join(w.Layout().Node("n2"), file)
 	good, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -206,9 +206,9 @@ func (w *world) refuses(t *testing.T, file, warning string) {
 			t.Fatal(err)
 		}
 		for i := range 2 {
-			until(t, fmt.Sprintf("%s knows of %s, step %d", w.NodeID(i), file, step), func() error {
+			until(t, fmt.Sprintf("%s knows of %s, step %d", w.NodeID(i), path, step), func() error {
 				s, err := w.at[i].Status(t.Context())
-				if err == nil && strings.Contains(fmt.Sprint(s.Warnings), warning) != (step == 0) {
+				if err == nil && strings.Contains(fmt.Sprint(s.Warnings, s.Why), warning) != (step == 0) {
 					err = fmt.Errorf("it warns of %q", s.Warnings)
 				}
 				return err
