@@ -58,6 +58,7 @@ type MemberStatus struct {
 	StaleKeepers bool   `json:"stale_keepers"` // its configuration file names other keepers than those in force
 	People       string `json:"people"`        // who can open it, like "2 of 3, keys 1a2b3c4d5e6f7a8b"; or Nobody; "" if it has not told
 	Keepers      string `json:"keepers"`       // in force, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if it has not told
+	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 
@@ -73,6 +74,7 @@ type KeeperStatus struct {
 	Generation uint64 `json:"generation"`
 	LastSeen   Time   `json:"last_seen"`
 	Problem    string `json:"problem,omitempty"` // follows "keeper k1 "
+	Trusts     string `json:"-"`                 // its certificate authorities; Why tells if they differ
 }
 
 // LogStatus is the ordered log.

@@ -136,7 +136,7 @@ func (c *call) run() error {
 			s.metrics.refused.WithLabelValues("unauthenticated").Inc()
 			return err
 		}
-		c.caller, c.session.Hold = c.session.Caller.ID, c.hold
+		c.caller = c.session.Caller.ID
 		if !s.inFlight.take(c.caller, 1) {
 			s.metrics.refused.WithLabelValues("in_flight").Inc()
 			return errShare("this token has too many requests in flight on this node")
@@ -195,6 +195,9 @@ func (c *call) authenticate() error {
 	c.session, err = c.coord.Authenticate(c.ctx, dsv.SecretOf([]byte(token)))
 	if err == nil && c.session == nil {
 		err = errNoIdentity
+	}
+	if err == nil {
+		c.session.Hold = c.hold
 	}
 	return err
 }

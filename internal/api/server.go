@@ -22,7 +22,7 @@ const (
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 16 << 10
 
-	maxHeld = 512 << 20 // bytes of bodies and of values in answers, of all requests under way
+	maxHeld = 512 << 20 // bytes of bodies, shards and values, of all requests under way
 )
 
 // Config of a Server. It has no defaults: package node has checked it.

@@ -25,7 +25,7 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 	versions := make([]meta.Version, len(ops))
 	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.findVersions(tx, ns, ops, versions) })
 	for i := 0; i < len(versions) && err == nil; i++ {
-		err = s.hold(versions[i].PaddedSize)
+		err = s.hold(bytesPerByte * versions[i].PaddedSize)
 	}
 	if err != nil {
 		return dsv.BatchResult{}, err

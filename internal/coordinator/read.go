@@ -20,7 +20,8 @@ type query struct {
 	value  bool                           // the value is wanted too
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
 
-	onlySize int // > 0: rebuild only a value of this padded size
+	hold     func(bytes int) error // counts the memory for shards and value before they take it; nil if the caller has
+	onlySize int                   // > 0: rebuild only a value of this padded size
 }
 
 // match is what a lookup finds. Its err is an answer too: 404 or 410.
@@ -74,6 +75,9 @@ type quorumRead struct {
 	unnamed   bool // a holder has more staged than it named
 }
 
+// bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
+const bytesPerByte = 3
+
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
@@ -95,6 +99,11 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	if err := r.checkReachable(); err != nil {
 		return result{}, err
+	}
+	if q.hold != nil && r.needsShards() {
+		if err := q.hold(bytesPerByte * r.match.version.PaddedSize); err != nil {
+			return result{}, err
+		}
 	}
 	return r.run(ctx)
 }

@@ -292,6 +292,10 @@ func TestLargeAnswersAreCountedFirst(t *testing.T) {
 				_, err := n.Coord.Batch(ctx, s, path("K").NS, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
 				return err
 			},
+			"get": func(s *coordinator.Session) error {
+				_, err := n.Coord.Get(ctx, s, path("K"), dsv.ReadOptions{})
+				return err
+			},
 			"history": func(s *coordinator.Session) error {
 				_, err := n.Coord.History(ctx, s, path("K"), dsv.ReadOptions{})
 				return err
@@ -308,7 +312,7 @@ func TestLargeAnswersAreCountedFirst(t *testing.T) {
 				}
 				return nil
 			}
-			if err := ask(s); dsv.KindOf(err) != dsv.KindTooMany || held > 8000 {
+			if err := ask(s); dsv.KindOf(err) != dsv.KindTooMany || held > 20000 {
 				t.Errorf("%s: %d bytes were counted: %v", name, held, err)
 			}
 		}

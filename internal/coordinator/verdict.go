@@ -37,7 +37,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
 		}
 		if m.StaleKeepers {
-			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file, and send SIGHUP to its process", m.Node)
+			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file", m.Node)
 		}
 		if m.KeyAtRisk {
 			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes; dsvctl status --addr https://%s shows which", m.Node, m.Addr)
@@ -56,6 +56,13 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	}
 	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.Keepers }); len(list) > 1 {
 		why(dsv.Healthy, "the nodes have different keepers (%s): stop none of them before dsvctl keepers reshare has reached all nodes", strings.Join(list, "; "))
+	}
+	all := slices.Clone(st.Members)
+	for _, k := range st.Keepers {
+		all = append(all, dsv.MemberStatus{Node: k.Keeper, Trusts: k.Trusts})
+	}
+	if list := groups(all, func(m dsv.MemberStatus) string { return m.Trusts }); len(list) > 1 {
+		why(dsv.Healthy, "nodes and keepers trust different authorities (%s): carry the newest ca.crt to each; one that was dropped counts until then", strings.Join(list, "; "))
 	}
 	for _, v := range versions(st) {
 		why(dsv.Healthy, "%s", v)

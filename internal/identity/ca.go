@@ -120,6 +120,9 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 		BasicConstraintsValid: true,
 	}
+	if role == RoleKeeper { // else curl would take its name for that of a host
+		t.Subject.CommonName = "keeper " + name
+	}
 	for _, h := range hosts {
 		if ip := net.ParseIP(h); ip != nil {
 			t.IPAddresses = append(t.IPAddresses, ip)

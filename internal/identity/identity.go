@@ -32,9 +32,10 @@ type Identity struct {
 
 // material is what an identity is made of at one time.
 type material struct {
-	roots *x509.CertPool
-	cert  tls.Certificate
-	sum   [sha256.Size]byte // of all certificates, to see whether they changed
+	roots  *x509.CertPool
+	trusts string // see Identity.Trusts
+	cert   tls.Certificate
+	sum    [sha256.Size]byte // of all certificates, to see whether they changed
 }
 
 // Load reads and checks an identity. Every fault of the three files is
@@ -122,6 +123,10 @@ func newMaterial(cas, certs []*x509.Certificate, keys []crypto.Signer) *material
 	for _, c := range cas {
 		m.roots.AddCert(c)
 		h.Write(c.Raw)
+	}
+	m.trusts = fmt.Sprintf("%d authorities, %x", len(cas), h.Sum(nil)[:4])
+	if len(cas) == 1 {
+		m.trusts = fmt.Sprintf("1 authority, %x", h.Sum(nil)[:4])
 	}
 	for _, c := range certs {
 		m.cert.Certificate = append(m.cert.Certificate, c.Raw)

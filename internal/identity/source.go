@@ -82,6 +82,9 @@ func (i *Identity) Reload() (changed bool, err error) {
 	return changed, err
 }
 
+// Trusts tells the authorities in use from others, like "2 authorities, 1a2b3c4d".
+func (i *Identity) Trusts() string { return i.source.now.Load().trusts }
+
 // Refuses reports whether the files had a fault when they were last read.
 func (i *Identity) Refuses() bool { return i.source.refused.Load() }
 

@@ -39,8 +39,9 @@ func (s *Server) route(do func(string, *http.Request) (answer, error)) http.Hand
 		w.Header().Set(headClaimed, strconv.FormatUint(a.claimed, 10))
 		w.Header().Set(headClaim, a.claim)
 		w.Header().Set(headDigest, a.digest)
-		if s.cfg.Refuses != nil && s.cfg.Refuses() {
-			w.Header().Set(headRefuses, "1")
+		if id := s.cfg.Identity; id != nil {
+			w.Header().Set(headRefuses, strconv.FormatBool(id.Refuses()))
+			w.Header().Set(headTrusts, id.Trusts())
 		}
 		switch {
 		case a.stored:

@@ -142,7 +142,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 		return answer{}, fmt.Errorf("it answers with status %d", resp.StatusCode)
 	}
 	a := answer{digest: resp.Header.Get(headDigest), claim: resp.Header.Get(headClaim), stored: resp.StatusCode == http.StatusCreated, body: body[:n]}
-	a.refuses = resp.Header.Get(headRefuses) != ""
+	a.refuses, a.trusts = resp.Header.Get(headRefuses) == "true", clip(resp.Header.Get(headTrusts))
 	var err1, err2 error
 	a.generation, err1 = strconv.ParseUint(resp.Header.Get(headGeneration), 10, 64)
 	a.claimed, err2 = strconv.ParseUint(resp.Header.Get(headClaimed), 10, 64)

@@ -101,7 +101,7 @@ func (o *obtain) keep(ctx context.Context, s *split) {
 	o.split.wipe()
 	o.next.wipe()
 	o.split, o.next, o.reason = s, nil, ""
-	o.insist = true
+	o.insist, o.holders = true, map[dsv.NodeID]bool{}
 	o.mu.Unlock()
 	if o.opt.NewDirectory {
 		o.tend(ctx)

@@ -41,8 +41,8 @@ type order struct {
 // while Run runs. Three steps follow each other, so that the process may end at any
 // moment and the next one gets its key:
 //
-//  1. Every new keeper holds a share of the old split and one of the new split
-//     beside it. Keepers that leave still have theirs.
+//  1. Every keeper of the new set holds a share of the new split. Those that stay
+//     have their old one beside it, and those that leave still have theirs.
 //  2. The new shares are read back and make the key. Then keep stores the new set
 //     for the next start.
 //  3. Run gives every new keeper the new share alone.
@@ -72,8 +72,9 @@ func (c *Client) follow(ctx context.Context, o order) error {
 func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
 	old := dsv.KeeperSet{Threshold: c.cfg.Threshold, Keepers: c.cfg.Keepers}
 	c.use(to.Keepers)
-	c.insist = true
+	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
+	c.changing = false
 	if err == nil {
 		err = keep()
 	}
@@ -88,11 +89,12 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	c.split.wipe()
 	c.split, c.next, c.cfg.Threshold = c.next, nil, to.Threshold
 	c.mu.Unlock()
+	clear(c.holders)
 	c.log.Info("the root key is split anew", "generation", c.split.generation, "keepers", len(to.Keepers), "threshold", to.Threshold)
 	return nil // Run takes the next step at once
 }
 
-// stage gives every keeper a share of a new split beside the old one, and proves
+// stage gives every keeper a share of a new split, and proves
 // that the new ones make the key.
 func (c *Client) stage(ctx context.Context, threshold int) error {
 	if err := c.settle(ctx); err != nil { // all are there, and c.newest counts them in

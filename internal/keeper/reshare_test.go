@@ -1,9 +1,12 @@
 package keeper
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -43,10 +46,17 @@ func TestReshareCutShortAtEachStep(t *testing.T) {
 						end()
 					}
 				}
-				w.wrap = func(_ dsv.NodeID, h http.Handler) http.Handler {
+				w.wrap = func(id dsv.NodeID, h http.Handler) http.Handler {
 					return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 						if life.Err() != nil && r.Method == http.MethodPut && steps.Load() > 0 {
 							return // it was never sent
+						}
+						body, _ := io.ReadAll(r.Body)
+						r.Body = io.NopCloser(bytes.NewReader(body))
+						shares, _ := decodeShares(body)
+						stays := id == "k3" || id == "k4" || slices.Contains(way[0].Keepers, at(id, string(id))) // k3 moves
+						if !stays && slices.ContainsFunc(shares, func(s share) bool { return s.generation == 1 }) {
+							t.Errorf("step %d: %s is new, and gets a share of the old split", last, id)
 						}
 						h.ServeHTTP(rw, r)
 						if r.Method == http.MethodPut {

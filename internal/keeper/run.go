@@ -47,8 +47,11 @@ func (c *Client) tend(ctx context.Context) bool {
 		return false
 	}
 	c.newest = c.split.generation
-	for _, s := range seen {
+	for i, s := range seen {
 		c.newest = max(c.newest, s.newest)
+		if s.holds && c.next == nil {
+			c.holders[c.cfg.Keepers[i].Keeper] = true
+		}
 	}
 	full := make([]bool, len(c.links))
 	c.each(func(i int) { full[i] = c.fill(ctx, i, seen[i]) })
@@ -70,6 +73,7 @@ type sight struct {
 	err        error
 	generation uint64 // under which it holds something; 0 = it is empty
 	digest     string
+	trusts     string
 	refuses    bool     // its certificate files
 	holds      bool     // a share of this split
 	foreign    string   // what it holds that this node never gave it, or ""
@@ -86,7 +90,7 @@ func (c *Client) look(ctx context.Context, i int) sight {
 		a, err = c.links[i].get(ctx)
 		defer clear(a.body)
 	}
-	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest, refuses: a.refuses}
+	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest, refuses: a.refuses, trusts: a.trusts}
 	switch {
 	case err != nil || a.generation == 0:
 	case a.digest == digestOf(due):
@@ -123,15 +127,19 @@ func (c *Client) inspect(s *sight, body []byte) {
 	}
 }
 
-// due is what a keeper has to hold: its share, and while the threshold changes
-// that of the next split too. The caller wipes it.
+// due is what a keeper has to hold: its share, and while the keepers change that of the next split too.
+// A keeper that comes gets none of a split that is to go: with those of keepers that leave, or of fewer
+// than the new threshold, it would make the key. The caller wipes it.
 func (c *Client) due(i int) []byte {
-	x := Place(c.cfg.Keepers[i].Keeper)
-	b := c.split.share(x)
+	id := c.cfg.Keepers[i].Keeper
+	var b []byte
+	if c.holders[id] || !c.changing && c.split.threshold >= c.cfg.Threshold {
+		b = c.split.share(Place(id))
+	}
 	if c.next == nil {
 		return b
 	}
-	next := c.next.share(x)
+	next := c.next.share(Place(id))
 	defer clear(next)
 	return append(b, next...) // there is room: see share.encode
 }
@@ -141,6 +149,10 @@ func (c *Client) due(i int) []byte {
 func (c *Client) fill(ctx context.Context, i int, s sight) (held bool) {
 	due := c.due(i)
 	defer clear(due)
+	if s.err == nil && due == nil {
+		c.note(i, dsv.KeeperStatus{Reachable: true, Problem: "is new, and gets its share when all keepers answer"})
+		return true
+	}
 	held = s.err == nil && s.digest == digestOf(due)
 	if s.err == nil && !held {
 		generation := c.split.generation
@@ -165,7 +177,7 @@ func (c *Client) fill(ctx context.Context, i int, s sight) (held bool) {
 	case s.generation == 0:
 		c.log.Info("keeper held no share and was given its own", "keeper", c.cfg.Keepers[i].Keeper, "generation", c.split.generation)
 	}
-	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation}
+	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation, Trusts: s.trusts}
 	if s.refuses {
 		seen.Problem = "cannot take its certificate files, and would not start again: its log says why"
 	}

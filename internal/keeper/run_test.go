@@ -128,8 +128,8 @@ func TestNewKeeperGetsAShareOfItsOwn(t *testing.T) {
 		w.k[2].stop()
 		w.k[2] = w.start(t, "k3")
 		w.k[2].plant(t, "n1", 1, shares[2])
-		c, err := NewClient(ClientConfig{Cluster: "c1", Node: "n1", Threshold: 3, Dial: w.dial, Insecure: true,
-			Keepers: []dsv.KeeperAddress{at("k0", "k0"), at("k2", "k2"), at("k3", "k3"), at("k4", "k4"), at("k5", "k5")}})
+		c, err := NewClient(ClientConfig{Cluster: "c1", Node: "n1", Threshold: 2, Dial: w.dial, Insecure: true,
+			Keepers: []dsv.KeeperAddress{at("k0", "k0"), at("k2", "k2"), at("k3", "k3")}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -28,9 +28,13 @@ type ServerConfig struct {
 	TLS      *tls.Config  // must demand and verify a client certificate
 	// Caller tells the whole SPIFFE ID of the node that a verified connection
 	// belongs to. Shares are filed by it.
-	Caller  func(*tls.ConnectionState) (string, error)
-	Refuses func() bool  // whether its certificate files have a fault, which nodes are told; may be nil
-	Logger  *slog.Logger // nil: silent
+	Caller func(*tls.ConnectionState) (string, error)
+	// Identity is what nodes are told of the keeper's certificates; it may be nil.
+	Identity interface {
+		Refuses() bool
+		Trusts() string
+	}
+	Logger *slog.Logger // nil: silent
 
 	// Insecure allows a nil TLS: any caller then is the node it says it is.
 	// For simulations only.

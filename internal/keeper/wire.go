@@ -15,6 +15,7 @@ const (
 	headClaimed    = "Dsv-Claimed"
 	headClaim      = "Dsv-Claim"
 	headRefuses    = "Dsv-Refuses-Files"
+	headTrusts     = "Dsv-Trusts"
 	headNode       = "Dsv-Node" // counts without TLS only
 
 	maxHeader = 8 << 10
@@ -28,6 +29,7 @@ type answer struct {
 	claim      string // under which word
 	stored     bool   // the share was not held before
 	refuses    bool   // the keeper cannot take its certificate files
+	trusts     string // its authorities
 	body       []byte // the share: secret, and only where it was asked for
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -84,14 +85,17 @@ func (n *Node) hasRoom() bool {
 
 // describe tells other nodes what their status shows of this one.
 func (n *Node) describe(i *wire.Info) {
-	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers(), n.refusal()
+	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.People, i.Keepers = n.peopleInForce(), n.keepersText()
+	if n.id != nil {
+		i.Trusts = n.id.Trusts()
+	}
 	i.Whole = i.Whole && n.settled()
 }
 
-// refusal names the files that this node does not take, in words that follow its name. The
-// cause stays in the log: it may quote a file.
+// refusal tells why this node might not start again, in words that follow its name; "" if it would. The
+// cause of a fault in a file stays in the log: it may quote the file.
 func (n *Node) refusal() string {
 	var what []string
 	if slices.ContainsFunc(n.ids, (*identity.Identity).Refuses) {
@@ -100,10 +104,17 @@ func (n *Node) refusal() string {
 	if n.oldPeople.Load() {
 		what = append(what, "its file of the people")
 	}
-	if what == nil {
-		return ""
+	switch free, floor := n.disk(); {
+	case what != nil:
+		return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
+	case n.badConfig.Load():
+		return "has a fault in its configuration, or in a file named there: dsvnode serve --check says which. Mend that before it restarts"
+	case n.staleKeepers() && !n.reshared():
+		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"
+	case floor > 0 && free >= 0 && !store.CouldOpen(n.storeDir(), free):
+		return "has no room to open its store again, and no ballast to give up: make room before it restarts"
 	}
-	return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
+	return ""
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is

@@ -49,6 +49,12 @@ func (n *Node) staleKeepers() bool {
 		slices.ContainsFunc(file.Keepers, func(t dsv.KeeperAddress) bool { return !slices.Contains(in.Keepers, t) })
 }
 
+// reshared reports whether the next start finds its keepers in keepersFile, and not in the configuration.
+func (n *Node) reshared() bool {
+	_, err := os.Stat(n.keepersFile())
+	return err == nil || n.world.Memory
+}
+
 // keepersText is dsv.MemberStatus.Keepers of this node.
 func (n *Node) keepersText() string {
 	in := n.keepers.Set()

@@ -64,8 +64,9 @@ type Node struct {
 	noLog       atomic.Bool   // this node reads no log: it waits for its topics, or for a new one
 	rotating    atomic.Bool   // it is about to give up its store for a new root key
 	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
+	badConfig   atomic.Bool   // the node would not start with its files as they are now
 	people      atomic.Value  // a string: see peopleInForce
-	hangup      chan struct{} // has an element if the people's file is to be read now
+	hangup      chan struct{} // has an element if watchFiles is to look now
 	restarts    bool          // Serve starts another Node when this one asks for that
 	newLogThere bool          // the log was made anew, as an earlier Node of this process has seen
 

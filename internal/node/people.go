@@ -7,9 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -78,17 +76,7 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 		n.people.Store(people.InForce(n.sharesFile(), root))
 	}
 	renew()
-	n.wg.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-n.hangup:
-			case <-time.After(identity.LookEvery):
-			}
-			renew()
-		}
-	})
+	n.wg.Go(func() { n.watchFiles(ctx, renew) })
 	return nil
 }
 

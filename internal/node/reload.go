@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"reflect"
+	"time"
 
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -33,6 +34,26 @@ func (n *Node) Reload() error {
 		n.log.Warn("the configuration file has changed: the addresses of other members count now, and all else from the next start")
 	}
 	return err
+}
+
+// watchFiles calls renew, and looks whether the configuration would do for a start: every few seconds, and
+// at each Reload, until ctx ends.
+func (n *Node) watchFiles(ctx context.Context, renew func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.hangup:
+		case <-time.After(identity.LookEvery):
+		}
+		renew()
+		if n.world.Config != nil {
+			file, err := n.world.Config()
+			if n.badConfig.Store(err != nil); err == nil {
+				n.fileKeepers.Store(&file.Keepers)
+			}
+		}
+	}
 }
 
 func reload(ids ...*identity.Identity) error {

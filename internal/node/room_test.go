@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -88,5 +89,24 @@ func TestKnownRootKeyIsNotWrittenAgain(t *testing.T) {
 	}
 	if err := n.remember(t.Context(), known, first); err == nil {
 		t.Error("the test does not see whether anything is written")
+	}
+}
+
+// A node whose file names other keepers would ask those at its next start, unless reshare has stored its own.
+func TestEditedKeepers(t *testing.T) {
+	at := func(third string) []dsv.KeeperAddress {
+		return []dsv.KeeperAddress{{Keeper: "k1", Addr: "a:1"}, {Keeper: "k2", Addr: "b:1"}, {Keeper: "k3", Addr: third}}
+	}
+	n := &Node{cfg: Config{Node: SelfConfig{DataDir: t.TempDir()}}}
+	var err error
+	if n.keepers, err = keeper.NewClient(keeper.ClientConfig{Cluster: "c", Node: "n1", Threshold: 2, Keepers: at("c:1"), Insecure: true}); err != nil {
+		t.Fatal(err)
+	}
+	n.fileKeepers.Store(&dsv.KeeperSet{Threshold: 2, Keepers: at("d:1")})
+	if !strings.Contains(n.refusal(), "other keepers") {
+		t.Errorf("it says %q", n.refusal())
+	}
+	if err := os.WriteFile(n.keepersFile(), nil, 0o600); err != nil || n.refusal() != "" {
+		t.Errorf("after a reshare it says %q, %v", n.refusal(), err)
 	}
 }

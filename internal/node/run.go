@@ -95,7 +95,7 @@ func NewKeeper(cfg KeeperConfig, log *slog.Logger) (*keeper.Server, error) {
 		}
 		return wholeID(cs)
 	}
-	return keeper.NewServer(keeper.ServerConfig{Listener: l, TLS: tc, Caller: caller, Refuses: id.Refuses, Logger: log, InsecurePersistDir: cfg.InsecureShares})
+	return keeper.NewServer(keeper.ServerConfig{Listener: l, TLS: tc, Caller: caller, Identity: id, Logger: log, InsecurePersistDir: cfg.InsecureShares})
 }
 
 // given returns id, or reads it from the files if it is nil.

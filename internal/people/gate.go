@@ -123,7 +123,7 @@ func (g *Gate) answer(person, share []byte) Answer {
 func (g *Gate) take(a *Answer, list []Share, share []byte) {
 	if !a.Share.fits(share) {
 		a.Problem = "this is not the share that was sealed to " + a.Share.Name
-		g.Log.Warn("a wrong share of the root key was refused", "person", a.Share.Name)
+		g.Log.Debug("a wrong share of the root key was refused", "person", a.Share.Name) // anybody can send any number
 		return
 	}
 	if g.given[string(a.Share.Digest)] == nil {

@@ -49,7 +49,7 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 	if err != nil {
 		return err
 	}
-	if own, ok := stores[r.cfg.Node]; ok && own.ID != r.keys.ID {
+	if own, ok := stores[r.cfg.Node]; ok && own.ID != r.keys.ID && own.ID != (dsv.StoreID{}) { // zero: CONFIG has ended it
 		r.part(p).before.Store(&own.ID)
 	}
 	r.part(p).stores.Store(&stores)

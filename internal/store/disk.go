@@ -83,6 +83,12 @@ func makeRoom(opt Options) (full bool, err error) {
 	return have < opt.FreeFloor/2, err
 }
 
+// CouldOpen reports whether the store in dir would surely have room to open, with so many bytes free.
+func CouldOpen(dir string, free int64) bool {
+	_, err := os.Stat(filepath.Join(dir, ballastName))
+	return err == nil || free >= memTableSize/3+2*memTableSize // see makeRoom
+}
+
 const (
 	ballastName  = "BALLAST"
 	ballastEvery = 10 * time.Second

@@ -362,6 +362,9 @@ func TestSparseBallast(t *testing.T) {
 	must(t, errors.Join(os.WriteFile(path, nil, 0o600), os.Truncate(path, opt.Ballast)))
 	_, err := writeBallast(opt)
 	must(t, err)
+	if !CouldOpen(opt.Dir, 0) || CouldOpen(t.TempDir(), 0) {
+		t.Error("only with its ballast does a store open on a full disk")
+	}
 	if b, _ := os.ReadFile(path); len(bytes.Trim(b, "\x00")) == 0 {
 		t.Error("it is still empty")
 	}

@@ -7,6 +7,7 @@ package apitest
 import (
 	"bytes"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -188,6 +189,9 @@ func (c *Coordinator) Write(_ context.Context, s *coordinator.Session, ns dsv.Na
 func (c *Coordinator) Batch(_ context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return out, err
+	}
+	if s.Hold == nil {
+		return out, errors.New("the session counts no memory")
 	}
 	err = c.enter("batch")
 	defer c.mu.Unlock()

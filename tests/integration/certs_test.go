@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -134,6 +135,7 @@ func TestCertificates(t *testing.T) {
 	w.healthy(t)
 	w.refuses(t, filepath.Join(w.Layout().Keeper("k1"), "tls.crt"), "keeper k1: cannot take its certificate files")
 	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "tls.crt"), "n2 cannot take its certificate files")
+	w.refuses(t, w.Layout().NodeConfig("n2"), "n2 has a fault in its configuration")
 	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "people.pub"), "n2 cannot take its file of the people")
 
 	stop := w.busy(t)
@@ -143,7 +145,22 @@ func TestCertificates(t *testing.T) {
 	w.trustAnew(t)
 	stop = w.busy(t)
 	w.changed(t, "renew")
+	ca := filepath.Join(w.Layout().Keeper("k1"), "ca.crt")
+	both, err := os.ReadFile(ca)
 	w.changed(t, "authority", "drop")
+	one, err2 := os.ReadFile(ca)
+	for step, content := range [][]byte{both, one} { // nobody has carried it to k1 yet
+		if err := errors.Join(err, err2, os.WriteFile(ca, content, 0o600), w.Keeper(0).Hangup()); err != nil {
+			t.Fatal(err)
+		}
+		until(t, "status tells who trusts the old authority", func() error {
+			s, err := w.at[0].Status(t.Context())
+			if err == nil && strings.Contains(fmt.Sprint(s.Why), "k1: 2 authorities") != (step == 0) {
+				err = fmt.Errorf("it says %q", s.Why)
+			}
+			return err
+		})
+	}
 	w.whole(t)
 	stop()
 
