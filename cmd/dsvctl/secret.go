@@ -32,7 +32,7 @@ type writeFlags struct {
 
 func (f *writeFlags) register(cmd *cobra.Command) {
 	cmd.Flags().Uint64Var(&f.ifVersion, "if-version", 0, "only if the live version is this; 0 = only if there is none")
-	cmd.Flags().StringVar(&f.key, "idempotency-key", "", "makes it safe to run the same command again, for at least 24 hours; never use one for another command (drawn anew for each run by default)")
+	cmd.Flags().StringVar(&f.key, "idempotency-key", "", "makes it safe to run the same command again, for at least 24 hours: it gets the same answer, a refusal too; never use one for another command (drawn anew for each run by default)")
 }
 
 func (f *writeFlags) options(cmd *cobra.Command) *client.WriteOptions {

@@ -41,14 +41,6 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 // state where it found that. It is the newest state, which the holders confirm as for one secret;
 // with fresh, this node's own is recent enough. lookup may be called more than once.
 func (c *Coordinator) snapshot(ctx context.Context, ns dsv.Namespace, proof peer.Proof, fresh bool, lookup func(store.Txn) (match, error)) (dsv.Position, error) {
-	pos := dsv.Position{Partition: c.rep.PartitionOf(ns)}
-	_, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, proof: proof, fresh: fresh, lookup: func(tx store.Txn) (match, error) {
-		h, err := meta.ReadHead(tx, pos.Partition)
-		if err != nil {
-			return match{}, err
-		}
-		pos.Offset = h.Offset
-		return lookup(tx)
-	}})
-	return pos, err
+	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, proof: proof, fresh: fresh, lookup: lookup})
+	return r.position, err
 }

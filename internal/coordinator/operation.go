@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dsvault/dsv"
@@ -28,10 +29,10 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 		}
 	}
 	asked := t
-	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key has made the write
+	if err == nil && st.Code == meta.CodeDuplicate { // an earlier try under the same idempotency key was decided
 		t = st.DuplicateOf
 		st, err = c.lookupTx(t)
-		st.Code = meta.CodeDuplicate
+		st.Code = cmp.Or(st.Code, meta.CodeDuplicate)
 	}
 	switch {
 	case err != nil:

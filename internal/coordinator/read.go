@@ -58,6 +58,7 @@ type quorumRead struct {
 	k         int
 
 	match           match
+	offset          int64 // of the snapshot in which match was found
 	applied         int64 // offset applied here before match was looked up
 	ownersChangedAt int64 // the newest change of owners applied here before the holders were asked
 
@@ -123,8 +124,11 @@ func (r *quorumRead) close() {
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look() error {
 	r.applied = r.c.rep.Applied(r.partition)
-	return r.c.rep.View(func(tx store.Txn) (err error) {
-		r.match, err = r.q.lookup(tx)
+	return r.c.rep.View(func(tx store.Txn) error {
+		head, err := meta.ReadHead(tx, r.partition)
+		if r.offset = head.Offset; err == nil {
+			r.match, err = r.q.lookup(tx)
+		}
 		return err
 	})
 }
@@ -186,8 +190,7 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
-	at := max(r.applied, r.c.rep.Applied(r.partition))
-	return result{version: r.match.version, value: value, states: r.states, position: dsv.Position{Partition: r.partition, Offset: at}}, r.match.err
+	return result{version: r.match.version, value: value, states: r.states, position: dsv.Position{Partition: r.partition, Offset: r.offset}}, r.match.err
 }
 
 // tooFew is the error of a read that cannot be answered, with the holders that

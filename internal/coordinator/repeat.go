@@ -37,6 +37,9 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
 		return nil, dsv.Position{}, reused()
 	}
+	if st.State == meta.TxRejected {
+		return nil, dsv.Position{}, txn.Rejection(st, req)
+	}
 	for i, o := range req.Ops {
 		if o.Value.Reveal() == nil || s.Caller.Allow(auth.Read, req.NS, o.Key) != nil || i >= len(st.Results) {
 			continue

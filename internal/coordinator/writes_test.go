@@ -213,12 +213,11 @@ func TestIdempotencyKeys(t *testing.T) {
 			t.Errorf("another namespace: %v", err)
 		}
 
-		// A refusal is not kept.
-		_, err = send(n, dsv.OpUpdate, n.Session(), key(write("LATER", "v"), "k2"))
-		kind(t, "update of nothing", err, dsv.KindNotFound)
-		put(t, n, "LATER", "u")
-		if out, err := send(n, dsv.OpUpdate, n.Session(), key(write("LATER", "v"), "k2")); err != nil || out.Version != 2 {
-			t.Errorf("%+v, %v", out, err)
+		// A refusal is kept.
+		for _, value := range []string{"u", "v"} {
+			_, err = send(n, dsv.OpUpdate, n.Session(), key(write("LATER", "v"), "k2"))
+			kind(t, "update of nothing", err, dsv.KindNotFound)
+			put(t, n, "LATER", value)
 		}
 
 		// An unchanged update is kept as such, also when the value has moved on.

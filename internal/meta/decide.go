@@ -43,7 +43,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState, e
 	p, key := t.Msg, txKey(t.Tx)
 	out.DecidedOffset = m.in.Offset
 	out.Namespace, out.Caller = p.GetNamespace(), p.GetCaller()
-	if p.GetIdempotencyKey() != "" && len(out.GetResults()) > 0 {
+	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 { // a refusal too: an earlier try may still be on its way
 		out.IdempotencyKey, out.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
 		if err := m.keepAnswer(t.Tx, out); err != nil {
 			return err

@@ -48,7 +48,7 @@
 // fewer than w holders have acknowledged, each under its current store id. A void COMMIT leaves no
 // row. Otherwise it is final: the transaction commits or is rejected. These are checked in turn:
 //
-//  1. Its idempotency key has no kept outcome. If it has, the code is CodeDuplicate,
+//  1. Its idempotency key has no kept outcome, which a refusal by 2 is too. If it has, the code is CodeDuplicate,
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version
 //     or destroyed versions.
 //  2. The precondition and if_version of each operation hold.

@@ -76,16 +76,14 @@ func TestIdempotencyKeyWithAnotherShape(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreNotKept(t *testing.T) {
+// The tries of one request can come in any order. A caller who was refused must not find it done later.
+func TestRefusalsAreKept(t *testing.T) {
 	w := newWorld(t)
 	ops := func() []*metapb.Op { return []*metapb.Op{w.op(update, "A")} }
-	w.run(ops(), idem("k")) // 404
-	if _, _, ok := w.outcome("alice", "k"); ok {
-		t.Fatal("a refusal is kept")
-	}
+	first := w.run(ops(), idem("k")) // 404
 	w.ok(create, "A")
-	if d := w.run(ops(), idem("k")); d.Status.State != TxCommitted {
-		t.Fatalf("judged anew: %+v", d.Status)
+	if s := w.run(ops(), idem("k")).Status; s.State != TxRejected || s.DuplicateOf != first.Tx {
+		t.Fatalf("judged anew: %+v", s)
 	}
 }
 

@@ -173,7 +173,7 @@ func (a *audit) answers() error {
 			return err
 		}
 		want := idemKey(a.p, row.GetNamespace(), row.GetCaller(), row.GetIdempotencyKey())
-		if b == nil || string(want) != string(it.Key) || len(row.GetResults()) == 0 {
+		if b == nil || string(want) != string(it.Key) || len(row.GetDuplicateOf()) > 0 {
 			return broken("idempotency row %x leads to %s, which has no such answer", it.Key, id)
 		}
 		return nil

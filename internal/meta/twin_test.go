@@ -136,7 +136,7 @@ func (w *twin) valid(c *metapb.Commit) *twinTx {
 func (w *twin) answer(ns, caller, key string) *twinTx {
 	for _, id := range w.order {
 		x := w.txs[id]
-		if x.results != nil && key != "" && x.p.GetIdempotencyKey() == key && x.p.GetCaller() == caller && x.p.GetNamespace() == ns &&
+		if x.code != CodeDuplicate && x.code != dsv.CodeIdempotencyReuse && (x.results != nil || x.code != "") && key != "" && x.p.GetIdempotencyKey() == key && x.p.GetCaller() == caller && x.p.GetNamespace() == ns &&
 			w.e <= x.id.T0+24*3600*second {
 			return x
 		}

@@ -12,8 +12,9 @@ import (
 )
 
 const (
-	scanEvery = time.Second
-	pageSize  = 256 // holes
+	scanEvery   = time.Second
+	longestRest = 30 * time.Second // between two scans
+	pageSize    = 256              // holes
 	// fillFor is how long a new disk with most of its shards may get no fuller before it counts as
 	// filled. A holder that restarts is back by then. One that is dead, or a part of the log that is
 	// damaged, must not keep this node from its work.
@@ -47,7 +48,7 @@ func (r *Repairer) loop() {
 		}
 		wait := scanEvery
 		if made == 0 {
-			wait = max(wait, 10*time.Since(began)) // there may be many that cannot be helped now
+			wait = min(max(wait, 10*time.Since(began)), longestRest) // there may be many that cannot be helped now
 		}
 		t.Reset(wait)
 	}

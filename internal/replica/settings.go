@@ -334,7 +334,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 	if r.Book().Has(s.GetId()) != (len(s.GetValue()) > 0) { // its author was revoked, or its token is already
 		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
 	}
-	return uint64(offset) + 1, nil
+	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
 }
 
 // Tokens returns the tokens in force, sorted by id.

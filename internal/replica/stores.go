@@ -33,11 +33,14 @@ func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
 }
 
 // OwnStores returns the ids under which other nodes may know this node's store in a
-// partition: its own and, for those that have not applied its JOIN yet, the one before.
+// partition: its own and, for those that have not applied its JOIN yet, earlier ones.
 func (r *Replica) OwnStores(p dsv.Partition) []dsv.StoreID {
 	own := []dsv.StoreID{r.keys.ID}
 	if before := r.part(p).before.Load(); before != nil {
 		own = append(own, *before)
+	}
+	for _, s := range r.former {
+		own = append(own, s.ID)
 	}
 	return own
 }

@@ -25,7 +25,7 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 		res.Duplicate = s.DuplicateOf
 		return res, nil
 	}
-	return res, rejection(s, a.req)
+	return res, Rejection(s, a.req)
 }
 
 // end marks the attempt as over.

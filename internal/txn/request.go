@@ -40,9 +40,9 @@ type Result struct {
 	Duplicate dsv.TxID // the earlier transaction with this idempotency key
 }
 
-// rejection returns the error for a rejected transaction. It names the operation that was
+// Rejection returns the error for a rejected transaction. It names the operation that was
 // refused.
-func rejection(s meta.TxStatus, req *Request) error {
+func Rejection(s meta.TxStatus, req *Request) error {
 	e := &dsv.Error{Code: s.Code, Index: s.FailedOp}
 	if s.FailedOp > 0 && s.FailedOp <= len(req.Ops) {
 		e.Path = dsv.Path{NS: req.NS, Key: req.Ops[s.FailedOp-1].Key}.String()

@@ -1,0 +1,150 @@
+package coordinator_test
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A caller repeats a write whose outcome is unknown, and is refused. The first try must not take effect later.
+func TestRefusalEndsEarlierTries(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		a, b := c.Nodes[0], c.Nodes[1]
+		put(t, a, "warm", "x")
+		put(t, b, "warm2", "x")
+		destroy := request{Path: path("K"), All: true, Meta: coordinator.Meta{IdempotencyKey: "one"}}
+		c.DelayLog(0, 5*time.Second)
+		_, err := send(a, dsv.OpDestroy, a.Session(), destroy)
+		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+			t.Fatalf("the first try: %v", err)
+		}
+		for range 2 { // before and after the secret is made
+			if _, err = send(b, dsv.OpDestroy, b.Session(), destroy); dsv.KindOf(err) != dsv.KindNotFound {
+				t.Errorf("a later try: %v", err)
+			}
+			put(t, b, "K", "new")
+		}
+		time.Sleep(3 * time.Second)
+		c.DelayLog(0, 0)
+		if _, err := get(b, dsv.ReadOptions{Version: 1}); err != nil {
+			t.Errorf("the acknowledged create is gone: %v", err)
+		}
+		time.Sleep(20 * time.Second)
+	})
+}
+
+// A node that reads no log knows the holders under stores that they have left behind.
+func TestCallerOfANodeThatLags(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "x")
+		c.CutLog(0)
+		for _, n := range c.Nodes[1:4] {
+			n.Crash()
+			n.Start()
+			c.Eventually(time.Minute, n.Rep.Ready)
+			n.Stop()
+			n.Start()
+			c.Eventually(time.Minute, n.Rep.Ready)
+		}
+		time.Sleep(3 * time.Second)
+		for _, how := range []dsv.ReadOptions{{}, {Consistency: dsv.Local}} {
+			if _, err := get(c.Nodes[0], how); dsv.KindOf(err) == dsv.KindUnauthenticated {
+				t.Errorf("%v: a valid token: %v", how.Consistency, err)
+			}
+		}
+	})
+}
+
+// slowStore pauses after each commit while on is set.
+type slowStore struct {
+	store.Store
+	on *atomic.Bool
+}
+
+type slowTxn struct {
+	store.Txn
+	on *atomic.Bool
+}
+
+func (s slowStore) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
+	tx, err := s.Store.Begin(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	return slowTxn{tx, s.on}, nil
+}
+
+func (s slowTxn) CommitNoSync() error {
+	err := s.Txn.CommitNoSync()
+	if s.on.Load() {
+		time.Sleep(200 * time.Millisecond)
+	}
+	return err
+}
+
+// The store shows a record a moment before the replica tells that it is applied.
+func TestPositionIsAsNewAsTheContent(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var on atomic.Bool
+		n := c.Nodes[4]
+		n.Stop()
+		n.Store = slowStore{n.Store, &on}
+		n.Start()
+		n.Ready()
+		put(t, c.Nodes[0], "K", "old")
+		time.Sleep(time.Second)
+		on.Store(true)
+		w := put(t, c.Nodes[0], "K", "new")
+		time.Sleep(300 * time.Millisecond)
+		f, err := get(n, dsv.ReadOptions{Consistency: dsv.Local})
+		c.Must(err)
+		on.Store(false)
+		if f.Version != w.Version || f.Position.Offset < w.Position.Offset {
+			t.Errorf("version %d (committed at %v) came with %v", f.Version, w.Position, f.Position)
+		}
+		time.Sleep(time.Second)
+	})
+}
+
+// After a long scan in which no helper was of use, repair goes on soon.
+func TestRepairAfterAFruitlessScan(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		a := c.Nodes[0]
+		c.Nodes[4].Stop()
+		for i := range 20 {
+			var ops []dsv.Op
+			for j := range 256 {
+				ops = append(ops, dsv.Op{Kind: dsv.OpCreate, Key: path(fmt.Sprintf("K%d_%d", i, j)).Key, Value: dsv.SecretOf([]byte("x"))})
+			}
+			_, err := a.Coord.Batch(context.Background(), a.Session(), path("K").NS, ops, coordinator.Meta{})
+			c.Must(err)
+		}
+		var on atomic.Bool
+		on.Store(true)
+		c.Nodes[3].Stop()
+		c.Nodes[2].Lie = func(kind byte, b []byte) []byte {
+			if kind == 5 /* help */ && on.Load() {
+				time.Sleep(3 * time.Second)
+			}
+			return b
+		}
+		c.Nodes[4].Start()
+		time.Sleep(75 * time.Second)
+		on.Store(false)
+		c.Nodes[3].Start()
+		began, holes := time.Now(), c.Nodes[4].Rep.Stats().Holes
+		for c.Nodes[4].Rep.Stats().Holes > 0 && time.Since(began) < 20*time.Minute {
+			time.Sleep(time.Second)
+		}
+		if d := time.Since(began); d > time.Minute {
+			t.Errorf("%d holes stayed for %v after all nodes were well", holes, d)
+		}
+	})
+}
