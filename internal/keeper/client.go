@@ -60,7 +60,7 @@ type Client struct {
 	dayZero  bool                // Obtain is at work for a new directory, and logs what it does by itself
 	met      time.Time           // when the keepers were last seen without a majority for another split
 	newest   uint64              // highest generation that the keepers showed
-	holders  map[dsv.NodeID]bool // the keepers that were seen with a share of split
+	holders  map[dsv.NodeID]bool // the keepers that were seen with their own share of split
 	changing bool                // reshare is at work
 	insist   bool                // put this split over any other: somebody just decided for it
 }

@@ -1,8 +1,11 @@
 package keeper
 
 import (
+	"bytes"
 	"context"
+	"io"
 	"math"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -83,6 +86,46 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 			if generation >= maxGeneration && !strings.Contains(err.Error(), "keeper k1 speaks of a generation") {
 				t.Errorf("a new node: %v", err)
 			}
+		})
+	}
+}
+
+// A keeper that comes shows what may win it a share of the old split, or the node a generation that it would refuse.
+func TestANewKeeperThatLies(t *testing.T) {
+	for _, lie := range []string{"the share of k3", "the highest generation", "nothing"} {
+		bubble(t, func(t *testing.T) {
+			w := newWorld(t)
+			check, _, shares := w.dayZero()
+			c := w.of(few)
+			w.obtain(c, w.old(check))
+			ahead, err := c.split.again(check.Generation+maxAhead, 2)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer ahead.wipe()
+			old := c.split.share(Place("k4"))
+			stop := w.run(c)
+			time.Sleep(time.Minute)
+			w.wrap = func(_ dsv.NodeID, h http.Handler) http.Handler {
+				return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+					body, _ := io.ReadAll(r.Body)
+					r.Body = io.NopCloser(bytes.NewReader(body))
+					if bytes.Contains(body, old) {
+						t.Errorf("k4 shows %s, and gets a share of the old split", lie)
+					}
+					h.ServeHTTP(rw, r)
+				})
+			}
+			w.start(t, "k4").plant(t, "n1", 1, map[string][]byte{"the share of k3": shares[2], "the highest generation": ahead.share(Place("k4")), "nothing": {0}}[lie])
+			to := dsv.KeeperSet{Threshold: 2, Keepers: []dsv.KeeperAddress{at("k1", "k1"), at("k2", "k2"), at("k4", "k4")}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			if err := c.Reshare(ctx, to, func() error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+			stop()
+			w.obtain(w.of(to), w.old(check))
 		})
 	}
 }

@@ -49,7 +49,7 @@ func (c *Client) tend(ctx context.Context) bool {
 	c.newest = c.split.generation
 	for i, s := range seen {
 		c.newest = max(c.newest, s.newest)
-		if s.holds && c.next == nil {
+		if s.own {
 			c.holders[c.cfg.Keepers[i].Keeper] = true
 		}
 	}
@@ -76,6 +76,7 @@ type sight struct {
 	trusts     string
 	refuses    bool     // its certificate files
 	holds      bool     // a share of this split
+	own        bool     // and it is the one of its place: it can have got any other from a keeper that leaves
 	foreign    string   // what it holds that this node never gave it, or ""
 	other      [32]byte // the check of another split that it holds
 	newest     uint64   // generation of the shares that it holds
@@ -86,17 +87,17 @@ func (c *Client) look(ctx context.Context, i int) sight {
 	due := c.due(i)
 	defer clear(due)
 	a, err := c.links[i].head(ctx)
-	if err == nil && a.generation > 0 && a.digest != digestOf(due) {
+	if err == nil && a.generation > 0 && (due == nil || a.digest != digestOf(due)) {
 		a, err = c.links[i].get(ctx)
 		defer clear(a.body)
 	}
 	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest, refuses: a.refuses, trusts: a.trusts}
 	switch {
 	case err != nil || a.generation == 0:
-	case a.digest == digestOf(due):
-		s.holds = true
+	case due != nil && a.digest == digestOf(due):
+		s.holds, s.own = true, c.next == nil
 	default:
-		c.inspect(&s, a.body)
+		c.inspect(&s, Place(c.cfg.Keepers[i].Keeper), a.body)
 	}
 	return s
 }
@@ -104,17 +105,17 @@ func (c *Client) look(ctx context.Context, i int) sight {
 // inspect finds the share of this split in what a keeper holds. A share of
 // another generation of the same key is left from a change of the threshold that
 // was cut short.
-func (c *Client) inspect(s *sight, body []byte) {
+func (c *Client) inspect(s *sight, place byte, body []byte) {
 	check := c.split.checkFile()
 	shares, _ := decodeShares(body)
 	for _, sh := range shares {
-		if sh.generation <= c.split.generation+maxAhead {
+		if sh.generation <= c.split.generation+maxSkip {
 			s.newest = max(s.newest, sh.generation)
 		}
 	}
 	for _, sh := range shares {
 		if c.split.has(sh) {
-			s.holds, s.other = true, [32]byte{}
+			s.holds, s.own, s.other = true, sh.x == place, [32]byte{}
 			return
 		}
 		s.other = sh.check

@@ -52,5 +52,5 @@ func (c *Client) take() (s *split, err error) {
 		return s, nil
 	}
 	defer s.wipe()
-	return s.again(c.newest+1, s.threshold)
+	return s.again(min(c.newest, s.generation+maxSkip)+1, s.threshold)
 }
