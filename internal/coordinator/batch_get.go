@@ -42,7 +42,7 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 			r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true,
 				lookup: c.version(path, dsv.ReadOptions{Version: v.Number})})
 			errs[i] = withOp(err, "batch", path.String())
-			out.Found[i] = found(path, r.version, time.Time{})
+			out.Found[i] = found(path, v, time.Time{})
 			out.Found[i].Value, out.Found[i].Position = r.value, pos
 		})
 	}

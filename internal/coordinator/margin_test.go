@@ -121,6 +121,18 @@ func TestMayStopOnlyWhoCanStart(t *testing.T) {
 	})
 }
 
+// A node serves for some seconds after it was told to stop. No other one may stop then.
+func TestMayStopBesideOneThatStops(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		c.Nodes[4].Peers.Describe = func(i *wire.Info) { i.Stopping = true }
+		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
+			t.Errorf("%s, n2 must run: %q, %v", s.State, s.Members[1].MustRun, err)
+		}
+	})
+}
+
 // A log that has lost its first records serves all who have read them. Who begins with an empty disk
 // could not start: status says so, and no machine may be replaced.
 func TestStatusOfACutLog(t *testing.T) {

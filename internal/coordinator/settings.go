@@ -2,13 +2,13 @@ package coordinator
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -29,10 +29,8 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	defer cancel()
 	set := &metapb.Setting{Type: q.Type, Id: q.ID, Revision: q.Revision, Value: q.Value, Author: q.Author, Signature: q.Signature}
 	revision, err := c.rep.PutSetting(ctx, set)
-	if dsv.KindOf(err) == dsv.KindNotFound { // another node may have made the token a moment ago
-		if err = c.waitEnd(ctx, commitlog.Control); err == nil {
-			revision, err = c.rep.PutSetting(ctx, set)
-		}
+	if dsv.KindOf(err) == dsv.KindNotFound && len(q.Value) == 0 { // it is revoked already: but everywhere?
+		revision, err = c.rep.Book().Revision(), nil
 	}
 	if err != nil {
 		return dsv.SettingApplied{}, withOp(err, q.Type, "")
@@ -56,6 +54,13 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	}
 	wg.Wait()
 	slices.Sort(out.Missing)
+	if len(q.Value) == 0 && c.rep.NeverMade(q.ID) {
+		detail := "no token has this id, and none can be made with it from now on"
+		if len(out.Missing) > 0 {
+			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)
+		}
+		return dsv.SettingApplied{}, withOp(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, detail), q.Type, "")
+	}
 	return out, nil
 }
 

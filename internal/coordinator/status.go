@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"fmt"
@@ -44,7 +45,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		self = c.cfg.Probe.Self()
 	}
 	st.Level, self.Level = int(rs.Level), meta.Level
-	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), "alive", rs.Shards, rs.Holes, rs.Staged
+	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
 	ends := c.logEnds(ctx)
 	var wrong time.Duration
 	for _, p := range rs.Partitions {
@@ -78,7 +79,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("%d damaged shard rows were read on this node since its start", rs.Damaged))
 	}
 	c.addLog(&st)
-	self.Whole, self.Stalled = c.rep.Whole(), c.rep.Stalled()
+	self.Whole, self.Stalled = c.rep.Whole() && self.State == "alive", c.rep.Stalled()
 	c.addMembers(ctx, &st, self)
 	c.setState(&st)
 	c.setMustRun(&st)

@@ -25,6 +25,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
 		case m.Node != st.Node && !c.peers.Reachable(m.Node):
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
+		case m.State == "stopping":
+			why(dsv.Degraded, "%s is stopping", m.Node)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
@@ -125,6 +127,8 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		switch {
 		case !c.answers(m):
 			bad[m.Node] = fmt.Sprintf("%s does not answer", m.Node)
+		case m.State == "stopping":
+			bad[m.Node] = fmt.Sprintf("%s is stopping", m.Node)
 		case !m.Whole:
 			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
 		case full(m):

@@ -122,7 +122,7 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 	}
 	_, s.foreign = read(answer{body: body}, &c.cfg, &check)
 	for _, sh := range shares {
-		if s.foreign == "" && sh.generation == c.split.generation {
+		if s.foreign == "" && !c.changing && sh.generation == c.split.generation {
 			s.foreign = fmt.Sprintf("a share of another split of generation %d", sh.generation)
 		}
 	}

@@ -61,12 +61,16 @@ func (c Config) Work(m dsv.NodeID) (owns, inherits int) {
 
 // Fewest returns how many owners of a partition are among these members, for the partition that has
 // the fewest.
-func (c Config) Fewest(of []dsv.NodeID) int {
+func (c Config) Fewest(of []dsv.NodeID) int { return c.FewestOf(c, of) }
+
+// FewestOf is Fewest for a CONFIG that is not in force yet. An owner counts only where it has a rank in now: a
+// member that has all its shards has none of other partitions.
+func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
 	least := c.Q.N
-	for _, owners := range c.Owners {
+	for p, owners := range c.Owners {
 		n := 0
 		for _, m := range owners {
-			if slices.Contains(of, m) {
+			if slices.Contains(of, m) && now.Rank(dsv.Partition(p), m) >= 0 {
 				n++
 			}
 		}

@@ -33,7 +33,11 @@ func (n *Node) startGossip(ctx context.Context) error {
 func (n *Node) empty() bool {
 	o := n.opened.Load()
 	sealed, _ := n.state()
-	return o != nil && (o.rep.Waits() || !sealed && o.rep.Filling())
+	if o == nil {
+		return false
+	}
+	has := o.rep.Stats() // a member that has just got its first ranks is as good as empty
+	return o.rep.Waits() || !sealed && (o.rep.Filling() || has.Holes > has.Shards)
 }
 
 // filled are the other members that serve and have their shards.
@@ -180,7 +184,7 @@ func (p probe) Self() dsv.MemberStatus {
 	self, _ := p.n.cfg.Self()
 	var i wire.Info
 	p.n.describe(&i)
-	m := dsv.MemberStatus{Node: self.ID, Addr: self.API, Software: Software()}
+	m := dsv.MemberStatus{Addr: self.API, Software: Software()}
 	peer.Described(&m, &i)
 	return m
 }

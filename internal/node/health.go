@@ -91,7 +91,7 @@ func (n *Node) describe(i *wire.Info) {
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()
 	}
-	i.Whole = i.Whole && n.settled()
+	i.Whole, i.Stopping = i.Whole && n.settled(), n.stopping.Load()
 }
 
 // refusal tells why this node might not start again, in words that follow its name; "" if it would. The
@@ -108,7 +108,7 @@ func (n *Node) refusal() string {
 	case what != nil:
 		return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
 	case n.badConfig.Load():
-		return "has a fault in its configuration, or in a file named there: dsvnode serve --check says which. Mend that before it restarts"
+		return "has a fault in its configuration, or in another file that it needs: its log says which. Mend that before it restarts"
 	case n.staleKeepers() && !n.reshared():
 		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"
 	case floor > 0 && free >= 0 && !store.CouldOpen(n.storeDir(), free):
@@ -118,8 +118,10 @@ func (n *Node) refusal() string {
 }
 
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is
-// not about to give up its store.
-func (n *Node) settled() bool { return n.sealed.Load() == nil && !n.rotating.Load() }
+// not about to stop, or to give up its store.
+func (n *Node) settled() bool {
+	return n.sealed.Load() == nil && !n.rotating.Load() && !n.stopping.Load()
+}
 
 // ends tells when certificates end: those of this node, and those that other processes have
 // shown it in the last minutes.
@@ -188,6 +190,7 @@ func (n *Node) Drain() {
 	if sealed, _ := n.state(); sealed {
 		return
 	}
+	n.stopping.Store(true)
 	n.api.Drain()
 	select {
 	case <-time.After(n.cfg.API.Drain):

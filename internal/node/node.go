@@ -63,6 +63,7 @@ type Node struct {
 
 	noLog       atomic.Bool   // this node reads no log: it waits for its topics, or for a new one
 	rotating    atomic.Bool   // it is about to give up its store for a new root key
+	stopping    atomic.Bool   // see Drain
 	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
 	badConfig   atomic.Bool   // the node would not start with its files as they are now
 	people      atomic.Value  // a string: see peopleInForce

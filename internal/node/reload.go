@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/keeper"
 )
 
 // Reload looks at the files that have changed, without waiting for the next look. What has a
@@ -47,13 +48,27 @@ func (n *Node) watchFiles(ctx context.Context, renew func()) {
 		case <-time.After(identity.LookEvery):
 		}
 		renew()
-		if n.world.Config != nil {
-			file, err := n.world.Config()
-			if n.badConfig.Store(err != nil); err == nil {
-				n.fileKeepers.Store(&file.Keepers)
-			}
+		err := n.couldStart()
+		if was := n.badConfig.Swap(err != nil); err != nil && !was {
+			n.log.Error("this node would not start again", "err", err)
 		}
 	}
+}
+
+// couldStart reads the files that the next start needs before it opens the store.
+func (n *Node) couldStart() error {
+	_, err := n.keepersInForce()
+	if _, bad := keeper.ReadCheck(n.checkFile()); !errors.Is(bad, os.ErrNotExist) {
+		err = errors.Join(err, bad)
+	}
+	if n.world.Config == nil {
+		return err
+	}
+	file, bad := n.world.Config()
+	if bad == nil {
+		n.fileKeepers.Store(&file.Keepers)
+	}
+	return errors.Join(err, bad)
 }
 
 func reload(ids ...*identity.Identity) error {

@@ -52,23 +52,24 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Stage asks one holder to store its part. done is called once, with the
 // holder's acknowledgement when the part is durable there; for this node itself that
 // is before Stage returns.
-func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) {
+// Another node may never answer: done stays in memory until then, or until forget is called.
+func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) (forget func()) {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
 			done(rep.Stage(ctx, q))
 		} else {
 			done(nil, errSealed)
 		}
-		return
+		return func() {}
 	}
 	signed, err := p.proof(proof, q.NS, to)
 	if err != nil {
 		done(nil, err)
-		return
+		return func() {}
 	}
 	frame := encodeStage(q, signed)
 	defer clear(frame) // Go copies it
-	p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
+	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)
 		if err == nil && wire.Unmarshal(resp, a, 0) != nil {
 			err = errMessage
@@ -101,7 +102,8 @@ func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 		}
 		return
 	}
-	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
+	forget := p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
+	forget()
 }
 
 // Info asks another member about its copy.

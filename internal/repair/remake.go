@@ -6,6 +6,7 @@ import (
 	"iter"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -43,7 +44,7 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) 
 		n, size := 0, 0 // how many go into one question: they have the same holders
 		for _, j := range jobs {
 			holders, err := r.rep.Holders(j.v.Path.NS)
-			if err != nil || size > replica.HelpBytes || !slices.Equal(holders, of) {
+			if err != nil || size > replica.HelpBytes>>r.slow.Load() || !slices.Equal(holders, of) {
 				break
 			}
 			n, size = n+1, size+shard.EncodedSize(j.v.PaddedSize, r.rep.Quorum().K)
@@ -199,10 +200,13 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
 	defer cancel()
 	var wg sync.WaitGroup
+	began, took := time.Now(), make([]time.Duration, len(choice))
 	for i, rank := range choice {
 		wg.Go(func() {
 			var err error
-			if answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q); err != nil {
+			answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q)
+			took[i] = time.Since(began)
+			if err != nil {
 				r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
 				answers[i] = make([]replica.Part, len(jobs)) // nothing is known of its shards
 				_, refused[i] = errors.AsType[*dsv.Error](err)
@@ -215,6 +219,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		})
 	}
 	wg.Wait()
+	r.pace(holders, choice, took)
 	var remade []replica.Remade
 	for i, j := range jobs {
 		parts, lacks := map[int][]byte{}, len(j.lacks)
@@ -255,6 +260,22 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		return jobs
 	}
 	return left
+}
+
+// pace learns from how long the helpers took. One that is much slower than another comes last from now on. If
+// all are slow, the link is: then questions get smaller, so that their answers come in time.
+func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
+	fastest := slices.Min(took)
+	for i, rank := range choice {
+		if took[i] > 4*fastest+remakeFor/100 {
+			r.doubted.Store(holders[rank], nil)
+		}
+	}
+	if slow := r.slow.Load(); fastest > remakeFor/8 {
+		r.slow.Store(min(slow+1, 10))
+	} else if fastest < remakeFor/32 {
+		r.slow.Store(max(slow-1, 0))
+	}
 }
 
 // blame names the helpers that were in every choice that failed and are not in the one that

@@ -31,7 +31,9 @@ type Repairer struct {
 	started time.Time
 	first   chan struct{} // full while maxFirst shards are made again for reads
 
-	doubted sync.Map // nodes that gave no answer, or a wrong one, when they were asked for help last: others come first
+	doubted sync.Map // nodes that gave no answer, a slow or a wrong one, when they were asked for help last: others come first
+
+	slow atomic.Int32 // how often the size of a question is halved: see pace
 
 	stats struct{ done, failed atomic.Int64 }
 }

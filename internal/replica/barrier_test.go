@@ -130,7 +130,6 @@ func TestSettingsRevision(t *testing.T) {
 		n.As(token)
 		void := []*metapb.Setting{
 			{Type: "unknown", Id: "x", Revision: 1, Value: []byte("y")},
-			auth.Revocation("0123456789abcdef"), // removes nobody
 			{Type: auth.TokenType, Id: "0123456789abcdef", Revision: 1, Value: []byte("no token")},
 			{Type: auth.TokenType, Id: id, Revision: 2, Value: make([]byte, replica.MaxSetting+1)},
 		}

@@ -135,13 +135,16 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 		return false, err
 	}
 	if t == nil {
-		old, err := tokens.Get(tx, s.GetId())
+		old, err := find(tokens, tx, s.GetId())
+		if old != nil {
+			err = sum.mixToken('t', old)
+		}
 		if err != nil {
 			return false, err
 		}
-		gone := &metapb.Token{Id: s.GetId()}
+		gone := &metapb.Token{Id: s.GetId(), CreatedUs: old.GetCreatedUs()}
 		out.revoked = append(out.revoked, s.GetId())
-		return true, errors.Join(sum.mixToken('t', old), sum.mixToken('x', gone), tokens.Delete(tx, s.GetId()), removedTokens.Put(tx, s.GetId(), gone))
+		return true, errors.Join(sum.mixToken('x', gone), tokens.Delete(tx, s.GetId()), removedTokens.Put(tx, s.GetId(), gone))
 	}
 	g, err := auth.FromProto(t)
 	out.granted = append(out.granted, g)
@@ -152,6 +155,7 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 // one. A setting that has no effect is a *dsv.Error. All nodes judge alike, by what stands before
 // the setting in the log: it counts if the operator or an administrator signed it with a key in
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
+// A token can be revoked before it is made: a node may have kept its record back.
 func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
 	err := checkSetting(s)
 	if err == nil {
@@ -172,7 +176,7 @@ func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, err
 	switch {
 	case err != nil:
 		return nil, err
-	case made == nil && old == nil, made != nil && gone != nil: // an existing token can be revoked, whatever a state from a backup says
+	case gone != nil && (made != nil || old == nil): // an existing token can be revoked, whatever a state from a backup says
 		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token has this id")
 	case old != nil && made != nil:
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeExists, "there is a token with this id already")
@@ -335,6 +339,16 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
 	}
 	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
+}
+
+// NeverMade reports whether an id was revoked that no token had.
+func (r *Replica) NeverMade(id string) bool {
+	var gone *metapb.Token
+	err := r.View(func(tx store.Txn) (err error) {
+		gone, err = find(removedTokens, tx, id)
+		return err
+	})
+	return err == nil && gone != nil && gone.GetCreatedUs() == 0
 }
 
 // Tokens returns the tokens in force, sorted by id.

@@ -235,10 +235,6 @@ func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header
 
 // Restore puts a backup into a store. The store then waits for a log that was made anew (see Follow).
 func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) error {
-	h, err := unseal(path, key, func(*metapb.State) error { return nil }) // no row is written before the seal is checked
-	if err != nil {
-		return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: then delete its data directory, and put the backup there again: %w", path, err)
-	}
 	if err := view(ctx, st, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
 		_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
@@ -248,6 +244,10 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 		return err
 	}); err != nil {
 		return err
+	}
+	h, err := unseal(path, key, func(*metapb.State) error { return nil }) // no row is written before the seal is checked
+	if err != nil {
+		return fmt.Errorf("%s is damaged, or this node has another root key, since it began without the backup: then delete its data directory, and put the backup there again: %w", path, err)
 	}
 	if err := replica.SetGeneration(ctx, st, replica.Generation{Number: h.Generation, Restored: true}, true); err != nil {
 		return err

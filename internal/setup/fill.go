@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -157,4 +158,17 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 		}
 	}
 	return nil
+}
+
+// warnOfBrokers names the nodes that will look for a new log on other brokers than this run makes it on. They may
+// only know them under other names.
+func (r *run) warnOfBrokers(ctx context.Context, nodes []*reported) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	for _, n := range nodes {
+		if has, err := n.NextBrokers(ctx); err == nil && !slices.ContainsFunc(has, func(b string) bool { return slices.Contains(r.t.Log.Brokers, b) }) {
+			r.say("WARNING: %s looks for the new log at %s, and it is made at %s: unless these are the same, write those into log.brokers of its %s",
+				n.ID, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","), configFile)
+		}
+	}
 }

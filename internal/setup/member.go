@@ -75,14 +75,14 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	if err != nil {
 		return err
 	}
-	whole := wholeOf(r.look(ctx, nodes, 0))
+	whole := wholeOf(r.look(ctx, nodes, l.found.config.Epoch))
 	left := next
 	if ch.Old != "" {
 		left = next.Retire(ch.Old)
 	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
 	if ch.Gone {
-		way = left.Fewest(whole) - next.Q.K
+		way = left.FewestOf(l.found.config, whole) - next.Q.K
 	}
 	for _, h := range slices.Sorted(maps.Keys(heirs)) {
 		r.say("%s takes over %d of %d partitions from %s", h, heirs[h], next.Partitions, ch.Old)
@@ -175,10 +175,11 @@ func (r *run) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, 
 	if err != nil {
 		return err
 	}
+	err = r.dropMember(ch.Old)
 	if c := l.found.config; c.Fewest(wholeOf(r.look(ctx, nodes, c.Epoch))) < c.Q.N { // nobody knows any more who its heirs were
 		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
-	return r.dropMember(ch.Old)
+	return err
 }
 
 // plan returns the CONFIG in which the new node is a member and the leaving node has heirs. heirs says
@@ -258,7 +259,7 @@ func (r *run) dropMember(old dsv.NodeID) error {
 	if _, err := r.writePeopleCluster(); err != nil {
 		return err
 	}
-	r.say("%s is no member any more, and its process stops. Delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
+	r.say("%s is no member any more, and its process stops. When dsvctl status says HEALTHY, delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
 	return nil
 }
 

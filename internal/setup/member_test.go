@@ -148,6 +148,9 @@ func TestAnOwnerLeavesOnlyIfWritesGoOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		others := next.Retire("n1").Members
+		if got := next.Retire("n1").FewestOf(c.Add("n9", nil), others); got != q.N-1 {
+			t.Errorf("%+v: %d have shards if n1 is gone, and n9 owns nothing yet", q, got)
+		}
 		for off := range q.N {
 			want := off <= q.N-q.W && off < q.K-1
 			if got := writesGoOn(next, "n1", others[off:]); got != want {

@@ -76,6 +76,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		return err
 	}
 	r.ask(ctx, nodes, !closing)
+	r.warnOfBrokers(ctx, r.answered(nodes))
 	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err

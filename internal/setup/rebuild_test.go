@@ -152,7 +152,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		"it is lost":                      {[]*reported{said(9), said(9), said(9), said(8)}, 9, 9},
 		"one alone has the newest":        {[]*reported{said(9), said(8), said(8), said(8)}, 0, 9},
 		"one may have newer ones":         {[]*reported{said(9), said(9), said(9), silent}, 0, 9},
-		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 9, 9},
+		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 0, 9}, // it may only not be mounted
 		"one is damaged":                  {[]*reported{said(9, damaged), said(9), said(9), said(9)}, 9, 9},
 		"one read a log that was cut":     {[]*reported{said(9, cut), said(9, cut), said(9, cut), said(12)}, 9, 9},
 		"so it did when they were behind": {[]*reported{said(9, cut), said(8, cut), said(8, cut), said(12)}, 0, 9},

@@ -54,13 +54,12 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 	if 2*len(own) <= len(have) { // else a node that lies could outvote the backups
 		return nil, nil, false, conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
 	}
-	silent := 0
 	for _, n := range nodes {
-		if !slices.Contains(own, n) && !errors.Is(n.err, rescue.ErrNew) {
-			silent++
+		if errors.Is(n.err, rescue.ErrNew) {
+			r.say("%s  has an empty disk. If it had one before, is that only not mounted? What is newer there would be lost", n.ID)
 		}
 	}
-	places, from, err = r.newestStates(own, own, silent, newest)
+	places, from, err = r.newestStates(own, own, len(nodes)-len(own), newest)
 	return places, from, false, err
 }
 

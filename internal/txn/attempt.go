@@ -42,7 +42,8 @@ type attempt struct {
 	heirs    []dsv.NodeID // by rank: who is to take over; their acknowledgements do not count
 	need     int
 	sealed   []shard.Sealed
-	users    atomic.Int32 // of the shards: by run, and stages under way
+	users    atomic.Int32 // of the shards: by run, and by the stage at this node
+	forget   []func()     // gives up the answers of other nodes
 
 	acks   chan ackMsg
 	log    chan error    // what it said of the TICK of askLog
@@ -69,6 +70,11 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 		return Result{}, replica.LogError(err)
 	}
 	a.stageAll()
+	defer func() {
+		for _, forget := range a.forget {
+			forget()
+		}
+	}()
 	watch := time.NewTicker(silenceCheck)
 	defer watch.Stop()
 	for {
@@ -132,8 +138,7 @@ func (a *attempt) stageAll() {
 	}
 	for rank, h := range a.heirs {
 		if h != "" {
-			a.users.Add(1)
-			a.r.stage(a, h, rank, func(*metapb.Ack, error) { a.release() })
+			a.r.stage(a, h, rank, func(*metapb.Ack, error) {})
 		}
 	}
 }
@@ -152,9 +157,7 @@ func (a *attempt) release() {
 }
 
 func (a *attempt) send(rank int) {
-	a.users.Add(1)
 	a.r.stage(a, a.holders[rank], rank, func(ack *metapb.Ack, err error) {
-		defer a.release()
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if !a.over {

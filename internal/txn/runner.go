@@ -187,10 +187,12 @@ func (a *attempt) stageRequest(rank int) replica.StageRequest {
 func (r *Runner) stage(a *attempt, to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	q := a.stageRequest(rank)
 	if to != r.rep.Node() {
-		r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
+		a.forget = append(a.forget, r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)) // it has copied the shards
 		return
 	}
-	if !r.tasks.Go(func() { r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }) {
+	a.users.Add(1)
+	if !r.tasks.Go(func() { defer a.release(); r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }) {
+		a.release()
 		done(nil, replica.ErrStopped)
 	}
 }

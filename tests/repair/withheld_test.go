@@ -1,0 +1,104 @@
+package repair_test
+
+import (
+	"fmt"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// The kinds of messages that these tests hold back.
+const stageKind, helpKind = 1, 5
+
+// A hostile node says that a token is made, and keeps its record back. A revocation at another node ends it.
+func TestWithheldToken(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		tok, n := auth.NewToken(), c.Nodes[1]
+		s, err := auth.Issue(tok, auth.Request{Name: "ci", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		c.Must(err)
+		kept := auth.ToSend(c.Signed(s).GetSetting())
+		c.CutLog(4)
+		for range 2 {
+			_, err = n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(tok.ID)).GetSetting()))
+			if dsv.KindOf(err) != dsv.KindNotFound || !strings.Contains(err.Error(), "n5") {
+				t.Errorf("the revocation: %v", err)
+			}
+		}
+		_, err = n.Coord.PutSetting(ctx, kept)
+		if _, refused := n.Coord.Authenticate(ctx, tok.Text()); err == nil || refused == nil {
+			t.Errorf("the token counts: %v", err)
+		}
+	})
+}
+
+// A hostile holder answers pings, and never a stage. Coordinators must not keep the shards for it.
+func TestWithheldAcknowledgements(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		heap := func() int {
+			var m runtime.MemStats
+			runtime.GC()
+			runtime.GC()
+			runtime.ReadMemStats(&m)
+			return int(m.HeapAlloc >> 20)
+		}
+		end := make(chan struct{})
+		defer close(end)
+		c.Nodes[4].Lie = func(kind byte, b []byte) []byte {
+			if kind == stageKind {
+				<-end
+			}
+			return b
+		}
+		for i := range 60 {
+			put(t, c.Nodes[0], fmt.Sprint("K", i), strings.Repeat("x", 500_000))
+		}
+		time.Sleep(time.Minute)
+		before := heap()
+		c.Cut(0, 4)
+		time.Sleep(30 * time.Second)
+		if after := heap(); before-after > 30 {
+			t.Errorf("%d MiB are in use, and %d once the connection is cut", before, after)
+		}
+	})
+}
+
+// One helper that answers late costs one question. Where all are slow, questions get smaller.
+func TestSlowHelpers(t *testing.T) {
+	for name, x := range map[string]struct {
+		slow         []int
+		secrets, len int
+		answer       func([]byte) []byte
+		within       time.Duration
+	}{
+		"one":  {[]int{3}, 600, 1, func([]byte) []byte { time.Sleep(2499 * time.Millisecond); return []byte{0xff} }, 15 * time.Second},
+		"link": {[]int{1, 2, 3, 4}, 100, 60_000, func(b []byte) []byte { time.Sleep(time.Duration(len(b)) * time.Second / 400_000); return b }, 2 * time.Minute},
+	} {
+		bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+			for i := range x.secrets {
+				put(t, c.Nodes[0], fmt.Sprint("K", i), strings.Repeat("v", x.len))
+			}
+			settle(c)
+			for _, i := range x.slow {
+				c.Nodes[i].Lie = func(kind byte, b []byte) []byte {
+					if kind == helpKind {
+						return x.answer(b)
+					}
+					return b
+				}
+			}
+			n := c.Nodes[0]
+			n.Wipe()
+			n.Start()
+			n.Ready()
+			if time.Sleep(x.within); n.Rep.Stats().Shards != int64(x.secrets) {
+				t.Errorf("%s: %d shards of %d", name, n.Rep.Stats().Shards, x.secrets)
+			}
+			time.Sleep(time.Minute)
+		})
+	}
+}
