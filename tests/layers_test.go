@@ -64,7 +64,7 @@ var house = []row{
 		why: "sealed bytes in an order: knows positions, not records"},
 	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
 		why: "keys and values with transactions: knows no type of ours"},
-	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist"},
+	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "github.com/hashicorp/go-msgpack/v2"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},
 	{pkg: "internal/dotenv", floor: leaf, why: "text in, text out; dsvctl uses it without a node"},
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 
@@ -75,7 +76,7 @@ func backupCommand(a *app) *cobra.Command {
 			if b.ClusterID != info.ID {
 				return usage(b.File + " is not of the cluster of " + cluster + ": it is another cluster's, or somebody has forged it")
 			}
-			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it lacked %d shards\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), b.Lacks)
+			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it %s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"))
 			return nil
 		},
 	}

@@ -45,9 +45,10 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 	if err := c.RotateRootKey(ctx, admin.SignCommand); err != nil {
 		return err
 	}
-	for said := ""; ; {
+	for said, began := "", time.Now(); ; {
 		now := node + " starts again"
 		switch s, err := c.Status(ctx); {
+		case err != nil && time.Since(began) < 20*time.Second: // what a node says while it starts would only frighten
 		case err != nil:
 			now = dsv.AsError(err).Detail
 		case s.Store == before.Store || len(s.Members) == 0:

@@ -71,8 +71,8 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		if err := o.apart(files, r.Header); err != nil {
 			return err
 		}
-		if r.Lacks > 0 {
-			o.Note("%s lacked %d of its shards: back up one more node than it takes, or this one again when dsvctl status shows no holes", node, r.Lacks)
+		if gap := r.Gap(); gap != "" {
+			o.Note("%s %s: back up one more node than it takes, or this one again when dsvctl status says HEALTHY", node, gap)
 		}
 		var base rescue.Index
 		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Shares)

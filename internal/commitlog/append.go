@@ -36,11 +36,14 @@ type producer struct {
 	doubt func()          // called when a record was not taken
 	gone  context.Context // ended: makes Flush only kick
 
-	mu              sync.Mutex
-	waiting         list.List // of *waiting, in the order of Append
-	size            int       // their bytes
-	sent            int       // of them, kicked
-	lastAck         time.Time
+	mu      sync.Mutex
+	waiting list.List // of *waiting, in the order of Append
+	size    int       // their bytes
+	sent    int       // of them, kicked
+	lastAck time.Time
+
+	refused         int // records that the broker has refused since lastAck
+	lastRefusal     time.Time
 	appended, acked uint64
 	closed          bool
 	undone          sync.WaitGroup // records whose done has not returned
@@ -157,7 +160,9 @@ func (p *producer) settle(at *list.Element, offset int64, err error) {
 	}
 	if err == nil {
 		p.acked++
-		p.lastAck = now()
+		p.lastAck, p.refused = now(), 0
+	} else if !errors.Is(err, kerr.MessageTooLarge) {
+		p.lastRefusal, p.refused = now(), p.refused+1
 	}
 	kick := p.sent == 0 && p.waiting.Len() > 0
 	if kick {
@@ -205,7 +210,10 @@ func (p *producer) oldest() time.Duration {
 
 // Down reports whether writes to some partition cannot succeed now.
 func (l *Log) Down() bool {
-	return slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
+	l.producer.mu.Lock()
+	refuses := l.producer.refused > 1 && now().Sub(l.producer.lastRefusal) < 10*time.Second // only the next record can tell more
+	l.producer.mu.Unlock()
+	return refuses || slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
 }
 
 // Blocked reports whether the leader of p takes no records, though it may answer: too few brokers

@@ -46,7 +46,7 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		}
 		path := dsv.Path{NS: req.NS, Key: o.Key}
 		short, cancel := context.WithTimeout(ctx, compareTimeout)
-		got, err := c.read(short, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true,
+		got, err := c.read(short, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, hold: s.hold,
 			lookup: c.version(path, dsv.ReadOptions{Version: st.Results[i].Version})})
 		cancel()
 		same := err != nil || got.value.Equal(o.Value)

@@ -1,8 +1,12 @@
 package gossip
 
 import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"sync"
 	"time"
@@ -18,21 +22,13 @@ const (
 	maxStream  = 1 << 20 // bytes that come over one; a list of 255 members has less than half of it
 )
 
-// How a member begins what it sends, in memberlist's format: a packet with the version, a stream with the type,
-// the length in 4 bytes and the version. Memberlist does not authenticate the version, and panics if anybody sends
-// it a sealed message again as version 0, or one that is empty.
-const (
-	sealedType    = 10
-	sealedVersion = 1
-	sealedEmpty   = 1 + 12 + 16 // bytes of version, nonce and tag
-)
-
 // transport wraps memberlist's transport, which by itself accepts unlimited connections and any bytes from anybody.
 type transport struct {
 	*memberlist.NetTransport
 	streams chan net.Conn
 	packets chan *memberlist.Packet
 	crowd   crowd.Crowd
+	key     cipher.AEAD
 
 	end             sync.Once
 	closing, closed chan struct{}
@@ -40,11 +36,16 @@ type transport struct {
 
 // listen opens the port of mc.
 func (g *Gossip) listen(mc *memberlist.Config) error {
+	block, err := aes.NewCipher(mc.SecretKey)
+	if err != nil {
+		return err
+	}
+	key, _ := cipher.NewGCM(block) // fails for other ciphers only
 	n, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{mc.BindAddr}, BindPort: mc.BindPort, Logger: mc.Logger})
 	if err != nil {
 		return err
 	}
-	t := &transport{NetTransport: n, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
+	t := &transport{NetTransport: n, key: key, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
 	if mc.Transport = t; mc.BindPort == 0 {
 		mc.BindPort = n.GetAutoBindPort()
 		mc.AdvertisePort = mc.BindPort
@@ -60,12 +61,12 @@ func (t *transport) admit() {
 			from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 			t.crowd.Enter(conn, from, maxStreams)
 			select {
-			case t.streams <- &stream{Conn: conn, crowd: &t.crowd, left: maxStream}:
+			case t.streams <- &stream{Conn: conn, of: t}:
 			case <-t.closing:
 				_ = conn.Close()
 			}
 		case p := <-t.NetTransport.PacketCh():
-			if len(p.Buf) == 0 || p.Buf[0] != sealedVersion {
+			if !harmlessPacket(open(t.key, p.Buf, nil)) {
 				continue
 			}
 			select {
@@ -87,7 +88,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
-	return &stream{Conn: conn, crowd: &t.crowd, left: maxStream}, nil
+	return &stream{Conn: conn, of: t}, nil
 }
 
 // Shutdown closes the port. Until that is done, admit takes what still comes: memberlist
@@ -104,27 +105,36 @@ func (t *transport) Shutdown() (err error) {
 // stream carries one message each way. It leaves the crowd when it is closed.
 type stream struct {
 	net.Conn
-	crowd *crowd.Crowd
-	left  int    // bytes
-	head  []byte // the first six
+	of      *transport
+	message *bytes.Reader // nil until all of it has come
 }
 
 var errForeign = errors.New("no member says this")
 
+// Read gives memberlist nothing before the whole message is found harmless.
 func (s *stream) Read(b []byte) (int, error) {
-	if s.left == 0 {
-		return 0, errForeign
+	if s.message == nil {
+		s.message = bytes.NewReader(nil)
+		var m bytes.Buffer // grows as it comes
+		if _, err := io.CopyN(&m, s.Conn, 5); err != nil {
+			return 0, err
+		}
+		size := binary.BigEndian.Uint32(m.Bytes()[1:])
+		if m.Bytes()[0] != sealedType || size > maxStream {
+			return 0, errForeign
+		}
+		if _, err := io.CopyN(&m, s.Conn, int64(size)); err != nil {
+			return 0, err
+		}
+		if !harmlessStream(open(s.of.key, m.Bytes()[5:], m.Bytes()[:5])) {
+			return 0, errForeign
+		}
+		s.message.Reset(m.Bytes())
 	}
-	n, err := s.Conn.Read(b[:min(len(b), s.left)])
-	s.left -= n
-	s.head = append(s.head, b[:min(n, 6-len(s.head))]...)
-	if h := s.head; len(h) == 6 && (h[0] != sealedType || binary.BigEndian.Uint32(h[1:]) <= sealedEmpty || h[5] != sealedVersion) {
-		return 0, errForeign
-	}
-	return n, err
+	return s.message.Read(b)
 }
 
 func (s *stream) Close() error {
-	s.crowd.Leave(s.Conn)
+	s.of.crowd.Leave(s.Conn)
 	return s.Conn.Close()
 }

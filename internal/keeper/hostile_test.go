@@ -3,6 +3,7 @@ package keeper
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"math"
 	"net/http"
@@ -128,4 +129,22 @@ func TestANewKeeperThatLies(t *testing.T) {
 			w.obtain(w.of(to), w.old(check))
 		})
 	}
+}
+
+// One keeper claims a high generation while the key is made. The others must not be led there.
+func TestAHighClaimLeadsNobody(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		w := newWorld(t)
+		if _, err := w.k[2].table.claim("n1", maxGeneration-2, "x"); err != nil {
+			t.Fatal(err)
+		}
+		_, _, err := w.client("n1").Obtain(t.Context(), ObtainOptions{NewDirectory: true})
+		if told := fmt.Sprint(err, w.logs); err == nil || !strings.Contains(told, "far above") || strings.Contains(told, "reach keeper k1") {
+			t.Errorf("%s", told)
+		}
+		w.restart(2)
+		if check, _, _ := w.dayZero(); check.Generation > 10 {
+			t.Errorf("generation %d", check.Generation)
+		}
+	})
 }

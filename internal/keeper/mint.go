@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -82,11 +83,18 @@ func maker(views []view, generation uint64) string {
 // still no key is in use, makes the key. views become what the keepers held at
 // their promise.
 func (o *obtain) reserve(ctx context.Context, views []view) (*split, error) {
-	var highest uint64
+	var said []uint64
 	for _, v := range views {
-		highest = max(highest, v.generation, v.claimed)
+		said = append(said, max(v.generation, v.claimed))
 	}
-	generation := highest + 1
+	sorted := slices.Sorted(slices.Values(said))
+	generation := sorted[len(sorted)-1] + 1
+	if generation-1 > sorted[len(sorted)-o.cfg.Threshold]+maxSkip { // fewer than a threshold could use the numbers up
+		i := slices.Index(said, generation-1)
+		views[i].problem = "speaks of a generation far above those of the others: restart that keeper"
+		o.setReason(o.report(views, 0, o.cfg.Threshold))
+		return nil, nil
+	}
 	first, err := o.links[0].claim(ctx, generation, o.word)
 	clear(first.body)
 	if err != nil {

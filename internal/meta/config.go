@@ -31,6 +31,7 @@ type Config struct {
 	Closed     bool    // this generation ends with this CONFIG
 	Level      uint32  // of records that may stand after it
 	Software   string  // the version of DSV that raised the level, for people
+	Salt       []byte  // see meta.proto
 
 	Owners    [][]dsv.NodeID // of each partition: the n members that hold its shards, in rank order (rank = shard index)
 	Next      [][]dsv.NodeID // the owners once all heirs have taken over; nil if there are no heirs
@@ -80,7 +81,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	}
 	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: nodeNames(c.Members), MemberKeys: c.MemberKeys,
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
-		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software,
+		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: nodeNames(c.Removed), Stolen: nodeNames(c.Stolen)}
 	for _, p := range c.Places {
 		doc.Places = append(doc.Places, &metapb.Place{Next: p.Next, Sum: p.Sum[:]})
@@ -246,7 +247,7 @@ func configOf(document []byte, before Config) (c Config, err error) {
 	}
 	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: nodeIDs(doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
 		Operators: doc.GetOperators(), Q: dsv.Quorum{K: int(doc.GetK()), N: int(doc.GetN()), W: int(doc.GetW())}, Partitions: int(doc.GetPartitions()),
-		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: doc.GetLevel(), Software: doc.GetSoftware()}
+		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: doc.GetLevel(), Software: doc.GetSoftware(), Salt: doc.GetSalt()}
 	c.identify(document, before)
 	if c.Level > Level {
 		return c, c.TooOld()

@@ -44,6 +44,7 @@ func (k *Key) Look(ctx context.Context, give bool) []Look {
 				var again []byte
 				l, again = k.look(ctx, n, share)
 				clear(again)
+				l.Given = l.Given || l.Good // whatever the node says: it has the share now
 			}
 			out[i] = l
 		})

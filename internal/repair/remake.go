@@ -262,18 +262,18 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	return left
 }
 
-// pace learns from how long the helpers took. One that is much slower than another comes last from now on. If
-// all are slow, the link is: then questions get smaller, so that their answers come in time.
+// pace learns from how long the helpers took. One that is much slower than another comes last from now on. While
+// slow ones are needed, questions get smaller, so that their answers come in time.
 func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
-	fastest := slices.Min(took)
+	fastest, slowest := slices.Min(took), slices.Max(took)
 	for i, rank := range choice {
 		if took[i] > 4*fastest+remakeFor/100 {
 			r.doubted.Store(holders[rank], nil)
 		}
 	}
-	if slow := r.slow.Load(); fastest > remakeFor/8 {
+	if slow := r.slow.Load(); slowest > remakeFor/8 {
 		r.slow.Store(min(slow+1, 10))
-	} else if fastest < remakeFor/32 {
+	} else if slowest < remakeFor/32 {
 		r.slow.Store(max(slow-1, 0))
 	}
 }

@@ -58,7 +58,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 	case c.Partitions != r.cfg.Partitions:
 		return bad("log.partitions", c.Partitions, r.cfg.Partitions)
 	case slices.Contains(c.Removed, r.cfg.Node):
-		return fmt.Errorf("%s was removed from the cluster: delete its data directory, and its configuration with the keys", r.cfg.Node)
+		return fmt.Errorf("%s was removed from the cluster: when dsvctl status says HEALTHY, delete its data directory, and its configuration with the keys", r.cfg.Node)
 	}
 	return nil
 }

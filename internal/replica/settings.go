@@ -335,20 +335,20 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
 			Detail: "the change is in the log, but this node has not applied it yet; list the tokens to see it"}
 	}
-	if r.Book().Has(s.GetId()) != (len(s.GetValue()) > 0) { // its author was revoked, or its token is already
+	if revoked, _ := r.Revoked(s.GetId()); len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
 		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
 	}
 	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
 }
 
-// NeverMade reports whether an id was revoked that no token had.
-func (r *Replica) NeverMade(id string) bool {
-	var gone *metapb.Token
-	err := r.View(func(tx store.Txn) (err error) {
-		gone, err = find(removedTokens, tx, id)
+// Revoked reports whether an id was revoked, and whether a token had it then.
+func (r *Replica) Revoked(id string) (revoked, made bool) {
+	_ = r.View(func(tx store.Txn) error { // after an error it is not known to be revoked
+		gone, err := find(removedTokens, tx, id)
+		revoked, made = gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0
 		return err
 	})
-	return err == nil && gone != nil && gone.GetCreatedUs() == 0
+	return revoked, made
 }
 
 // Tokens returns the tokens in force, sorted by id.

@@ -55,10 +55,22 @@ type Header struct {
 	ClusterID  string     `json:"cluster_id"`
 	Node       dsv.NodeID `json:"node"`
 	Time       time.Time  `json:"time"`
-	Generation int        `json:"generation"` // of the log that the store followed
-	Lacks      int        `json:"lacks"`      // how many of its shards the node did not have
-	Configs    [][]byte   `json:"configs"`    // each CONFIG that has counted
-	Shares     []byte     `json:"shares"`     // of the node's root key, sealed to the people who can open it
+	Generation int        `json:"generation"`       // of the log that the store followed
+	Lacks      int        `json:"lacks"`            // how many of its shards the node did not have
+	Unsure     bool       `json:"unsure,omitempty"` // it may have lacked more: it had not ended its check, or could not trust the log
+	Configs    [][]byte   `json:"configs"`          // each CONFIG that has counted
+	Shares     []byte     `json:"shares"`           // of the node's root key, sealed to the people who can open it
+}
+
+// Gap tells which shards a backup may lack, in words that follow the node's name; "" if it has all.
+func (h Header) Gap() string {
+	switch {
+	case h.Lacks > 0:
+		return fmt.Sprintf("lacked %d shards or more", h.Lacks)
+	case h.Unsure:
+		return "could not tell yet which shards it lacked"
+	}
+	return ""
 }
 
 // Config returns the newest CONFIG of a backup, or an error if its CONFIGs are not those of its cluster.
@@ -85,14 +97,14 @@ func (s *Source) sendBackup(w io.Writer) error {
 		done := false
 		err := view(context.Background(), s.Store, func(tx store.Txn) error {
 			lacks, err := replica.Lacks(tx)
-			current := s.Current == nil || s.Current()
-			if done = lacks == 0 && current && (s.Whole == nil || s.Whole()) || time.Now().After(end); err != nil || !done {
+			current, whole := s.Current == nil || s.Current(), s.Whole == nil || s.Whole()
+			if done = lacks == 0 && current && whole || time.Now().After(end); err != nil || !done {
 				return err
 			}
 			if !current {
 				return answer(w, Report{}, errors.New("the other nodes do not confirm that this one has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
 			}
-			return s.sendCopy(w, tx, lacks)
+			return s.sendCopy(w, tx, lacks, whole)
 		})
 		if err != nil || done {
 			return err
@@ -100,13 +112,13 @@ func (s *Source) sendBackup(w io.Writer) error {
 	}
 }
 
-func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int) error {
+func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int, whole bool) error {
 	r, err := s.Report()
 	if err != nil {
 		return err
 	}
 	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC(),
-		Generation: r.Generation, Lacks: lacks, Configs: r.Configs}
+		Generation: r.Generation, Lacks: lacks, Unsure: !whole, Configs: r.Configs}
 	if h.Shares, err = s.Backup.Shares(); err != nil {
 		return fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
 	}

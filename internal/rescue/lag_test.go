@@ -44,3 +44,20 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		}
 	})
 }
+
+// A node that still checks its shards knows of no hole yet. Its backup must not say that it has all.
+func TestBackupBeforeTheCheck(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		n := c.Nodes[0]
+		for _, whole := range []bool{false, true} {
+			s := rescue.Source{Store: n.Store, Partitions: 1, Whole: func() bool { return whole }, Follows: func() bool { return true },
+				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+			var b bytes.Buffer
+			c.Must(s.SendBackup(&b))
+			r, err := rescue.NewReader(&b)
+			if c.Must(err); (r.Gap() == "") != whole {
+				t.Errorf("whole %v: it %q", whole, r.Gap())
+			}
+		}
+	})
+}

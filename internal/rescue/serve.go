@@ -208,6 +208,9 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Configs, err = meta.WriteChain(configs); err != nil {
 			return err
 		}
+		if r.Whole && s.Config != nil { // the store may show a CONFIG that has given it ranks since
+			r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
+		}
 		if r.Lacks, err = replica.Lacks(tx); err != nil {
 			return err
 		}

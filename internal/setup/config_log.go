@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
+	"crypto/hmac"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -119,6 +121,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	if !before.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")
 	}
+	next.Salt = salt(key, before)
 	pb, err := next.Sign(key, before)
 	if err != nil {
 		return err
@@ -133,7 +136,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	}
 	if l.found.config.Sum == before.Sum {
 		if first := l.found.claim; !bytes.Equal(first.GetValue(), claim.Value) {
-			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first; "+
+			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first, with the same key; "+
 				"if you cannot, run dsvctl log rebuild --close", first.GetId()))
 		}
 		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
@@ -150,6 +153,13 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 		return conflict("the log", "somebody else changed the cluster's configuration at the same time and came first: look who did it, and run this again")
 	}
 	return l.spread(ctx)
+}
+
+// salt is that of the CONFIG after before. If a node knew it, it could have a token signed for the CONFIG that removes it.
+func salt(key ed25519.PrivateKey, before meta.Config) []byte {
+	h := hmac.New(sha256.New, key)
+	h.Write(before.Sum[:])
+	return h.Sum(nil)[:16]
 }
 
 // reread looks what the control topic has now.

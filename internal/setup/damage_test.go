@@ -2,6 +2,8 @@ package setup
 
 import (
 	"crypto/ed25519"
+	"io"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -216,4 +218,24 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Book().Has(tok.ID))
 		}
 	})
+}
+
+// Of four backups one is old, and a node with a new one is late. The old one must not decide unasked.
+func TestRestoreWaitsForAllBackups(t *testing.T) {
+	top, first, _ := signedConfigs(t)
+	r := &run{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true,
+		t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 3), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
+	said := func(id dsv.NodeID, next int64) *reported {
+		return &reported{Node: rescue.Node{ID: id}, Report: rescue.Report{Restored: true, Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: [][]byte{first}}}
+	}
+	for _, late := range []error{rescue.ErrNotOpen, rescue.ErrNew} {
+		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: rescue.Node{ID: "n3"}, err: late}}
+		if _, _, _, err := r.states(nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
+			t.Errorf("%v: %v", late, err)
+		}
+		if places, _, _, err := r.states(nodes, true); err != nil || places[0].Next != 5 {
+			t.Errorf("%v, with --newest: %v, %v", late, places, err)
+		}
+	}
 }

@@ -40,6 +40,7 @@ func interrupt(t *testing.T, l Layout, command string, change func(*run, meta.Co
 	defer log.close()
 	before := log.found.config
 	next := change(r, before)
+	next.Salt = salt(key, before)
 	pb, err := next.Sign(key, before)
 	noFault(t, err)
 	claim := &auth.Setting{Type: claimType, Id: command, Value: next.Sum[:]}

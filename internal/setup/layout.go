@@ -65,3 +65,6 @@ func (l Layout) PersonKey(name string) string    { return filepath.Join(l.Dir, "
 func Identity(dir string) identity.Files {
 	return identity.Files{CA: filepath.Join(dir, caFile), Cert: filepath.Join(dir, certFile), Key: filepath.Join(dir, keyFile)}
 }
+
+// restored names the nodes that dsvctl restore was given backups of.
+func (l Layout) restored() string { return filepath.Join(l.Dir, "restored") }

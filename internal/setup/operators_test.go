@@ -165,7 +165,11 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 		t.Errorf("the second of two: %v", err)
 	}
 
+	if len(a.found.config.Salt) == 0 {
+		t.Error("a node could have known this CONFIG in advance")
+	}
 	next := change(a, "interrupted")
+	next.Salt = salt(key, a.found.config)
 	_, err = next.Sign(key, a.found.config)
 	noFault(t, err)
 	for _, c := range []struct { // a stranger's claim is none

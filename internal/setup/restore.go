@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -44,8 +46,8 @@ func (r *run) copies() error {
 		if first := r.Restore[0]; h.Generation != first.Generation {
 			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: give backups from one side of that only", first.File, path))
 		}
-		if h.Lacks > 0 {
-			r.say("WARNING: %s lacks %d shards: without the backup of one more node these versions may be lost", path, h.Lacks)
+		if gap := h.Gap(); gap != "" {
+			r.say("WARNING: %s is from when %s %s: without the backup of one more node some versions may be lost", path, h.Node, gap)
 		}
 		r.backups[h.Node], times = path, append(times, h.Time)
 	}
@@ -119,8 +121,10 @@ func (r *run) newMembers() error {
 func (r *run) tellRestore() error {
 	r.tellMachines()
 	r.say("\nEnough backups have what was written until %s: the rest is lost.\n\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:", r.asOf.Format("2006-01-02 15:04:05 MST"))
+	var with []byte
 	for _, n := range r.t.Nodes {
 		if from := r.backups[n.ID]; from != "" {
+			with = fmt.Appendln(with, n.ID)
 			r.say("   %s  dsvctl backup get %s --out DATA_DIR", n.ID, from)
 		}
 	}
@@ -129,7 +133,23 @@ func (r *run) tellRestore() error {
 		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. It makes two new tokens, and revokes for good all old ones that --keep-token does not name.\n"+
 		"4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.",
 		r.lay.PeopleCluster(), r.Dir)
-	return errors.Join(r.tellPeople(), identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600))
+	return errors.Join(r.tellPeople(), identity.WriteWhole(r.lay.restored(), with, 0o600), identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600))
+}
+
+// allBackups refuses while a node has not told of the backup that it was to begin with. Without that one, an
+// older backup might decide what is kept.
+func (r *run) allBackups(have []*reported) error {
+	with, err := os.ReadFile(r.lay.restored())
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return local(r.lay.restored(), err)
+	}
+	for id := range strings.FieldsSeq(string(with)) {
+		if !slices.ContainsFunc(have, func(n *reported) bool { return string(n.ID) == id && n.Restored }) {
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, id+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. "+
+				"With --newest the command goes on without it, and the secrets may be older than dsvctl restore has said")
+		}
+	}
+	return nil
 }
 
 // memberKeys are the public keys of the members in this directory.

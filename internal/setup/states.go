@@ -48,6 +48,9 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 	}
 	own := slices.DeleteFunc(slices.Clone(have), func(n *reported) bool { return n.Restored })
 	if r.restoring && len(own) < r.t.Quorum.K { // fewer than k could lie
+		if err := r.allBackups(have); err != nil && !newest {
+			return nil, nil, false, err
+		}
 		places, from, err = r.commonStates(have)
 		return places, from, true, err
 	}

@@ -67,7 +67,7 @@ func TestWithheldAcknowledgements(t *testing.T) {
 	})
 }
 
-// One helper that answers late costs one question. Where all are slow, questions get smaller.
+// One helper that answers late costs one question. Where most are slow, questions get smaller.
 func TestSlowHelpers(t *testing.T) {
 	for name, x := range map[string]struct {
 		slow         []int
@@ -76,7 +76,7 @@ func TestSlowHelpers(t *testing.T) {
 		within       time.Duration
 	}{
 		"one":  {[]int{3}, 600, 1, func([]byte) []byte { time.Sleep(2499 * time.Millisecond); return []byte{0xff} }, 15 * time.Second},
-		"link": {[]int{1, 2, 3, 4}, 100, 60_000, func(b []byte) []byte { time.Sleep(time.Duration(len(b)) * time.Second / 400_000); return b }, 2 * time.Minute},
+		"link": {[]int{2, 3, 4}, 100, 60_000, func(b []byte) []byte { time.Sleep(time.Duration(len(b)) * time.Second / 400_000); return b }, 2 * time.Minute},
 	} {
 		bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 			for i := range x.secrets {

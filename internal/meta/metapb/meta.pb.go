@@ -1136,6 +1136,7 @@ type ConfigDocument struct {
 	Removed       []string               `protobuf:"bytes,15,rep,name=removed,proto3" json:"removed,omitempty"`        // who was a member; sorted, distinct
 	Addresses     []*Address             `protobuf:"bytes,16,rep,name=addresses,proto3" json:"addresses,omitempty"`    // of members that came later, sorted
 	Stolen        []string               `protobuf:"bytes,17,rep,name=stolen,proto3" json:"stolen,omitempty"`          // those of removed whose machine was stolen; sorted, distinct
+	Salt          []byte                 `protobuf:"bytes,18,opt,name=salt,proto3" json:"salt,omitempty"`              // nobody but the operator knows it in advance, so no node knows the next CONFIG's id
 	Level         uint32                 `protobuf:"varint,20,opt,name=level,proto3" json:"level,omitempty"`           // of records that may stand behind it; who does not understand these stops in front of it
 	Software      string                 `protobuf:"bytes,21,opt,name=software,proto3" json:"software,omitempty"`      // the version of DSV that raised the level, for people
 	unknownFields protoimpl.UnknownFields
@@ -1287,6 +1288,13 @@ func (x *ConfigDocument) GetAddresses() []*Address {
 func (x *ConfigDocument) GetStolen() []string {
 	if x != nil {
 		return x.Stolen
+	}
+	return nil
+}
+
+func (x *ConfigDocument) GetSalt() []byte {
+	if x != nil {
+		return x.Salt
 	}
 	return nil
 }
@@ -2682,7 +2690,7 @@ const file_meta_proto_rawDesc = "" +
 	"\x04Tick\"B\n" +
 	"\x06Config\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
-	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x8b\x04\n" +
+	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x9f\x04\n" +
 	"\x0eConfigDocument\x12\x18\n" +
 	"\acluster\x18\x01 \x01(\tR\acluster\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x12\x18\n" +
@@ -2706,7 +2714,8 @@ const file_meta_proto_rawDesc = "" +
 	"\x04next\x18\x0e \x03(\fR\x04next\x12\x18\n" +
 	"\aremoved\x18\x0f \x03(\tR\aremoved\x122\n" +
 	"\taddresses\x18\x10 \x03(\v2\x14.dsv.meta.v1.AddressR\taddresses\x12\x16\n" +
-	"\x06stolen\x18\x11 \x03(\tR\x06stolen\x12\x14\n" +
+	"\x06stolen\x18\x11 \x03(\tR\x06stolen\x12\x12\n" +
+	"\x04salt\x18\x12 \x01(\fR\x04salt\x12\x14\n" +
 	"\x05level\x18\x14 \x01(\rR\x05level\x12\x1a\n" +
 	"\bsoftware\x18\x15 \x01(\tR\bsoftware\"_\n" +
 	"\aAddress\x12\x16\n" +

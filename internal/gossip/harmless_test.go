@@ -1,0 +1,32 @@
+package gossip
+
+import "testing"
+
+// What whoever has the key could send to make memberlist allocate hundreds of megabytes.
+func TestHarmless(t *testing.T) {
+	for m, want := range map[string]bool{
+		"\x06\x81\xa5Nodes\x05":                        true,
+		"\x06\x81\xa5Nodes\xce\x00\x10\x00\x00":        false,
+		"\x06\x81\xacUserStateLen\xce\x01\x00\x00\x00": false,
+		"\x09\x80": false,
+		"\x08\x80": false,
+		"":         false,
+	} {
+		if harmlessStream([]byte(m)) != want {
+			t.Errorf("the stream %q", m)
+		}
+	}
+	for m, want := range map[string]bool{
+		"\x00\x80": true,
+		"\x0csums\x07\x02\x00\x01\x00\x01\x00\x04": true,
+		"\x0csums\x07\x02\x00\x01\x00\x01\x00\x09": false,
+		"\x07\x01\x00\x05\x07\x01\x00\x01\x09":     false,
+		"\x07\x09\x00":                             false,
+		"\x0csums\x09\x80":                         false,
+		"":                                         false,
+	} {
+		if harmlessPacket([]byte(m)) != want {
+			t.Errorf("the packet %q", m)
+		}
+	}
+}
