@@ -39,7 +39,7 @@ type Status struct {
 type MemberStatus struct {
 	Node         NodeID `json:"node"`
 	Addr         string `json:"addr"`
-	State        string `json:"state"` // alive stopping suspect dead left unknown
+	State        string `json:"state"` // alive stopping diskless suspect dead left unknown
 	Sealed       bool   `json:"sealed"`
 	Software     string `json:"software"`
 	Level        int    `json:"level"`    // of records that it understands, 0 if it has not told

@@ -66,7 +66,9 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		}
 		switch dsv.KindOf(err) {
 		case dsv.KindInvalid, dsv.KindDenied, dsv.KindUnauthenticated:
-			return err // the others would say the same
+			if len(done) == 0 {
+				return err // the others would say the same
+			}
 		}
 		if err == nil {
 			done = append(done, m.Node)

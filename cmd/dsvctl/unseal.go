@@ -105,6 +105,8 @@ func lookState(l people.Look) string {
 // shareState is how this person's share is there.
 func shareState(l people.Look) string {
 	switch {
+	case !l.Good && l.Given:
+		return "sent"
 	case !l.Good:
 		return "-"
 	case l.Given:

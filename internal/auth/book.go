@@ -2,6 +2,7 @@ package auth
 
 import (
 	"crypto/subtle"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -14,8 +15,10 @@ import (
 // settings. It is safe for concurrent use; a zero or nil Book knows nobody.
 type Book struct {
 	revision uint64
-	grants   map[string]*entry
+	grants   [256]map[string]*entry // by partOf, so that a change copies only a part
 }
+
+func partOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }
 
 // entry is a grant with its token's last verified statement. A token has one statement for a
 // store, since Ed25519 signs the same bytes in the same way.
@@ -27,28 +30,30 @@ type entry struct {
 // NewBook takes a snapshot of grants. If two have the same id, the later one counts. A grant that
 // [Grant.Validate] refuses is left out.
 func NewBook(revision uint64, grants []Grant) *Book {
-	b := &Book{revision: revision, grants: make(map[string]*entry, len(grants))}
-	b.add(grants)
-	return b
-}
-
-func (b *Book) add(grants []Grant) {
-	for _, g := range grants {
-		delete(b.grants, g.ID)
-		if g.Validate() != nil {
-			continue
-		}
-		g.Prefixes = slices.Clone(g.Prefixes)
-		b.grants[g.ID] = &entry{Grant: g}
-	}
+	return new(Book).With(revision, grants, nil)
 }
 
 // With returns the snapshot of a later revision, with granted added and revoked removed.
 func (b *Book) With(revision uint64, granted []Grant, revoked []string) *Book {
-	later := &Book{revision: revision, grants: maps.Clone(b.grants)}
-	later.add(granted)
+	later := &Book{revision: revision, grants: b.grants}
+	var copied [256]bool
+	remove := func(id string) map[string]*entry {
+		i := partOf(id)
+		if !copied[i] {
+			later.grants[i], copied[i] = map[string]*entry{}, true
+			maps.Copy(later.grants[i], b.grants[i])
+		}
+		delete(later.grants[i], id)
+		return later.grants[i]
+	}
+	for _, g := range granted {
+		if part := remove(g.ID); g.Validate() == nil {
+			g.Prefixes = slices.Clone(g.Prefixes)
+			part[g.ID] = &entry{Grant: g}
+		}
+	}
 	for _, id := range revoked {
-		delete(later.grants, id)
+		remove(id)
 	}
 	return later
 }
@@ -62,10 +67,15 @@ func (b *Book) Revision() uint64 {
 }
 
 // Has reports whether there is a grant for a token id, expired or not.
-func (b *Book) Has(id string) bool { return b.grants[id] != nil }
+func (b *Book) Has(id string) bool { return b.grants[partOf(id)][id] != nil }
 
 // Len is the number of grants that count, expired ones included.
-func (b *Book) Len() int { return len(b.grants) }
+func (b *Book) Len() (n int) {
+	for _, part := range b.grants {
+		n += len(part)
+	}
+	return n
+}
 
 // Authenticate returns the caller whose token s was made of, at nowMicros (microseconds of Unix
 // time). An unknown id, a wrong secret and an expired token get the same KindUnauthenticated
@@ -116,10 +126,10 @@ func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bo
 }
 
 func (b *Book) inForce(id string, nowMicros int64) (*entry, error) {
-	if b == nil || b.grants[id] == nil {
+	if b == nil || !b.Has(id) {
 		return nil, refused()
 	}
-	g := b.grants[id]
+	g := b.grants[partOf(id)][id]
 	if g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
 		return nil, refused()
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -81,8 +82,10 @@ func (s slowStore) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
 	return slowTxn{tx, s.on}, nil
 }
 
-func (s slowTxn) CommitNoSync() error {
-	err := s.Txn.CommitNoSync()
+func (s slowTxn) Commit() error       { return s.pause(s.Txn.Commit()) }
+func (s slowTxn) CommitNoSync() error { return s.pause(s.Txn.CommitNoSync()) }
+
+func (s slowTxn) pause(err error) error {
 	if s.on.Load() {
 		time.Sleep(200 * time.Millisecond)
 	}
@@ -146,5 +149,29 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		if d := time.Since(began); d > time.Minute {
 			t.Errorf("%d holes stayed for %v after all nodes were well", holes, d)
 		}
+	})
+}
+
+// The store shows a revocation before the book knows it. A second one then must name who takes the token still.
+func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var on atomic.Bool
+		n := c.Nodes[0]
+		n.Stop()
+		n.Store = slowStore{n.Store, &on}
+		n.Start()
+		n.Ready()
+		_, id := c.Grant("leaked", auth.AllVerbs, "app")
+		time.Sleep(2 * time.Second)
+		c.CutLog(4)
+		on.Store(true)
+		c.RevokeToken(id)
+		time.Sleep(100 * time.Millisecond)
+		done, err := n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
+		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Book().Has(id) {
+			t.Errorf("missing %v, %v", done.Missing, err)
+		}
+		on.Store(false)
+		time.Sleep(time.Second)
 	})
 }

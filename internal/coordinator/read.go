@@ -67,6 +67,7 @@ type quorumRead struct {
 	states    map[int]replica.ShardState
 	failed    error // of a holder; a denial goes before any other
 	ahead     error // a holder knows what this node's log does not have
+	held      int   // bytes of value that were counted for the caller
 	rounds    int   // how often the share set changed under this read
 
 	confirmed bool  // match is the newest state, or as fresh as the query asks for
@@ -101,11 +102,6 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err := r.checkReachable(); err != nil {
 		return result{}, err
 	}
-	if q.hold != nil && r.needsShards() {
-		if err := q.hold(bytesPerByte * r.match.version.PaddedSize); err != nil {
-			return result{}, err
-		}
-	}
 	return r.run(ctx)
 }
 
@@ -128,6 +124,9 @@ func (r *quorumRead) look() error {
 		head, err := meta.ReadHead(tx, r.partition)
 		if r.offset = head.Offset; err == nil {
 			r.match, err = r.q.lookup(tx)
+		}
+		if more := r.match.version.PaddedSize - r.held; err == nil && more > 0 && r.q.hold != nil && r.needsShards() {
+			r.held, err = r.held+more, r.q.hold(bytesPerByte*more)
 		}
 		return err
 	})

@@ -29,9 +29,6 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	defer cancel()
 	set := &metapb.Setting{Type: q.Type, Id: q.ID, Revision: q.Revision, Value: q.Value, Author: q.Author, Signature: q.Signature}
 	revision, err := c.rep.PutSetting(ctx, set)
-	if dsv.KindOf(err) == dsv.KindNotFound && len(q.Value) == 0 { // it is revoked already: but everywhere?
-		revision, err = c.rep.Book().Revision(), nil
-	}
 	if err != nil {
 		return dsv.SettingApplied{}, withOp(err, q.Type, "")
 	}

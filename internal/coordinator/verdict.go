@@ -27,6 +27,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
 		case m.State == "stopping":
 			why(dsv.Degraded, "%s is stopping", m.Node)
+		case m.State == "diskless":
+			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: make a backup of it, then restart it when dsvctl nodes may-stop says yes", m.Node)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
@@ -127,8 +129,8 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		switch {
 		case !c.answers(m):
 			bad[m.Node] = fmt.Sprintf("%s does not answer", m.Node)
-		case m.State == "stopping":
-			bad[m.Node] = fmt.Sprintf("%s is stopping", m.Node)
+		case m.State == "stopping" || m.State == "diskless":
+			bad[m.Node] = fmt.Sprintf("%s is %s", m.Node, m.State)
 		case !m.Whole:
 			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
 		case full(m):

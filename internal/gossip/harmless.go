@@ -7,14 +7,15 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// Memberlist trusts whoever has the key. It unpacks what is compressed to 40 MiB, allocates what a header
-// announces, and panics on a message that is empty or of another version. Every node has the key, and so has the
+// Memberlist trusts whoever has the key. It unpacks what is compressed to 40 MiB, allocates what a header or a
+// field announces, and panics on a message that is empty or of another version. Every node has the key, and so has the
 // thief of one. So messages are opened here first. These are their types, from memberlist's net.go.
 const (
 	pingType     = 0
 	ackType      = 2
 	pushPullType = 6
 	compoundType = 7
+	userType     = 8
 	compressType = 9
 	sealedType   = 10
 	checksumType = 12
@@ -27,17 +28,17 @@ func open(key cipher.AEAD, sealed, head []byte) []byte {
 	if len(sealed) < n || sealed[0] != 1 {
 		return nil
 	}
-	plain, _ := key.Open(nil, sealed[1:n], sealed[n:], head)
-	return plain
+	content, _ := key.Open(nil, sealed[1:n], sealed[n:], head)
+	return content
 }
 
-// harmlessPacket reports whether nothing in a packet is compressed.
+// harmlessPacket reports whether all messages in a packet are plain.
 func harmlessPacket(m []byte) bool {
 	if len(m) >= 5 && m[0] == checksumType {
 		m = m[5:]
 	}
 	if len(m) < 2 || m[0] != compoundType {
-		return len(m) > 0 && m[0] != compressType
+		return plain(m)
 	}
 	count := int(m[1])
 	if len(m) < 2+2*count {
@@ -45,7 +46,7 @@ func harmlessPacket(m []byte) bool {
 	}
 	for sizes, parts := m[2:2+2*count], m[2+2*count:]; len(sizes) > 0; sizes = sizes[2:] {
 		n := int(binary.BigEndian.Uint16(sizes))
-		if n == 0 || n > len(parts) || parts[0] == compressType || parts[0] == compoundType {
+		if n > len(parts) || !plain(parts[:n]) {
 			return false
 		}
 		parts = parts[n:]
@@ -59,9 +60,44 @@ func harmlessStream(m []byte) bool {
 		return false
 	}
 	if m[0] != pushPullType {
-		return m[0] == pingType || m[0] == ackType || m[0] == errorType
+		return (m[0] == pingType || m[0] == ackType || m[0] == errorType) && plain(m)
 	}
 	var head struct{ Nodes, UserStateLen int }
-	err := codec.NewDecoderBytes(m[1:], new(codec.MsgpackHandle)).Decode(&head)
-	return err == nil && head.Nodes <= 1024 && head.UserStateLen <= len(m)
+	return values(m[1:], 1) && codec.NewDecoderBytes(m[1:], new(codec.MsgpackHandle)).Decode(&head) == nil &&
+		head.Nodes >= 0 && head.Nodes <= 1024 && head.UserStateLen <= len(m) && values(m[1:], 1+head.Nodes)
+}
+
+// plain reports whether a message has no others inside, and all that it announces. Those of users are not msgpack.
+func plain(m []byte) bool {
+	return len(m) > 0 && m[0] != compressType && m[0] != compoundType && (m[0] == userType || values(m[1:], 1))
+}
+
+// values reports whether b begins with n whole values of the kinds that memberlist writes. See
+// https://github.com/msgpack/msgpack/blob/master/spec.md.
+func values(b []byte, n int) bool {
+	for ; n > 0 && len(b) > 0; n-- {
+		size := 1 // of the value, without those inside it
+		switch kind := b[0]; {
+		case kind <= 0x7f, kind >= 0xe0, kind == 0xc0, kind == 0xc2, kind == 0xc3: // small numbers, nil, booleans
+		case kind <= 0x8f: // a small map
+			n += 2 * int(kind&0x0f)
+		case kind <= 0x9f: // a small array
+			n += int(kind & 0x0f)
+		case kind <= 0xbf: // a short string
+			size += int(kind & 0x1f)
+		case kind >= 0xcc && kind <= 0xd3: // integers
+			size += 1 << (kind & 3)
+		case (kind == 0xc4 || kind == 0xd9) && len(b) >= 2: // bytes or a string
+			size = 2 + int(b[1])
+		case (kind == 0xc5 || kind == 0xda) && len(b) >= 3:
+			size = 3 + int(binary.BigEndian.Uint16(b[1:]))
+		default:
+			return false
+		}
+		if size > len(b) {
+			return false
+		}
+		b = b[size:]
+	}
+	return n == 0
 }

@@ -68,6 +68,9 @@ func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
 	default:
 		_, err = w.own.source.replace(w.own.id, id, m)
 	}
+	if w.own != nil {
+		w.own.source.refused.Store(err != nil)
+	}
 	if err != nil {
 		w.log.Error("what the SPIFFE Workload API says is refused; what was in use stays in use", "err", err)
 	}

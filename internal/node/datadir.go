@@ -29,7 +29,7 @@ func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, re
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 	o.backupKey = o.root.Derive("backup")
 	s := rescue.Source{NextBrokers: n.nextBrokers, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
-		Shares: func() ([]byte, error) { return os.ReadFile(n.sharesFile()) }}}
+		Shares: func() ([]byte, error) { return people.ReadFile(n.sharesFile()) }}}
 	if _, err := os.Stat(n.backupFile()); err == nil && !n.world.Memory {
 		n.seal("reading the backup that it begins with")
 		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {

@@ -91,7 +91,7 @@ func (n *Node) describe(i *wire.Info) {
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()
 	}
-	i.Whole, i.Stopping = i.Whole && n.settled(), n.stopping.Load()
+	i.Whole, i.Stopping, i.Diskless = i.Whole && n.settled(), n.stopping.Load(), n.diskless()
 }
 
 // refusal tells why this node might not start again, in words that follow its name; "" if it would. The
@@ -120,7 +120,12 @@ func (n *Node) refusal() string {
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is
 // not about to stop, or to give up its store.
 func (n *Node) settled() bool {
-	return n.sealed.Load() == nil && !n.rotating.Load() && !n.stopping.Load()
+	return n.sealed.Load() == nil && !n.rotating.Load() && !n.stopping.Load() && !n.diskless()
+}
+
+// diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
+func (n *Node) diskless() bool {
+	return !n.world.Memory && n.opened.Load() != nil && !n.rotating.Load() && store.Gone(n.storeDir())
 }
 
 // ends tells when certificates end: those of this node, and those that other processes have

@@ -14,6 +14,9 @@ func Described(m *dsv.MemberStatus, i *wire.Info) {
 	if i.Stopping {
 		m.State = "stopping"
 	}
+	if i.Diskless {
+		m.State = "diskless"
+	}
 	if i.Warning != "" {
 		m.MustRun = []string{fmt.Sprintf("it %.300s", i.Warning)}
 	}

@@ -23,7 +23,7 @@ type Look struct {
 	Reached bool       `json:"reached"`
 	Sealed  bool       `json:"sealed"`  // it waits for its root key
 	Good    bool       `json:"good"`    // the share that it has for this person can be opened
-	Given   bool       `json:"given"`   // it has taken this person's share
+	Given   bool       `json:"given"`   // it has taken this person's share, or that was sent to it
 	Missing int        `json:"missing"` // how many people's shares a sealed node still needs
 	Need    int        `json:"need"`
 	Of      int        `json:"of"`
@@ -44,7 +44,7 @@ func (k *Key) Look(ctx context.Context, give bool) []Look {
 				var again []byte
 				l, again = k.look(ctx, n, share)
 				clear(again)
-				l.Given = l.Given || l.Good // whatever the node says: it has the share now
+				l.Given = true // whatever the node says: it may have the share now
 			}
 			out[i] = l
 		})

@@ -101,6 +101,14 @@ func current(list []Share, c keeper.Check, g Group) bool {
 	return true
 }
 
+// ReadFile returns the bytes of a file of shares, or an error if one of them is damaged.
+func ReadFile(path string) ([]byte, error) {
+	if _, err := readShares(path); err != nil {
+		return nil, err
+	}
+	return os.ReadFile(path)
+}
+
 // InForce tells who can open root with the shares in a file, as Group.String does, or returns dsv.Nobody.
 func InForce(path string, root *keeper.Root) string {
 	list, _ := readShares(path)

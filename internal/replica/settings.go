@@ -297,7 +297,8 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 }
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the
-// settings with it. A setting that would have no effect is refused and not appended.
+// settings with it. A setting that would have no effect is not appended: a second revocation
+// succeeds, and any other is refused.
 func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
 	if err := r.Stuck(); err != nil {
 		return 0, err
@@ -305,17 +306,35 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 	if r.Diverged(commitlog.Control) != "" {
 		return 0, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, "the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
+	offset := int64(-1)
 	err := r.View(func(tx store.Txn) error {
 		_, err := judgeSetting(tx, s, time.Now().UnixMicro())
+		if dsv.KindOf(err) == dsv.KindNotFound && len(s.GetValue()) == 0 { // revoked already, but the book may not know it yet
+			offset, _, err = readSettings(tx)
+		}
 		return err
 	})
+	if err == nil && offset < 0 {
+		offset, err = r.appendSetting(ctx, s)
+	}
 	if err != nil {
 		return 0, err
 	}
+	if err := r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset}); err != nil {
+		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
+			Detail: "the change is in the log, but this node has not applied it yet; repeat a revocation, and revoke a new token that you cannot use"}
+	}
+	if revoked, _ := r.Revoked(s.GetId()); len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
+		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
+	}
+	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
+}
+
+// appendSetting returns the offset of the record.
+func (r *Replica) appendSetting(ctx context.Context, s *metapb.Setting) (int64, error) {
 	done := make(chan error, 1)
 	var offset int64
-	rec := &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
-	err = r.Append(commitlog.Control, rec, func(off int64, err error) {
+	err := r.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}, func(off int64, err error) {
 		offset = off
 		done <- err
 	})
@@ -329,16 +348,9 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 	}
 	if err != nil { // it may be in the log all the same
 		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
-			Detail: "it is not known yet whether the change took effect; list the tokens to find out"}
+			Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
 	}
-	if err := r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset}); err != nil {
-		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
-			Detail: "the change is in the log, but this node has not applied it yet; list the tokens to see it"}
-	}
-	if revoked, _ := r.Revoked(s.GetId()); len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
-		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first; nothing took effect")
-	}
-	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
+	return offset, nil
 }
 
 // Revoked reports whether an id was revoked, and whether a token had it then.

@@ -174,7 +174,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if newest == now.Number {
 		switch t.settings = now.Whole && newest > 0 && own.Epoch == 0; {
 		case now.Restored:
-			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's")
+			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's; if its cluster still runs, it needs no backup: start it with an empty data directory")
 		case now.Whole && !t.settings:
 			if lacks, err := lacking(ctx, st, cfg); err != nil || len(lacks) == 0 { // else the replica will say why
 				return *now, nil

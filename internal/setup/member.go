@@ -97,7 +97,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl member list shows no holes. "+
 			"Until then keep the disk of %s", way+next.Q.K, next.Q.K, ch.Old))
 	case ch.Dry:
-		return nil
+		return r.withNode(ch.New)
 	}
 	if err := r.addMember(&next, ch.New); err != nil {
 		return err
@@ -198,6 +198,14 @@ func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.Nod
 	return next.Appoint(ch.Old, ch.New.ID)
 }
 
+// withNode puts a node, if it has an ID, into the topology in memory, and checks that.
+func (r *run) withNode(n Node) error {
+	if n.ID != "" {
+		r.t.Nodes = append(slices.DeleteFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID }), n)
+	}
+	return r.t.Check()
+}
+
 // addMember makes the files of a new member, and puts its key and addresses into CONFIG.
 func (r *run) addMember(c *meta.Config, n Node) error {
 	if n.ID == "" {
@@ -205,8 +213,7 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 	}
 	i, same := slices.Index(c.Members, n.ID), func(m Node) bool { return m.ID == n.ID }
 	stored := slices.Clone(r.t.Nodes)
-	r.t.Nodes = append(slices.DeleteFunc(r.t.Nodes, same), n)
-	if err := r.t.Check(); err != nil {
+	if err := r.withNode(n); err != nil {
 		return err
 	}
 	n = r.t.Nodes[slices.IndexFunc(r.t.Nodes, same)]

@@ -3,6 +3,7 @@ package setup
 import (
 	"crypto/ed25519"
 	"encoding/base64"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -161,6 +162,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		"it is closed, and one lies":      {[]*reported{said(99, ended), said(9, ended), said(9, ended), silent}, 9, 9},
 		"it is closed, and one reads on":  {[]*reported{said(9, ended), said(9, ended), said(5, follows), empty}, 9, 9},
 		"it was cut before it was closed": {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 9, 9},
+		"spares alone have what was cut":  {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 8, 8},
 		"it is closed, and one says cut":  {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut)}, 9, 9},
 		"and that it reads on":            {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut, follows)}, 9, 9},
 		"few have read it to its end":     {[]*reported{said(9, ended), said(8), said(8), said(8)}, 0, 9},
@@ -174,6 +176,11 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		// Of four nodes, three have the shards of a secret: two of them can read it.
 		r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
 		r.restoring = strings.HasPrefix(name, "from ")
+		for i, n := range c.nodes {
+			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil {
+				n.ID += "-spare"
+			}
+		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
 			places, _, _, err := r.states(c.nodes, newest)
 			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum != [32]byte{}) {

@@ -47,7 +47,7 @@ func (r *run) copies() error {
 			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: give backups from one side of that only", first.File, path))
 		}
 		if gap := h.Gap(); gap != "" {
-			r.say("WARNING: %s is from when %s %s: without the backup of one more node some versions may be lost", path, h.Node, gap)
+			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost, also from before the time named below", path, h.Node, gap)
 		}
 		r.backups[h.Node], times = path, append(times, h.Time)
 	}

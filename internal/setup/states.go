@@ -75,7 +75,7 @@ func (r *run) ended(nodes []*reported) []*reported {
 		return nil
 	}
 	for p := range r.t.Log.Partitions + 1 {
-		if know := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) }); len(know) >= r.t.Quorum.K {
+		if know := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) }); owners(know, now, p) >= r.t.Quorum.K {
 			return nil
 		}
 	}
@@ -94,8 +94,9 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 	q := r.t.Quorum.Quorum()
 	var few, open []string
 	nothing := "nothing is lost"
+	_, now, err := newestChain(nodes, r.t.Cluster.ID)
 	for p := range r.t.Log.Partitions + 1 {
-		same, name := newestOf(sameHistory(nodes, p, q.K), p, 1), replica.Name(r.partition(p))
+		same, name := newestOf(sameHistory(nodes, now, p, q.K), p, 1), replica.Name(r.partition(p))
 		if len(same) < q.K {
 			few = append(few, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(same), name))
 			if p == r.t.Log.Partitions { // with settings of its own, a node could make itself an administrator
@@ -124,7 +125,11 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 			nothing = "nothing else is lost"
 			r.say("may be lost: tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
 		}
-		for _, n := range same {
+		staged := same
+		if owners(same, now, p) <= q.N-q.W { // w others may have stored a write
+			staged = nodes
+		}
+		for _, n := range staged {
 			for _, path := range n.Undecided {
 				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) {
 					open = append(open, path)
@@ -143,7 +148,6 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 		}
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(few, "\n  "), todo))
 	}
-	_, now, err := newestChain(nodes, r.t.Cluster.ID)
 	whole := err == nil && now.Closed && !slices.ContainsFunc(all, func(n *reported) bool { return len(n.Damaged) > 0 }) // then these nodes have all that ever took effect
 	slices.Sort(open)
 	for _, path := range slices.Compact(open) {
@@ -165,8 +169,8 @@ func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (pla
 
 // sameHistory returns the nodes that share one history of a partition. If the log has lost records, some nodes have
 // applied the lost records and others the records written in their place, so their offsets cannot be compared. The
-// lost history counts if k nodes (or all) have it; otherwise the log's history counts.
-func sameHistory(nodes []*reported, p, k int) (line []*reported) {
+// lost history counts if k owners (or all nodes) have it, for then no write was acknowledged in its place; otherwise the log's history counts.
+func sameHistory(nodes []*reported, now meta.Config, p, k int) (line []*reported) {
 	var damaged []*reported
 	for _, n := range nodes {
 		if slices.Contains(n.Damaged, p) {
@@ -175,10 +179,20 @@ func sameHistory(nodes []*reported, p, k int) (line []*reported) {
 			line = append(line, n)
 		}
 	}
-	if len(damaged) >= k || len(line) == 0 {
+	if owners(damaged, now, p) >= k || len(line) == 0 {
 		return damaged
 	}
 	return line
+}
+
+// owners counts the nodes that own a partition. All count for the control topic.
+func owners(nodes []*reported, now meta.Config, p int) (count int) {
+	for _, n := range nodes {
+		if p >= len(now.Owners) || slices.Contains(now.Owners[p], n.ID) {
+			count++
+		}
+	}
+	return count
 }
 
 // aside returns the nodes that have applied lost records of a partition which the state that is taken may lack.

@@ -45,6 +45,12 @@ func home(lock string) (string, error) {
 	return fmt.Sprintf("%s on %s", born(f), bytes.TrimSpace(machine)), f.Close()
 }
 
+// Gone reports whether the files of the open store in dir were deleted or moved.
+func Gone(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, lockName))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 // writeMark writes the clean mark.
 func writeMark(dir string, newest uint64) error {
 	f, err := renameio.NewPendingFile(filepath.Join(dir, markName), renameio.WithPermissions(0o600), renameio.WithTempDir(dir))

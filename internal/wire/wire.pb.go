@@ -798,6 +798,7 @@ type Info struct {
 	Keepers         string                 `protobuf:"bytes,19,opt,name=keepers,proto3" json:"keepers,omitempty"`                                         // see dsv.MemberStatus
 	Trusts          string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                           // see dsv.MemberStatus
 	Stopping        bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                      // it was told to stop, and serves a moment longer
+	Diskless        bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                      // its store was deleted or moved while it runs
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -975,6 +976,13 @@ func (x *Info) GetTrusts() string {
 func (x *Info) GetStopping() bool {
 	if x != nil {
 		return x.Stopping
+	}
+	return false
+}
+
+func (x *Info) GetDiskless() bool {
+	if x != nil {
+		return x.Diskless
 	}
 	return false
 }
@@ -1730,7 +1738,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\x87\x05\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xa3\x05\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1754,7 +1762,8 @@ const file_wire_proto_rawDesc = "" +
 	"\x06people\x18\x12 \x01(\tR\x06people\x12\x18\n" +
 	"\akeepers\x18\x13 \x01(\tR\akeepers\x12\x16\n" +
 	"\x06trusts\x18\x14 \x01(\tR\x06trusts\x12\x1a\n" +
-	"\bstopping\x18\x15 \x01(\bR\bstopping\"\xb2\x01\n" +
+	"\bstopping\x18\x15 \x01(\bR\bstopping\x12\x1a\n" +
+	"\bdiskless\x18\x16 \x01(\bR\bdiskless\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +

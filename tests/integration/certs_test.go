@@ -138,6 +138,8 @@ func TestCertificates(t *testing.T) {
 	w.refuses(t, w.Layout().NodeConfig("n2"), "n2 has a fault in its configuration")
 	w.refuses(t, filepath.Join(w.Layout().Node("n2"), "people.pub"), "n2 cannot take its file of the people")
 
+	w.losesItsStore(t)
+
 	stop := w.busy(t)
 	w.renewed(t, func() { ctl(t, 0, "certs", "renew", "--dir", w.Layout().Dir) })
 	w.changed(t, "authority", "add")
@@ -265,4 +267,26 @@ func (w *world) insecureStatus(i int) (s dsv.Status, err error) {
 	}
 	defer func() { _ = resp.Body.Close() }()
 	return s, json.NewDecoder(resp.Body).Decode(&s)
+}
+
+// losesItsStore moves the store of n2 away while it runs, and back. For that time no other node may stop.
+func (w *world) losesItsStore(t *testing.T) {
+	t.Helper()
+	dir := filepath.Join(w.DataDir(1), "store")
+	if err := os.Rename(dir, dir+".away"); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 2 {
+		until(t, fmt.Sprintf("%s knows that n2 has no disk", w.NodeID(i)), func() error {
+			s, err := w.at[i].Status(t.Context())
+			if err == nil && (s.Margin != 1 || !strings.Contains(fmt.Sprint(s.Members[4].MustRun), "n2 is diskless")) {
+				err = fmt.Errorf("margin %d: %q", s.Margin, s.Why)
+			}
+			return err
+		})
+	}
+	if err := os.Rename(dir+".away", dir); err != nil {
+		t.Fatal(err)
+	}
+	w.healthy(t)
 }
