@@ -59,6 +59,7 @@ type MemberStatus struct {
 	People       string `json:"people"`        // who can open it, like "2 of 3, keys 1a2b3c4d5e6f7a8b"; or Nobody; "" if it has not told
 	Keepers      string `json:"keepers"`       // in force, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if it has not told
 	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
+	KeeperAlarm  bool   `json:"-"`             // Why tells
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 

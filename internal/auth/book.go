@@ -24,7 +24,12 @@ func partOf(id string) byte { return byte(crc32.ChecksumIEEE([]byte(id))) }
 // store, since Ed25519 signs the same bytes in the same way.
 type entry struct {
 	Grant
-	judged atomic.Pointer[string]
+	judged atomic.Pointer[judged]
+}
+
+type judged struct {
+	statement string
+	store     dsv.StoreID
 }
 
 // NewBook takes a snapshot of grants. If two have the same id, the later one counts. A grant that
@@ -93,21 +98,20 @@ func (b *Book) Authenticate(s *Signer, nowMicros int64) (*Caller, error) {
 }
 
 // Judge returns the caller that a statement of Signer proves to one of the given stores.
-// Errors are those of Authenticate.
+// A token that is not in force is KindUnauthenticated, a wrong statement KindUnavailable.
 func (b *Book) Judge(cluster, id string, statement []byte, nowMicros int64, stores ...dsv.StoreID) (*Caller, error) {
 	g, err := b.inForce(id, nowMicros)
 	if err != nil {
 		return nil, err
 	}
-	if seen := g.judged.Load(); seen == nil || *seen != string(statement) {
-		good := slices.ContainsFunc(stores, func(store dsv.StoreID) bool {
+	if seen := g.judged.Load(); seen == nil || seen.statement != string(statement) || !slices.Contains(stores, seen.store) {
+		i := slices.IndexFunc(stores, func(store dsv.StoreID) bool {
 			return proof.Verify(g.Key[:], statement, proof.Caller, cluster, []byte(id), store[:])
 		})
-		if !good {
-			return nil, refused()
+		if i < 0 {
+			return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the caller's proof is not for this node's store: the node that asks may lag behind the log")
 		}
-		text := string(statement)
-		g.judged.Store(&text)
+		g.judged.Store(&judged{string(statement), stores[i]})
 	}
 	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
 }

@@ -353,7 +353,7 @@ func TestStatementCountsAtOneStore(t *testing.T) {
 			"expired":         second(b.Judge("test", tok.ID, statement, 1000, here)),
 			"none":            second(b.Judge("test", tok.ID, nil, 1, here)),
 		} {
-			if dsv.KindOf(err) != dsv.KindUnauthenticated {
+			if err == nil || (dsv.KindOf(err) == dsv.KindUnauthenticated) != (name == "unknown" || name == "expired") { // else the asking node may lag
 				t.Errorf("%s: %v", name, err)
 			}
 		}

@@ -41,6 +41,9 @@ func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace
 			path := dsv.Path{NS: ns, Key: ops[i].Key}
 			r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true,
 				lookup: c.version(path, dsv.ReadOptions{Version: v.Number})})
+			if dsv.KindOf(err) == dsv.KindGone && ops[i].Version == 0 { // there may be a newer one
+				err = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "a version was destroyed while it was read: ask again"}
+			}
 			errs[i] = withOp(err, "batch", path.String())
 			out.Found[i] = found(path, v, time.Time{})
 			out.Found[i].Value, out.Found[i].Position = r.value, pos

@@ -175,3 +175,33 @@ func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 		time.Sleep(time.Second)
 	})
 }
+
+// A secret gets a new version, and the old one is destroyed, while a batch reads it. It was never gone.
+func TestBatchGetBesideRotation(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		a, b := c.Nodes[0], c.Nodes[1]
+		var ops []dsv.Op
+		for i := range 64 {
+			put(t, a, fmt.Sprint("F", i), "x")
+			ops = append(ops, dsv.Op{Kind: dsv.OpGet, Key: path(fmt.Sprint("F", i)).Key})
+		}
+		put(t, a, "K", "old")
+		ops = append(ops, dsv.Op{Kind: dsv.OpGet, Key: path("K").Key})
+		time.Sleep(time.Second)
+		for i, n := range c.Nodes {
+			if i != 1 {
+				c.Net.DelayBoth(b.Host, n.Host, 10*time.Millisecond)
+			}
+		}
+		done := make(chan error)
+		go func() { _, err := b.Coord.Batch(ctx, b.Session(), path("K").NS, ops, coordinator.Meta{}); done <- err }()
+		time.Sleep(25 * time.Millisecond)
+		put(t, a, "K", "new")
+		_, err := send(a, dsv.OpDestroy, a.Session(), request{Path: path("K"), Versions: []uint64{1}})
+		c.Must(err)
+		if err := <-done; err != nil && dsv.KindOf(err) != dsv.KindUnavailable {
+			t.Errorf("batch: %v (%v)", err, dsv.CodeOf(err))
+		}
+		time.Sleep(time.Second)
+	})
+}

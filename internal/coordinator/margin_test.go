@@ -130,6 +130,10 @@ func TestMayStopBesideOneThatStops(t *testing.T) {
 		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
 			t.Errorf("%s, n2 must run: %q, %v", s.State, s.Members[1].MustRun, err)
 		}
+		c.Nodes[4].Peers.Describe = func(i *wire.Info) { i.KeeperAlarm = true } // and what another one knows of a theft shows here
+		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || !strings.Contains(fmt.Sprint(s.Why), "n5 has an ALARM") {
+			t.Errorf("%s, %q, %v", s.State, s.Why, err)
+		}
 	})
 }
 

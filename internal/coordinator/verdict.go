@@ -43,6 +43,9 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		if m.StaleKeepers {
 			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file", m.Node)
 		}
+		if m.KeeperAlarm && m.Node != st.Node {
+			why(dsv.Degraded, "%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr)
+		}
 		if m.KeyAtRisk {
 			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes; dsvctl status --addr https://%s shows which", m.Node, m.Addr)
 		}

@@ -88,6 +88,7 @@ func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.People, i.Keepers = n.peopleInForce(), n.keepersText()
+	i.KeeperAlarm = len(n.keepers.Alarms()) > 0
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()
 	}
@@ -150,6 +151,7 @@ func (n *Node) gauges() []api.Gauge {
 	return []api.Gauge{
 		{Name: "dsv_root_key_at_risk", Help: "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
 			Value: is(n.keyAtRisk)},
+		{Name: "dsv_keeper_alarms", Help: "Keepers that held a share which this node never gave them: somebody may use its identity.", Value: func() float64 { return float64(len(n.keepers.Alarms())) }},
 		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: is(func() bool {
 			o := n.opened.Load()
 			return o != nil && !o.log.Down()

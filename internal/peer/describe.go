@@ -11,6 +11,7 @@ import (
 func Described(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
+	m.KeeperAlarm = i.KeeperAlarm
 	if i.Stopping {
 		m.State = "stopping"
 	}

@@ -302,6 +302,15 @@ func TestRenew(t *testing.T) {
 	renewed(false)
 	root = s.root("n1")
 	renewed(true)
+	first, err := os.ReadFile(s.file("n1"))
+	err = errors.Join(err, os.Remove(s.file("n1")))
+	renewed(true)
+	second, err2 := os.ReadFile(s.file("n1"))
+	mixed := append(first[:bytes.IndexByte(first, '\n')], second[bytes.IndexByte(second, '\n'):]...) // each line is good, and together they open nothing
+	if err := errors.Join(err, err2, os.WriteFile(s.file("n1"), mixed, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	renewed(true)
 	if err := os.Truncate(s.file("n1"), 1000); err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package people
 
 import (
 	"bytes"
+	"crypto/hmac"
 	"crypto/hpke"
 	"crypto/sha256"
 	"encoding/hex"
@@ -11,6 +12,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
@@ -28,6 +30,7 @@ type Share struct {
 	Person     []byte `json:"person"` // ID of the public key
 	Digest     []byte `json:"digest"` // SHA-256 of the share
 	Sealed     []byte `json:"sealed"`
+	Tag        []byte `json:"tag"` // by which the node knows a file that it has written itself
 }
 
 // info binds the share to what it is for.
@@ -55,7 +58,7 @@ func (s Share) fits(share []byte) bool {
 // backups stay good; then it returns false.
 func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (bool, error) {
 	check := root.Check()
-	if old, _ := readShares(path); current(old, check, g) {
+	if old, _ := readShares(path); current(old, root, g) {
 		return false, nil
 	}
 	parts, err := root.Split(g.Need, len(g.People))
@@ -67,7 +70,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 			clear(part)
 		}
 	}()
-	var text []byte
+	var list []Share
 	for i, p := range g.People {
 		digest := sha256.Sum256(parts[i])
 		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.People), Place: i + 1, Name: p.Name, Person: p.id(), Digest: digest[:]}
@@ -78,6 +81,11 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 		if s.Sealed, err = hpke.Seal(to, kdf, aead, s.info(cluster, node), parts[i]); err != nil {
 			return false, err
 		}
+		list = append(list, s)
+	}
+	var text []byte
+	for _, s := range list {
+		s.Tag = tag(root, list)
 		line, err := json.Marshal(s)
 		if err != nil {
 			return false, err
@@ -89,16 +97,23 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 }
 
 // current reports whether these are all shares of that root key for the people of g.
-func current(list []Share, c keeper.Check, g Group) bool {
-	if len(list) != len(g.People) {
-		return false
+func current(list []Share, root *keeper.Root, g Group) bool {
+	want := tag(root, list)
+	return slices.EqualFunc(list, g.People, func(s Share, p Person) bool {
+		return hmac.Equal(s.Tag, want) && s.Need == g.Need && bytes.Equal(s.Person, p.id())
+	})
+}
+
+// tag authenticates all shares together: those of two splits would each pass a person's check, and open nothing.
+func tag(root *keeper.Root, list []Share) []byte {
+	key := root.Derive("people shares")
+	defer key.Wipe()
+	mac := hmac.New(sha256.New, key.Reveal())
+	for _, s := range list {
+		s.Tag = nil
+		_ = json.NewEncoder(mac).Encode(s) // plain fields always encode
 	}
-	for i, s := range list {
-		if !bytes.Equal(s.Check, c.Value[:]) || s.Need != g.Need || !bytes.Equal(s.Person, g.People[i].id()) {
-			return false
-		}
-	}
-	return true
+	return mac.Sum(nil)
 }
 
 // ReadFile returns the bytes of a file of shares, or an error if one of them is damaged.

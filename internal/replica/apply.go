@@ -281,6 +281,9 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	} else if rec.commit != nil {
 		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Digest: rec.commit.Digest, Position: pos})
 	}
+	if tick := rec.m.GetTick(); tick != nil {
+		r.part(rec.Partition).barNonce.CompareAndSwap(tick.GetNonce(), 0)
+	}
 	if eff.Config != nil {
 		if err := r.configured(tx, rec, eff, out); err != nil {
 			return err

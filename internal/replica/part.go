@@ -16,7 +16,8 @@ type part struct {
 	id                dsv.Partition
 	conf              atomic.Pointer[meta.Config]
 	stores            atomic.Pointer[map[dsv.NodeID]meta.Store]
-	before            atomic.Pointer[dsv.StoreID] // this node's store before this one
+	before            atomic.Pointer[dsv.StoreID] // see OwnStores
+	barNonce          atomic.Uint64               // of the barrier under way; 0 once its TICK is read
 	replaced          atomic.Bool                 // another store took the place of this one
 	ownersConfirmedAt atomic.Int64                // all changes of owners up to this place are known
 	marked            atomic.Bool                 // a checkpoint is being made here

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -32,18 +33,18 @@ func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
 	return dsv.StoreID{}
 }
 
-// OwnStores returns the ids under which other nodes may know this node's store in a
-// partition: its own and, for those that have not applied its JOIN yet, earlier ones.
+// OwnStores returns the stores for which a caller's statement counts here: this one, and the one before it in the
+// same directory, until beforeFor after the JOIN. Whoever has held this node, or its place, has statements for earlier ones.
 func (r *Replica) OwnStores(p dsv.Partition) []dsv.StoreID {
 	own := []dsv.StoreID{r.keys.ID}
 	if before := r.part(p).before.Load(); before != nil {
 		own = append(own, *before)
 	}
-	for _, s := range r.former {
-		own = append(own, s.ID)
-	}
 	return own
 }
+
+// beforeFor is how long other nodes may take to read this store's JOIN.
+const beforeFor = 10 * time.Second
 
 // loadStores reads the stores in force in a partition into memory. A coordinator checks
 // acknowledgements with them, to append no COMMIT that would be rejected.
@@ -52,10 +53,13 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 	if err != nil {
 		return err
 	}
-	if own, ok := stores[r.cfg.Node]; ok && own.ID != r.keys.ID && own.ID != (dsv.StoreID{}) { // zero: CONFIG has ended it
-		r.part(p).before.Store(&own.ID)
+	pt, own := r.part(p), stores[r.cfg.Node].ID
+	if slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == own }) {
+		pt.before.Store(&own)
+	} else if pt.before.Load() != nil {
+		time.AfterFunc(beforeFor, func() { pt.before.Store(nil) })
 	}
-	r.part(p).stores.Store(&stores)
+	pt.stores.Store(&stores)
 	return nil
 }
 

@@ -149,8 +149,10 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		err    error
 	}
 	done := make(chan appended, 1)
-	before := r.Applied(p)
-	if err := r.Append(p, tickRecord(), func(offset int64, err error) { done <- appended{offset, err} }); err != nil {
+	before, tick := r.Applied(p), tickRecord()
+	tick.GetTick().Nonce = rand.Uint64() | 1
+	r.part(p).barNonce.Store(tick.GetTick().Nonce)
+	if err := r.Append(p, tick, func(offset int64, err error) { done <- appended{offset, err} }); err != nil {
 		return dsv.Position{}, LogError(err)
 	}
 	select {
@@ -162,7 +164,12 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 			return dsv.Position{}, ErrLogSilent
 		}
 		pos := dsv.Position{Partition: p, Offset: a.offset}
-		return pos, r.WaitApplied(context.Background(), pos)
+		if err := r.WaitApplied(context.Background(), pos); err != nil || r.part(p).barNonce.Load() == 0 || r.Ended(p) {
+			return pos, err
+		}
+		// Kafka took the TICK for a repetition of an earlier record, and told the offset of that one.
+		r.cfg.Logger.Error("somebody else writes to Kafka under this node's producer id", "partition", p)
+		return dsv.Position{}, ErrLogSilent
 	case <-r.done:
 		return dsv.Position{}, ErrStopped
 	}

@@ -85,7 +85,8 @@ func Renew(dir string, life time.Duration, out io.Writer) error {
 // AddAuthority makes a second authority. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
 func AddAuthority(dir string, out io.Writer) error {
-	const done = "has two authorities already: run dsvctl certs renew, then dsvctl certs authority drop"
+	const done = "has two authorities already, so nothing was done: end that change with dsvctl certs renew and certs authority drop. " +
+		"It keeps the present ca.key: if a key was seen since it began, change the authority once more then"
 	return changeAuthority(dir, out, done, func(r *run, ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {
 			return ca, nil

@@ -799,6 +799,7 @@ type Info struct {
 	Trusts          string                 `protobuf:"bytes,20,opt,name=trusts,proto3" json:"trusts,omitempty"`                                           // see dsv.MemberStatus
 	Stopping        bool                   `protobuf:"varint,21,opt,name=stopping,proto3" json:"stopping,omitempty"`                                      // it was told to stop, and serves a moment longer
 	Diskless        bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                      // its store was deleted or moved while it runs
+	KeeperAlarm     bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`             // its own status says more
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -983,6 +984,13 @@ func (x *Info) GetStopping() bool {
 func (x *Info) GetDiskless() bool {
 	if x != nil {
 		return x.Diskless
+	}
+	return false
+}
+
+func (x *Info) GetKeeperAlarm() bool {
+	if x != nil {
+		return x.KeeperAlarm
 	}
 	return false
 }
@@ -1738,7 +1746,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xa3\x05\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xc6\x05\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1763,7 +1771,8 @@ const file_wire_proto_rawDesc = "" +
 	"\akeepers\x18\x13 \x01(\tR\akeepers\x12\x16\n" +
 	"\x06trusts\x18\x14 \x01(\tR\x06trusts\x12\x1a\n" +
 	"\bstopping\x18\x15 \x01(\bR\bstopping\x12\x1a\n" +
-	"\bdiskless\x18\x16 \x01(\bR\bdiskless\"\xb2\x01\n" +
+	"\bdiskless\x18\x16 \x01(\bR\bdiskless\x12!\n" +
+	"\fkeeper_alarm\x18\x17 \x01(\bR\vkeeperAlarm\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +

@@ -9,11 +9,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// The kinds of messages that these tests hold back.
-const stageKind, helpKind = 1, 5
+// The kinds of messages between nodes.
+const stageKind, fetchKind, helpKind = 1, 3, 5
 
 // A hostile node says that a token is made, and keeps its record back. A revocation at another node ends it.
 func TestWithheldToken(t *testing.T) {
@@ -101,4 +102,28 @@ func TestSlowHelpers(t *testing.T) {
 			time.Sleep(time.Minute)
 		})
 	}
+}
+
+// Whoever held a node has the statements that callers made for its store. They open nothing once that has gone.
+func TestStatementsEndWithTheirStore(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		s, n := c.Signer(c.Token), c.Nodes[1]
+		fetch := func(store dsv.StoreID) error {
+			_, err := n.Peers.Serve(ctx, c.Nodes[3].ID, fetchKind, wire.Marshal(&wire.Fetch{Namespace: path("K").NS.String(), Key: "K", ShareSet: dsv.ShareSet{}.Bytes(),
+				Proof: &wire.Proof{Token: s.ID, Statement: s.Statement(store), Verbs: uint32(auth.Read)}}))
+			return err
+		}
+		for _, end := range []func(){n.Crash, n.Wipe} {
+			old := n.Keys().ID
+			c.Must(fetch(old))
+			end()
+			n.Start()
+			n.Ready()
+			time.Sleep(time.Minute)
+			if err := fetch(old); dsv.KindOf(err) != dsv.KindUnavailable {
+				t.Errorf("a statement for the store before: %v", err)
+			}
+		}
+	})
 }

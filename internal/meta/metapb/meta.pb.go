@@ -1030,6 +1030,7 @@ func (x *Join) GetFormerSignature() []byte {
 
 type Tick struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
+	Nonce         uint64                 `protobuf:"varint,1,opt,name=nonce,proto3" json:"nonce,omitempty"` // by which its writer knows it again; the machine ignores it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1062,6 +1063,13 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
 	return file_meta_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *Tick) GetNonce() uint64 {
+	if x != nil {
+		return x.Nonce
+	}
+	return 0
 }
 
 // It never gets other fields: every version reads it, to find out whether it is too old.
@@ -2686,8 +2694,9 @@ const file_meta_proto_rawDesc = "" +
 	"\bmask_key\x18\x04 \x01(\fR\amaskKey\x12\x1c\n" +
 	"\tsignature\x18\x05 \x01(\fR\tsignature\x12)\n" +
 	"\x10member_signature\x18\x06 \x01(\fR\x0fmemberSignature\x12)\n" +
-	"\x10former_signature\x18\a \x01(\fR\x0fformerSignature\"\x06\n" +
-	"\x04Tick\"B\n" +
+	"\x10former_signature\x18\a \x01(\fR\x0fformerSignature\"\x1c\n" +
+	"\x04Tick\x12\x14\n" +
+	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\"B\n" +
 	"\x06Config\x12\x1a\n" +
 	"\bdocument\x18\x01 \x01(\fR\bdocument\x12\x1c\n" +
 	"\tsignature\x18\x02 \x01(\fR\tsignature\"\x9f\x04\n" +
