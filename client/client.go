@@ -38,6 +38,7 @@ type Config struct {
 	Once           bool           // ask each endpoint once at most, and draw no idempotency keys: for callers that repeat calls themselves
 	Waiting        func(error)    // if set, it is told why before each pause between two rounds of tries; called by several goroutines at once
 	UserAgent      string
+	Node           dsv.NodeID // if set, the certificate of another node is refused; a public certificate names none
 }
 
 // Client is a client of one cluster, safe for concurrent use. Close it to let
@@ -95,7 +96,7 @@ func New(cfg Config) (*Client, error) {
 	if err := faultsOf(faults); err != nil {
 		return nil, err
 	}
-	c.trust.file, c.trust.now = cfg.CAFile, transport(roots)
+	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
 	c.http = &http.Client{Transport: &c.trust, CheckRedirect: noRedirect}
 	return c, nil
 }
@@ -105,10 +106,10 @@ func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // transport keeps many connections per node alive: each carries one request
 // at a time (HTTP/1.1), which is the fastest way under load.
-func transport(roots *x509.CertPool) *http.Transport {
+func transport(roots *x509.CertPool, node dsv.NodeID) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: dialTimeout, KeepAlive: 15 * time.Second}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: isNode, ClientSessionCache: tls.NewLRUClientSessionCache(64)},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS13, VerifyConnection: isNode(node), ClientSessionCache: tls.NewLRUClientSessionCache(64)},
 		TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConns:        1024,
 		MaxIdleConnsPerHost: 256,
@@ -120,19 +121,26 @@ func transport(roots *x509.CertPool) *http.Transport {
 
 // isNode refuses the certificate of a broker or a keeper. It is of the same authority, and may name a node's host.
 // Its SPIFFE ID is spiffe://DOMAIN/dsv/CLUSTER/ROLE/NAME.
-func isNode(s tls.ConnectionState) error {
-	for _, id := range s.PeerCertificates[0].URIs {
-		if p := strings.Split(id.Path, "/"); id.Scheme == "spiffe" && len(p) == 5 && p[1] == "dsv" && p[3] != "node" {
-			return &tls.CertificateVerificationError{Err: errors.New("it is that of a " + p[3] + ", not of a node")}
+func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
+	return func(s tls.ConnectionState) error {
+		for _, id := range s.PeerCertificates[0].URIs {
+			switch p := strings.Split(id.Path, "/"); {
+			case id.Scheme != "spiffe" || len(p) != 5 || p[1] != "dsv":
+			case p[3] != "node":
+				return &tls.CertificateVerificationError{Err: errors.New("it is that of a " + p[3] + ", not of a node")}
+			case node != "" && p[4] != string(node):
+				return &tls.CertificateVerificationError{Err: errors.New("it is that of " + p[4] + ", not of " + string(node))}
+			}
 		}
+		return nil
 	}
-	return nil
 }
 
 // trust is a transport that reads the file of authorities again. So a program that runs for long
 // takes a new authority, and drops one whose key was stolen.
 type trust struct {
 	file string // "" if the authorities never change
+	node dsv.NodeID
 
 	mu     sync.Mutex
 	looked time.Time
@@ -153,7 +161,7 @@ func (t *trust) transport() *http.Transport {
 	text, err := os.ReadFile(t.file)
 	if roots := x509.NewCertPool(); err == nil && !bytes.Equal(text, t.text) && roots.AppendCertsFromPEM(text) {
 		t.now.CloseIdleConnections()
-		t.text, t.now = text, transport(roots)
+		t.text, t.now = text, transport(roots, t.node)
 	}
 	return t.now
 }

@@ -106,7 +106,7 @@ func (f *failures) add(err *dsv.Error, again bool) {
 		err.Operation, err.Detail = "", "it is not known whether the write took effect, in this try or an earlier one"
 	}
 	// These refusals speak of this try alone.
-	passing := f.unknown != nil && slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied}, err.Kind)
+	passing := f.unknown != nil && slices.Contains([]dsv.Kind{dsv.KindDiskFull, dsv.KindUnauthenticated, dsv.KindDenied, dsv.KindInvalid, dsv.KindTooLarge}, err.Kind)
 	if !again && !passing && err.Code != CodeUnreachable && err.Kind != dsv.KindInternal {
 		*f = failures{} // a node has settled the call, whatever was before
 	}

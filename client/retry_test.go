@@ -131,7 +131,7 @@ func TestLostAnswerStaysUnknown(t *testing.T) {
 		kept   bool
 		status int
 		code   dsv.Code
-	}{"new503": {false, 503, dsv.CodeWriteQuorum}, "kept503": {true, 503, dsv.CodeWriteQuorum}, "new507": {false, 507, dsv.CodeDiskFull}} {
+	}{"new503": {false, 503, dsv.CodeWriteQuorum}, "kept503": {true, 503, dsv.CodeWriteQuorum}, "new507": {false, 507, dsv.CodeDiskFull}, "new400": {false, 400, dsv.CodeInvalid}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var writes atomic.Int32

@@ -94,6 +94,6 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		a.note("warning: no keeper is spare now, so dsvctl status says KEY-AT-RISK, and no node may stop, until you add one")
 	}
 	a.note("Now set keepers in the configuration file of each node to the same, and in the directory of init: cluster.yaml and nodes/*/dsv.yaml.\n" +
-		"Then stop the keepers that are no longer in the list.")
+		"Then look at dsvctl status on another node, and stop the keepers that are no longer in the list.")
 	return nil
 }

@@ -60,6 +60,7 @@ func (a *addrs) UnmarshalYAML(n *yaml.Node) error {
 // settings is what counts: flags before the environment before the file.
 type settings struct {
 	addr      []string
+	node      dsv.NodeID // that must answer there; "" for any
 	token     dsv.Secret
 	tokenFile string
 	ca        string
@@ -174,7 +175,7 @@ func (a *app) client() (*client.Client, error) {
 		}
 		s.token = token
 	}
-	cfg := client.Config{Endpoints: s.addr, Token: s.token, CAFile: s.ca, CAPEM: []byte(s.caPEM), Timeout: s.timeout, UserAgent: "dsvctl/" + version()}
+	cfg := client.Config{Endpoints: s.addr, Node: s.node, Token: s.token, CAFile: s.ca, CAPEM: []byte(s.caPEM), Timeout: s.timeout, UserAgent: "dsvctl/" + version()}
 	if terminal(a.stderr) {
 		var told sync.Once
 		cfg.Waiting = func(err error) { told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) }) }

@@ -92,7 +92,7 @@ const maxDropped = 16 << 20
 func (c *call) dropBody() {
 	waits := c.r.Header["Expect"] != nil && c.r.ContentLength >= 0
 	if !waits {
-		_, _ = io.CopyN(io.Discard, c.r.Body, maxDropped)
+		_, _ = io.CopyN(io.Discard, usedBody{c.r}, maxDropped)
 	}
 }
 

@@ -11,13 +11,17 @@ import (
 )
 
 // maxGuests bounds the connections on which no request of a known caller is under way. Each
-// takes 30 KB.
+// takes 30 KB, or up to 150 KB with what may have come of its next request.
 const maxGuests = 2048
+
+// maxUnused is how many bytes may come before they give the head of a request, or the next piece of its body: the
+// longest head, and a record of TLS.
+const maxUnused = maxHeaderBytes + 24<<10
 
 // guest is a connection. It counts among the unauthenticated connections (the crowd), except while a
 // request of an authenticated caller runs on it.
 type guest struct {
-	net.Conn
+	crowd.Metered
 	crowd *crowd.Crowd
 	from  string
 
@@ -39,7 +43,9 @@ func (d door) Accept() (net.Conn, error) {
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	d.crowd.Enter(conn, from, maxGuests)
-	return &guest{Conn: conn, crowd: d.crowd, from: from}, nil
+	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: d.crowd, from: from}
+	g.Allow(maxUnused)
+	return g, nil
 }
 
 // enter notes that a request of a known caller has begun, and leave that it has ended.
@@ -75,6 +81,25 @@ func withGuest(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(ctx, guestKey{}, c.NetConn())
 	}
 	return ctx // Handler, on a server of somebody else
+}
+
+// goOn allows a connection more bytes whenever a request begins or ends.
+func goOn(conn net.Conn, _ http.ConnState) {
+	if c, ok := conn.(*tls.Conn); ok {
+		if g, ok := c.NetConn().(*guest); ok {
+			g.Allow(maxUnused)
+		}
+	}
+}
+
+// usedBody is the body of a request. Its connection is allowed more bytes with each read.
+type usedBody struct{ r *http.Request }
+
+func (u usedBody) Read(b []byte) (int, error) {
+	if g := guestOf(u.r); g != nil {
+		g.Allow(maxUnused)
+	}
+	return u.r.Body.Read(b[:min(len(b), 16<<10)]) // a body in chunks would fill all of b
 }
 
 // guestOf is nil on a server of somebody else.

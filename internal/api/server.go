@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"math"
 	"net"
 	"net/http"
 	"sync/atomic"
@@ -89,6 +90,7 @@ func New(cfg Config) *Server {
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		ConnContext:       withGuest,
+		ConnState:         goOn,
 		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
 	// Setting this turns HTTP/2 off. Its connections carry hundreds of requests each, and
@@ -98,7 +100,7 @@ func New(cfg Config) *Server {
 		s.http.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
 			known := func() {}
 			if g, ok := c.NetConn().(*guest); ok {
-				known = g.enter
+				known = func() { g.enter(); g.Allow(math.MaxInt64) }
 			}
 			serve(c, known)
 		}

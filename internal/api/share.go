@@ -69,7 +69,7 @@ const freeBody = 1 << 10
 type arriving struct{ c *call }
 
 func (a arriving) Read(b []byte) (int, error) {
-	n, err := a.c.r.Body.Read(b)
+	n, err := usedBody{a.c.r}.Read(b)
 	if a.c.route.Guard == Signed && a.c.r.ContentLength >= 0 && a.c.r.ContentLength <= freeBody {
 		return n, err
 	}

@@ -34,7 +34,7 @@ func TestGuest(t *testing.T) {
 	conn, other := net.Pipe()
 	defer other.Close()
 	var strangers crowd.Crowd
-	g := &guest{Conn: conn, crowd: &strangers}
+	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: &strangers}
 	counts := func(want bool, when string) {
 		t.Helper()
 		if got := strangers.Leave(conn); got != want {
@@ -64,5 +64,5 @@ func TestGuest(t *testing.T) {
 		known()
 		counts(false, "another protocol, and known")
 	}}})
-	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Conn: conn, crowd: &strangers}, nil), nil)
+	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: crowd.Metered{Conn: conn}, crowd: &strangers}, nil), nil)
 }

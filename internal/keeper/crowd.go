@@ -2,10 +2,8 @@ package keeper
 
 import (
 	"crypto/tls"
-	"math"
 	"net"
 	"net/http"
-	"sync/atomic"
 
 	"github.com/dsvault/dsv/internal/crowd"
 )
@@ -15,26 +13,11 @@ const (
 	maxStrangers = 64       // connections that have not shown a node's certificate yet
 	maxVisits    = maxNodes // connections of nodes, which need one each
 	maxHello     = 32 << 10 // bytes a stranger may send
+	maxRequest   = 4 << 10  // bytes of the head of a request, and of its body
 )
 
 // doors lets a bounded number of connections in.
 type doors struct{ strangers, nodes crowd.Crowd }
-
-// visit is a connection that may read a limited number of bytes.
-type visit struct {
-	net.Conn
-	left atomic.Int64
-}
-
-func (v *visit) Read(b []byte) (int, error) {
-	left := v.left.Load()
-	if left <= 0 {
-		return 0, net.ErrClosed
-	}
-	n, err := v.Conn.Read(b[:min(int64(len(b)), left)])
-	v.left.Add(-int64(n))
-	return n, err
-}
 
 // listener gives each stranger its limit.
 type listener struct{ net.Listener }
@@ -44,8 +27,8 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &visit{Conn: conn}
-	v.left.Store(maxHello)
+	v := &crowd.Metered{Conn: conn}
+	v.Allow(maxHello)
 	return v, nil
 }
 
@@ -56,14 +39,15 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	if !ok {
 		return // in simulations
 	}
-	v := c.NetConn().(*visit)
+	v := c.NetConn().(*crowd.Metered)
 	switch state {
 	case http.StateNew:
 		host, _, _ := net.SplitHostPort(v.RemoteAddr().String())
 		s.doors.strangers.Enter(v, host, maxStrangers)
+	case http.StateIdle:
+		v.Allow(maxRequest)
 	case http.StateActive:
-		if s.doors.strangers.Leave(v) {
-			v.left.Store(math.MaxInt64)
+		if v.Allow(maxRequest); s.doors.strangers.Leave(v) {
 			cs := c.ConnectionState()
 			id, _ := s.cfg.Caller(&cs)
 			s.doors.nodes.Enter(v, id, maxVisits)

@@ -7,53 +7,42 @@ import (
 )
 
 // latches are locks, one for each transaction. A stage, a revoke and the apply of the
-// decision hold the one of their transaction while they change its rows. The apply loop
-// takes all that it needs in one step, and the others hold only one, so there is no
-// deadlock.
+// decision hold the one of their transaction while they change its rows. Callers get them in the
+// order in which they came, so no flood of requests keeps the apply loop waiting. That loop
+// queues for all that it needs in one step, so there is no deadlock.
 type latches struct {
 	mu   sync.Mutex
-	held map[dsv.TxID]chan struct{}
+	last map[dsv.TxID]chan struct{} // closed when the last caller in the queue has unlocked
 }
 
-func newLatches() *latches { return &latches{held: map[dsv.TxID]chan struct{}{}} }
+func newLatches() *latches { return &latches{last: map[dsv.TxID]chan struct{}{}} }
 
 // lock takes the latch of one transaction.
 func (l *latches) lock(t dsv.TxID) (unlock func()) { return l.lockAll([]dsv.TxID{t}) }
 
-// lockAll locks all transactions in one step, once none of them is locked.
+// lockAll locks all transactions, which are distinct.
 func (l *latches) lockAll(ts []dsv.TxID) (unlock func()) {
-	if len(ts) == 0 {
-		return func() {}
-	}
 	done := make(chan struct{})
-	for {
-		wait := l.try(ts, done)
-		if wait == nil {
-			break
+	var before []chan struct{}
+	l.mu.Lock()
+	for _, t := range ts {
+		if c := l.last[t]; c != nil {
+			before = append(before, c)
 		}
-		<-wait
+		l.last[t] = done
+	}
+	l.mu.Unlock()
+	for _, c := range before {
+		<-c
 	}
 	return func() {
 		l.mu.Lock()
 		for _, t := range ts {
-			delete(l.held, t)
+			if l.last[t] == done {
+				delete(l.last, t)
+			}
 		}
 		l.mu.Unlock()
 		close(done)
 	}
-}
-
-// try locks all, or returns a channel to wait for before the next try.
-func (l *latches) try(ts []dsv.TxID, done chan struct{}) <-chan struct{} {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, t := range ts {
-		if c, ok := l.held[t]; ok {
-			return c
-		}
-	}
-	for _, t := range ts {
-		l.held[t] = done
-	}
-	return nil
 }

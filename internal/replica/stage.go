@@ -250,13 +250,16 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	if int(t.Partition) >= len(r.parts) {
 		return dsv.Invalid("txid", "names a partition that does not exist")
 	}
+	if !t.Of(from) {
+		return ErrNotCoordinator
+	}
 	unlock := r.latch.lock(t)
 	defer unlock()
 	out := &applied{}
 	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		st, err := readStaged(tx, t)
-		if err != nil || st == nil {
-			return err // decided, or never here
+		if err != nil || st == nil || st.revoked {
+			return err // decided, never here, or done
 		}
 		if st.coordinator != from {
 			return ErrNotCoordinator

@@ -1,0 +1,42 @@
+package people
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"testing"
+)
+
+// TestRenew: the file is written when the root key or the people change, and else stays.
+func TestRenew(t *testing.T) {
+	s := newSite(t)
+	root := s.root("n1")
+	renewed := func(want bool) {
+		t.Helper()
+		if got, err := Renew(s.file("n1"), clusterID, "n1", root, s.group); err != nil || got != want {
+			t.Errorf("renewed %v, %v", got, err)
+		}
+	}
+	renewed(true)
+	renewed(false)
+	s.group.People[1] = s.person("d").Person()
+	renewed(true)
+	s.group.Need = 3
+	renewed(true)
+	renewed(false)
+	root = s.root("n1")
+	renewed(true)
+	first, err := os.ReadFile(s.file("n1"))
+	err = errors.Join(err, os.Remove(s.file("n1")))
+	renewed(true)
+	second, err2 := os.ReadFile(s.file("n1"))
+	mixed := append(first[:bytes.IndexByte(first, '\n')], second[bytes.IndexByte(second, '\n'):]...) // each line is good, and together they open nothing
+	if err := errors.Join(err, err2, os.WriteFile(s.file("n1"), mixed, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	renewed(true)
+	if err := os.Truncate(s.file("n1"), 1000); err != nil {
+		t.Fatal(err)
+	}
+	renewed(true)
+}
