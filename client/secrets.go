@@ -19,7 +19,7 @@ import (
 type WriteOptions struct {
 	IfVersion   *uint64   // the live version must be this; 0 = must not be live. Of a batch, see dsv.Op
 	RequestedAt time.Time // zero = the node's clock; decides nothing
-	// IdempotencyKey makes the same request safe to repeat, for at least 24 hours.
+	// IdempotencyKey makes the same request safe to repeat, for at least 24 hours: it gets the same answer, a refusal too.
 	// Never use one for another request: it may get the first one's answer, and
 	// take no effect. "" = one is drawn, unless Config.Once.
 	IdempotencyKey string

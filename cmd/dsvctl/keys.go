@@ -28,6 +28,7 @@ func keysCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		defer c.Close()
 		return a.rotate(cmd.Context(), c, before)
 	})
 	a.adminFlag(cmd)

@@ -58,6 +58,9 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	found := k.Look(ctx, false)
 	if !check {
 		for _, l := range found {
+			if l.Warning != "" {
+				a.note("warning: %s: %s", l.Node, l.Warning)
+			}
 			if l.Sealed && l.Good {
 				a.note("giving %s's share of the root key of %s to %s", k.Name, l.Node, l.API)
 			}

@@ -49,6 +49,9 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		got, err := c.read(short, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, hold: s.hold,
 			lookup: c.version(path, dsv.ReadOptions{Version: st.Results[i].Version})})
 		cancel()
+		if dsv.KindOf(err) == dsv.KindTooMany {
+			return nil, dsv.Position{}, err
+		}
 		same := err != nil || got.value.Equal(o.Value)
 		got.value.Wipe()
 		if !same {

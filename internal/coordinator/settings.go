@@ -51,7 +51,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	}
 	wg.Wait()
 	slices.Sort(out.Missing)
-	if _, made := c.rep.Revoked(q.ID); len(q.Value) == 0 && !made {
+	if revoked, made, _ := c.rep.Revoked(q.ID); len(q.Value) == 0 && revoked && !made {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {
 			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)

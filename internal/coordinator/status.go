@@ -182,7 +182,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
-				peer.Described(m, info)
+				peer.SetStatus(m, info)
 				if info.Warning != "" {
 					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, info.Warning)
 				}

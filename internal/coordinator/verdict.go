@@ -125,7 +125,7 @@ func stalled(st *dsv.Status, m dsv.MemberStatus) bool { return m.Stalled && st.L
 func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
 
 // setMustRun tells which members must keep running: without such a member, some secret would have
-// fewer than w holders that have their shard and take writes.
+// fewer than w holders that have their shard and take writes; or it might not start again.
 func (c *Coordinator) setMustRun(st *dsv.Status) {
 	bad := map[dsv.NodeID]string{}
 	for _, m := range st.Members {

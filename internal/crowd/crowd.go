@@ -1,4 +1,4 @@
-// Package crowd bounds how many connections strangers hold open at a server, so that a
+// Package crowd bounds how many connections strangers hold open at a server, and what they send, so that a
 // flood shuts out nobody but its sender.
 package crowd
 

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -123,6 +124,9 @@ func (l *link) refresh() {
 	}
 }
 
+// trustsText is all that status repeats of a keeper's words.
+var trustsText = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
+
 var errNoKeeper = errors.New("what answers there is no keeper")
 
 func readAnswer(resp *http.Response) (answer, error) {
@@ -142,7 +146,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 		return answer{}, fmt.Errorf("it answers with status %d", resp.StatusCode)
 	}
 	a := answer{digest: resp.Header.Get(headDigest), claim: resp.Header.Get(headClaim), stored: resp.StatusCode == http.StatusCreated, body: body[:n]}
-	a.refuses, a.trusts = resp.Header.Get(headRefuses) == "true", clip(resp.Header.Get(headTrusts))
+	a.refuses, a.trusts = resp.Header.Get(headRefuses) == "true", trustsText.FindString(resp.Header.Get(headTrusts))
 	var err1, err2 error
 	a.generation, err1 = strconv.ParseUint(resp.Header.Get(headGeneration), 10, 64)
 	a.claimed, err2 = strconv.ParseUint(resp.Header.Get(headClaimed), 10, 64)

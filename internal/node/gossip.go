@@ -185,7 +185,7 @@ func (p probe) Self() dsv.MemberStatus {
 	var i wire.Info
 	p.n.describe(&i)
 	m := dsv.MemberStatus{Addr: self.API, Software: Software()}
-	peer.Described(&m, &i)
+	peer.SetStatus(&m, &i)
 	return m
 }
 

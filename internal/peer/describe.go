@@ -7,8 +7,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Described sets in m what a node tells of its keys, files and disk, and that it stops.
-func Described(m *dsv.MemberStatus, i *wire.Info) {
+// SetStatus sets in m what a node tells of its keys, files and disk, and that it stops.
+func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm = i.KeeperAlarm

@@ -324,7 +324,11 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
 			Detail: "the change is in the log, but this node has not applied it yet; repeat a revocation, and revoke a new token that you cannot use"}
 	}
-	if revoked, _ := r.Revoked(s.GetId()); len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
+	revoked, _, err := r.Revoked(s.GetId())
+	if err != nil {
+		return 0, err
+	}
+	if len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
 		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, or somebody tampers with the log; nothing took effect")
 	}
 	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
@@ -354,13 +358,13 @@ func (r *Replica) appendSetting(ctx context.Context, s *metapb.Setting) (int64, 
 }
 
 // Revoked reports whether an id was revoked, and whether a token had it then.
-func (r *Replica) Revoked(id string) (revoked, made bool) {
-	_ = r.View(func(tx store.Txn) error { // after an error it is not known to be revoked
+func (r *Replica) Revoked(id string) (revoked, made bool, err error) {
+	err = r.View(func(tx store.Txn) error {
 		gone, err := find(removedTokens, tx, id)
 		revoked, made = gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0
 		return err
 	})
-	return revoked, made
+	return revoked, made, err
 }
 
 // Tokens returns the tokens in force, sorted by id.
