@@ -3,6 +3,7 @@ package coordinator_test
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -203,5 +204,23 @@ func TestBatchGetBesideRotation(t *testing.T) {
 			t.Errorf("batch: %v (%v)", err, dsv.CodeOf(err))
 		}
 		time.Sleep(time.Second)
+	})
+}
+
+// A thief takes a node's place while that is off after a crash, and leaves. A mere crash, or a new disk, warns of nothing.
+func TestThiefIsSeen(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		n := c.Nodes[1]
+		for i, end := range []func(){n.Wipe, n.Crash, func() { n.Crash(); c.Replace(n) }} {
+			end()
+			time.Sleep(5 * time.Second)
+			n.Start()
+			time.Sleep(10 * time.Second)
+			s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner}).Status(ctx, n.Session())
+			if err != nil || strings.Contains(fmt.Sprint(s.Warnings), "n2 has found that another data directory") != (i == 2) {
+				t.Errorf("case %d: %q, %v", i, s.Warnings, err)
+			}
+		}
 	})
 }

@@ -130,6 +130,9 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 		st.Alarms = append(st.Alarms, c.cfg.Probe.Alarms()...)
 		st.Warnings = append(st.Warnings, c.cfg.Probe.Warnings()...)
 	}
+	if w := c.rep.Displaced(); w != "" {
+		st.Warnings = append(st.Warnings, fmt.Sprintf("%s %s", st.Node, w))
+	}
 	st.Warnings = append(st.Warnings, c.askMembers(ctx, rest, self.Position)...)
 	st.Members = append([]dsv.MemberStatus{self}, rest...)
 	conf := c.rep.Config()
@@ -183,8 +186,8 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 				m.Lag, m.Sealed = max(0, applied-info.Position), false
 				m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
 				peer.SetStatus(m, info)
-				if info.Warning != "" {
-					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, info.Warning)
+				if w := cmp.Or(info.Displaced, info.Warning); w != "" {
+					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, w)
 				}
 			case dsv.CodeOf(err) == dsv.CodeSealed:
 				m.Sealed = true

@@ -116,7 +116,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if wire.Unmarshal(resp, info, maxPartitions) != nil {
 		return nil, errMessage
 	}
-	info.Warning = clip(info.Warning)
+	info.Warning, info.Displaced = clip(info.Warning), clip(info.Displaced)
 	return info, nil
 }
 

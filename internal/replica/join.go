@@ -177,6 +177,10 @@ func (r *Replica) joinOne(p *part, before meta.Store) {
 	if !r.mayFollow(before) {
 		return
 	}
+	own := before.ID == r.keys.ID || slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == before.ID })
+	if !own && before.ID != (dsv.StoreID{}) && !before.Ended && !r.Filling() && !r.displaced.Swap(true) {
+		r.cfg.Logger.Error("this node " + displaced)
+	}
 	join := meta.NewJoin(r.cfg.ClusterID, p.id, r.cfg.Node, before.Number+1, r.keys, r.member)
 	for _, s := range r.exclusive {
 		if s.ID == before.ID {
@@ -193,6 +197,17 @@ func (r *Replica) joinOne(p *part, before meta.Store) {
 	if err != nil {
 		p.joinAt.Store(0)
 	}
+}
+
+// displaced is what a thief leaves behind who has had this node's shards made again for himself, and has gone.
+const displaced = "has found that another data directory had taken its place: unless that was an empty disk or a copy of your own, its folder was stolen, and so were its shards"
+
+// Displaced tells, in words that follow the node's name, that this store has taken its place back since its start; else "".
+func (r *Replica) Displaced() string {
+	if r.displaced.Load() {
+		return displaced
+	}
+	return ""
 }
 
 // Append encodes a record and hands it to the log. If done is not nil, it is called once the log

@@ -63,6 +63,7 @@ type Replica struct {
 	book       atomic.Pointer[auth.Book]
 	behind     atomic.Pointer[behind]
 	keys       proof.Store   // of this store
+	displaced  atomic.Bool   // see Displaced
 	former     []proof.Store // earlier ones, which may still be in force at others
 	exclusive  []proof.Store // the current keys, and the former keys that no other process can have
 	member     ed25519.PrivateKey
