@@ -130,11 +130,11 @@ func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bo
 }
 
 func (b *Book) inForce(id string, nowMicros int64) (*entry, error) {
-	if b == nil || !b.Has(id) {
+	if b == nil {
 		return nil, refused()
 	}
 	g := b.grants[partOf(id)][id]
-	if g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
+	if g == nil || g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
 		return nil, refused()
 	}
 	return g, nil

@@ -70,6 +70,16 @@ type slowStore struct {
 	on *atomic.Bool
 }
 
+// slowDown starts a node again on a slowStore, and returns its switch.
+func slowDown(n *core.Node) *atomic.Bool {
+	on := new(atomic.Bool)
+	n.Stop()
+	n.Store = slowStore{n.Store, on}
+	n.Start()
+	n.Ready()
+	return on
+}
+
 type slowTxn struct {
 	store.Txn
 	on *atomic.Bool
@@ -96,12 +106,8 @@ func (s slowTxn) pause(err error) error {
 // The store shows a record a moment before the replica tells that it is applied.
 func TestPositionIsAsNewAsTheContent(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		var on atomic.Bool
 		n := c.Nodes[4]
-		n.Stop()
-		n.Store = slowStore{n.Store, &on}
-		n.Start()
-		n.Ready()
+		on := slowDown(n)
 		put(t, c.Nodes[0], "K", "old")
 		time.Sleep(time.Second)
 		on.Store(true)
@@ -156,12 +162,8 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 // The store shows a revocation before the book knows it. A second one then must name who takes the token still.
 func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		var on atomic.Bool
 		n := c.Nodes[0]
-		n.Stop()
-		n.Store = slowStore{n.Store, &on}
-		n.Start()
-		n.Ready()
+		on := slowDown(n)
 		_, id := c.Grant("leaked", auth.AllVerbs, "app")
 		time.Sleep(2 * time.Second)
 		c.CutLog(4)

@@ -23,6 +23,11 @@ func (memberList) Alarms() []string              { return nil }
 func (memberList) Warnings() []string            { return nil }
 func (memberList) Self() dsv.MemberStatus        { return dsv.MemberStatus{} }
 
+// firstOfFive returns a coordinator of n1 that knows of n2 to n5.
+func firstOfFive(n *core.Node) *coordinator.Coordinator {
+	return coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+}
+
 // With more members than n, all that are away may hold the same secret: status
 // must not promise that more can be lost than that secret bears.
 func TestMarginWithMoreMembersThanHolders(t *testing.T) {
@@ -58,7 +63,7 @@ func TestMarginWithMoreMembersThanHolders(t *testing.T) {
 func TestMarginWithEmptyDisks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		coord := firstOfFive(n)
 		c.Begin("app", core.Op{Kind: metapb.OpKind_CREATE, Key: "K", Value: "v"}).All()
 		for i, want := range []string{dsv.Healthy, dsv.Degraded, dsv.Degraded, dsv.Unavailable} {
 			if i > 0 {
@@ -85,7 +90,7 @@ func TestMarginWithEmptyDisks(t *testing.T) {
 func TestStatusWithFullDisks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		coord := firstOfFive(n)
 		for full, want := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly} {
 			if full > 0 {
 				c.Nodes[full].Peers.Describe = func(i *wire.Info) { i.DiskFloor = 1 }
@@ -107,7 +112,7 @@ func TestStatusWithFullDisks(t *testing.T) {
 func TestMayStopOnlyWhoCanStart(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		coord := firstOfFive(n)
 		for want, describe := range map[string]func(*wire.Info){
 			"has not told in time": func(*wire.Info) { time.Sleep(400 * time.Millisecond) },
 			"cannot take its key":  func(i *wire.Info) { i.Warning = "cannot take its key" },
@@ -125,7 +130,7 @@ func TestMayStopOnlyWhoCanStart(t *testing.T) {
 func TestMayStopBesideOneThatStops(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+		coord := firstOfFive(n)
 		c.Nodes[4].Peers.Describe = func(i *wire.Info) { i.Stopping = true }
 		if s, err := coord.Status(ctx, n.Session()); err != nil || s.State != dsv.Degraded || fmt.Sprint(s.Members[1].MustRun) != "[n5 is stopping]" {
 			t.Errorf("%s, n2 must run: %q, %v", s.State, s.Members[1].MustRun, err)
@@ -147,7 +152,7 @@ func TestStatusOfACutLog(t *testing.T) {
 				c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, 1))
 			}
 			c.Must(n.Log.Inspect(ctx))
-			coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3"}, {Node: "n4"}, {Node: "n5"}}})
+			coord := firstOfFive(n)
 			s, err := coord.Status(ctx, n.Session())
 			if err != nil || s.State != want || len(s.Members[1].MustRun) != cut {
 				t.Errorf("%d records are lost: %s, %q, n2 must run: %q, %v", cut, s.State, s.Why, s.Members[1].MustRun, err)

@@ -88,9 +88,6 @@ func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.People, i.Keepers = n.peopleInForce(), n.keepersText()
-	if o := n.opened.Load(); o != nil {
-		i.Displaced = o.rep.Displaced()
-	}
 	i.KeeperAlarm = len(n.keepers.Alarms()) > 0
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()

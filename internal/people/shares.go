@@ -84,8 +84,9 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 		list = append(list, s)
 	}
 	var text []byte
+	all := tag(root, list)
 	for _, s := range list {
-		s.Tag = tag(root, list)
+		s.Tag = all
 		line, err := json.Marshal(s)
 		if err != nil {
 			return false, err

@@ -177,7 +177,7 @@ func (r *Replica) joinOne(p *part, before meta.Store) {
 	if !r.mayFollow(before) {
 		return
 	}
-	own := before.ID == r.keys.ID || slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == before.ID })
+	own := before.ID == r.keys.ID || r.wasOwn(before.ID)
 	if !own && before.ID != (dsv.StoreID{}) && !before.Ended && !r.Filling() && !r.displaced.Swap(true) {
 		r.cfg.Logger.Error("this node " + displaced)
 	}

@@ -43,6 +43,11 @@ func (r *Replica) OwnStores(p dsv.Partition) []dsv.StoreID {
 	return own
 }
 
+// wasOwn reports whether a store is an earlier one of this directory.
+func (r *Replica) wasOwn(id dsv.StoreID) bool {
+	return slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == id })
+}
+
 // beforeFor is how long other nodes may take to read this store's JOIN.
 const beforeFor = 10 * time.Second
 
@@ -54,7 +59,7 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 		return err
 	}
 	pt, own := r.part(p), stores[r.cfg.Node].ID
-	if slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == own }) {
+	if r.wasOwn(own) {
 		pt.before.Store(&own)
 	} else if pt.before.Load() != nil {
 		time.AfterFunc(beforeFor, func() { pt.before.Store(nil) })

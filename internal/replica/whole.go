@@ -12,7 +12,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -69,7 +68,7 @@ func (r *Replica) Waits() bool { return r.waits.Load() }
 // mayFollow reports whether this store may take the place of the one that the node had before.
 func (r *Replica) mayFollow(before meta.Store) bool {
 	may := r.cfg.Filled == nil || before.Number == 0 || r.rekeyed || !r.Filling() || r.stats.shards.Load() > 0 ||
-		slices.ContainsFunc(r.former, func(s proof.Store) bool { return s.ID == before.ID }) ||
+		r.wasOwn(before.ID) ||
 		r.Config().Fewest(r.cfg.Filled()) >= r.cfg.Quorum.K
 	if was := r.waits.Swap(!may); !may && !was {
 		r.cfg.Logger.Error("this node waits: " + EmptyDisk(r.cfg.Quorum.K, r.cfg.Node))

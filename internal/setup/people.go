@@ -84,9 +84,9 @@ func SetPeople(dir, asked string, out io.Writer) error {
 		r.say("\nThese are the same people with the same keys. Whoever has lost a key needs a new name.")
 	}
 	for _, p := range old.People {
-		switch i := slices.IndexFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }); {
+		switch {
 		case slices.ContainsFunc(g.People, p.SameKey):
-		case i >= 0:
+		case slices.ContainsFunc(g.People, func(q people.Person) bool { return q.Name == p.Name }):
 			r.say("\nWARNING %s has a NEW KEY, from a file of public keys, and the earlier one counts no more. Go on only if %[1]s has given you that file.", p.Name)
 		default:
 			r.say("\n%s is no longer one of them.", p.Name)
