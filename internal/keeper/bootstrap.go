@@ -79,26 +79,22 @@ func (o *obtain) tally(views []view) error {
 		return nil
 	}
 	o.announce()
+	limits := o.cfg.Bootstrap
 	var lost []string
-	var last []func()
 	for i, k := range o.cfg.Keepers {
-		if !o.try.failed[i] {
-			continue
+		if o.try.failed[i] {
+			o.log.Warn("keeper did not take its share", "keeper_id", k.Keeper, "keeper_url", "https://"+k.Addr, "cause", views[i].problem)
 		}
-		url, cause, limits := "https://"+k.Addr, views[i].problem, o.cfg.Bootstrap
-		o.log.Warn("keeper did not take its share", "keeper_id", k.Keeper, "keeper_url", url, "cause", cause)
-		if o.try.count[i] >= limits.Attempts {
+	}
+	for i, k := range o.cfg.Keepers {
+		if o.try.failed[i] && o.try.count[i] >= limits.Attempts {
 			lost = append(lost, string(k.Keeper))
-			last = append(last, func() {
-				o.log.Error(fmt.Sprintf("FATAL: Failed to reach keeper %s at %s after %d attempts (%v timeout).", k.Keeper, url, limits.Attempts, limits.Timeout), "cause", cause)
-			})
+			o.log.Error(fmt.Sprintf("FATAL: Failed to reach keeper %s at https://%s after %d attempts (%v timeout).", k.Keeper, k.Addr, limits.Attempts, limits.Timeout),
+				"cause", views[i].problem)
 		}
 	}
 	if lost == nil {
 		return nil
-	}
-	for _, tell := range last {
-		tell()
 	}
 	o.log.Error("Ensure all keepers are running and rerun bootstrap.")
 	return fmt.Errorf("%w: %s", dsv.ErrBootstrapKeeperUnreachable, strings.Join(lost, ", "))

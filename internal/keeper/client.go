@@ -76,14 +76,18 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	case (cfg.TLS == nil) != cfg.Insecure:
 		return nil, errors.New("keeper: TLS is needed towards keepers")
 	}
-	cfg.Keepers = slices.Clone(cfg.Keepers)
+	cfg.Keepers = byID(cfg.Keepers)
 	cfg.PollEvery = cmp.Or(cfg.PollEvery, DefaultPollEvery)
 	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultLimits)
 	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), reason: "no keeper was asked for the root key yet",
-		orders: make(chan order)}
-	c.arrange()
+		orders: make(chan order), alarms: make([]string, len(cfg.Keepers))}
 	c.connect(attemptTimeout)
 	return c, nil
+}
+
+// byID returns a sorted copy of list.
+func byID(list []dsv.KeeperAddress) []dsv.KeeperAddress {
+	return slices.SortedFunc(slices.Values(list), func(a, b dsv.KeeperAddress) int { return cmp.Compare(a.Keeper, b.Keeper) })
 }
 
 // connect makes the links anew and forgets what is known of the keepers. A request

@@ -16,9 +16,6 @@ const (
 	maxRequest   = 4 << 10  // bytes of the head of a request, and of its body
 )
 
-// doors lets a bounded number of connections in.
-type doors struct{ strangers, nodes crowd.Crowd }
-
 // listener gives each stranger its limit.
 type listener struct{ net.Listener }
 
@@ -43,17 +40,17 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	switch state {
 	case http.StateNew:
 		host, _, _ := net.SplitHostPort(v.RemoteAddr().String())
-		s.doors.strangers.Enter(v, host, maxStrangers)
+		s.strangers.Enter(v, host, maxStrangers)
 	case http.StateIdle:
 		v.Allow(maxRequest)
 	case http.StateActive:
-		if v.Allow(maxRequest); s.doors.strangers.Leave(v) {
+		if v.Allow(maxRequest); s.strangers.Leave(v) {
 			cs := c.ConnectionState()
 			id, _ := s.cfg.Caller(&cs)
-			s.doors.nodes.Enter(v, id, maxVisits)
+			s.nodes.Enter(v, id, maxVisits)
 		}
 	case http.StateClosed:
-		s.doors.strangers.Leave(v)
-		s.doors.nodes.Leave(v)
+		s.strangers.Leave(v)
+		s.nodes.Leave(v)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -25,15 +24,13 @@ const attemptTimeout = 3 * time.Second
 // certificates and authorities count on both sides.
 const freshEvery = 10 * time.Second
 
-// link is a node's way to one keeper: one connection at a time.
+// link is a node's way to one keeper. Its callers send one request at a time.
 type link struct {
 	url     string
 	node    dsv.NodeID
 	timeout time.Duration
 	http    *http.Transport
-
-	mu    sync.Mutex
-	fresh time.Time // when the connection was made anew
+	fresh   time.Time // when the connection was made anew
 }
 
 // newLink makes a link. timeout bounds one request in all, and each step of making
@@ -90,7 +87,10 @@ func (l *link) put(ctx context.Context, generation uint64, claim string, share [
 func (l *link) do(ctx context.Context, method string, generation uint64, claim string, share []byte) (answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
-	l.refresh()
+	if time.Since(l.fresh) >= freshEvery {
+		l.fresh = time.Now()
+		l.http.CloseIdleConnections()
+	}
 	req, err := http.NewRequestWithContext(ctx, method, l.url, bytes.NewReader(share))
 	if err != nil {
 		return answer{}, err
@@ -113,15 +113,6 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 		return answer{}, fmt.Errorf("no answer within %v", l.timeout)
 	}
 	return answer{}, errors.New(clip(err.Error()))
-}
-
-func (l *link) refresh() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.fresh) >= freshEvery {
-		l.fresh = time.Now()
-		l.http.CloseIdleConnections()
-	}
 }
 
 // trustsText is all that status repeats of a keeper's words.

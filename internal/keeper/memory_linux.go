@@ -14,21 +14,8 @@ func newBuffer(size int) *buffer {
 		return &buffer{b: make([]byte, size)}
 	}
 	_ = unix.Madvise(b, unix.MADV_DONTDUMP) // fails on old kernels; Harden prevents core files anyway
-	return &buffer{b: b, mapped: true, locked: unix.Mlock(b) == nil}
-}
-
-func (m *buffer) free() {
-	if m == nil || m.b == nil {
-		return
-	}
-	clear(m.b)
-	if m.mapped {
-		if m.locked {
-			_ = unix.Munlock(m.b)
-		}
-		_ = unix.Munmap(m.b)
-	}
-	m.b = nil
+	unmap := func() { _ = unix.Munmap(b) }  // which unlocks the pages too
+	return &buffer{b: b, unmap: unmap, locked: unix.Mlock(b) == nil}
 }
 
 // Harden makes this process leave no core file and lets no other process of

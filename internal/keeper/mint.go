@@ -8,7 +8,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -34,12 +33,7 @@ func (o *obtain) drop() {
 
 // sound reports whether every keeper answers and holds nothing unsound.
 func sound(views []view) bool {
-	for _, v := range views {
-		if v.problem != "" {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(views, func(v view) bool { return v.problem != "" })
 }
 
 // patient reports whether no other process is making a key: none has touched a
@@ -109,12 +103,8 @@ func (o *obtain) reserve(ctx context.Context, views []view) (*split, error) {
 	if found != nil || !sound(views) || ctx.Err() != nil {
 		return found, nil
 	}
-	s, err := newSplit(o.cfg.Cluster, o.cfg.Node, generation, o.cfg.Threshold)
-	if err != nil {
-		return nil, err
-	}
-	o.mint = s
-	return nil, nil
+	o.mint, err = newSplit(o.cfg.Cluster, o.cfg.Node, generation, o.cfg.Threshold)
+	return nil, err
 }
 
 // advance gives the shares of the mint to all who do not hold theirs yet, and
@@ -123,45 +113,31 @@ func (o *obtain) reserve(ctx context.Context, views []view) (*split, error) {
 // the key.
 func (o *obtain) advance(ctx context.Context, views []view) *split {
 	s, claim := o.mint, o.word
-	holds := func(i int) bool {
-		b := s.share(Place(o.cfg.Keepers[i].Keeper))
-		defer clear(b)
-		return views[i].digest == digestOf(b)
-	}
+	shares := make([][]byte, len(views))
+	defer wipeAll(shares)
 	have := 0
-	for i := range views {
-		if holds(i) {
+	for i, k := range o.cfg.Keepers {
+		shares[i] = s.share(Place(k.Keeper))
+		if views[i].digest == digestOf(shares[i]) {
 			have++
 		}
 	}
 	if have >= s.threshold {
 		claim = "" // chosen: a keeper that lost its promise may take it all the same
 	}
-	errs := make([]error, len(views))
-	var pushing sync.WaitGroup
+	o.each(func(i int) {
+		if v := &views[i]; v.err == nil && v.digest != digestOf(shares[i]) {
+			_, v.err = o.links[i].put(ctx, s.generation, claim, shares[i])
+		}
+	})
+	have, refused := 0, false
 	for i, v := range views {
-		if errs[i] = v.err; v.err != nil || holds(i) {
+		if v.err == nil {
+			have++
 			continue
 		}
-		pushing.Go(func() {
-			b := s.share(Place(o.cfg.Keepers[i].Keeper))
-			defer clear(b)
-			_, errs[i] = o.links[i].put(ctx, s.generation, claim, b)
-		})
-	}
-	pushing.Wait()
-	refused := false
-	have = 0
-	for _, err := range errs {
-		if err == nil {
-			have++
-		}
-		refused = refused || errors.Is(err, errConflict)
-	}
-	for i, err := range errs {
-		if err != nil {
-			views[i].fail(err)
-		}
+		views[i].fail(v.err)
+		refused = refused || errors.Is(v.err, errConflict)
 	}
 	switch {
 	case have == len(views):

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -189,8 +188,7 @@ func (o *obtain) ask(parent context.Context, views []view, request func(*link, c
 
 // report puts what was seen into Status and returns why there is no root key.
 func (o *obtain) report(views []view, have, need int) string {
-	var b strings.Builder
-	b.WriteString(o.lacks(views, have, need))
+	reason := o.lacks(views, have, need)
 	for i, v := range views {
 		if v.asked {
 			o.note(i, dsv.KeeperStatus{Reachable: v.err == nil, Holds: len(v.shares) > 0 && v.problem == "", Generation: v.generation, Problem: v.problem})
@@ -200,10 +198,10 @@ func (o *obtain) report(views []view, have, need int) string {
 			problem = "holds no share"
 		}
 		if problem != "" {
-			fmt.Fprintf(&b, "; keeper %s %s", o.cfg.Keepers[i].Keeper, problem)
+			reason += fmt.Sprintf("; keeper %s %s", o.cfg.Keepers[i].Keeper, problem)
 		}
 	}
-	return b.String()
+	return reason
 }
 
 // lacks says what is missing for a root key, and what to do about it.

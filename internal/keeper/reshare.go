@@ -70,7 +70,7 @@ func (c *Client) follow(ctx context.Context, o order) error {
 }
 
 func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
-	old := dsv.KeeperSet{Threshold: c.cfg.Threshold, Keepers: c.cfg.Keepers}
+	old := c.cfg.Keepers
 	c.use(to.Keepers)
 	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
@@ -83,7 +83,7 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 		c.next.wipe()
 		c.next = nil
 		c.mu.Unlock()
-		c.use(old.Keepers)
+		c.use(old)
 		return err
 	}
 	c.split.wipe()
@@ -157,8 +157,7 @@ func (c *Client) use(list []dsv.KeeperAddress) {
 		return
 	}
 	c.mu.Lock()
-	c.cfg.Keepers = slices.Clone(list)
-	c.arrange()
+	c.cfg.Keepers, c.alarms = byID(list), make([]string, len(list))
 	c.mu.Unlock()
 	c.connect(attemptTimeout)
 	c.mu.Lock()
@@ -168,10 +167,4 @@ func (c *Client) use(list []dsv.KeeperAddress) {
 			c.status[i], c.alarms[i] = status[j], alarms[j]
 		}
 	}
-}
-
-// arrange sorts the keepers by id.
-func (c *Client) arrange() {
-	slices.SortFunc(c.cfg.Keepers, func(a, b dsv.KeeperAddress) int { return cmp.Compare(a.Keeper, b.Keeper) })
-	c.alarms = make([]string, len(c.cfg.Keepers))
 }

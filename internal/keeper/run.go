@@ -21,7 +21,7 @@ func (c *Client) Run(ctx context.Context) {
 	for {
 		if c.tend(ctx) && c.split.threshold != c.cfg.Threshold {
 			limited, cancel := context.WithTimeout(ctx, reshareTimeout)
-			err := c.reshare(limited, dsv.KeeperSet{Threshold: c.cfg.Threshold, Keepers: c.cfg.Keepers}, func() error { return nil })
+			err := c.reshare(limited, c.Set(), func() error { return nil })
 			cancel()
 			if err != nil && ctx.Err() == nil {
 				c.log.Warn("the root key still takes another number of shares than the configuration says", "threshold", c.split.threshold, "err", err)
@@ -121,10 +121,8 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 		s.other = sh.check
 	}
 	_, s.foreign = read(answer{body: body}, &c.cfg, &check)
-	for _, sh := range shares {
-		if s.foreign == "" && !c.changing && sh.generation == c.split.generation {
-			s.foreign = fmt.Sprintf("a share of another split of generation %d", sh.generation)
-		}
+	if s.foreign == "" && !c.changing && slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation }) {
+		s.foreign = fmt.Sprintf("a share of another split of generation %d", check.Generation)
 	}
 }
 

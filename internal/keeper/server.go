@@ -10,6 +10,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // Limits of a keeper.
@@ -52,8 +54,9 @@ type Server struct {
 	cfg   ServerConfig
 	log   *slog.Logger
 	table *table
-	doors doors
 	http  *http.Server
+
+	strangers, nodes crowd.Crowd // their connections: see watch
 }
 
 // NewServer checks cfg and makes a keeper, which serves when Run is called.

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"crypto/hmac"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
@@ -10,6 +9,7 @@ import (
 	"math/bits"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/shard"
 )
 
@@ -23,10 +23,9 @@ type split struct {
 
 // newSplit draws a root key and splits it.
 func newSplit(cluster string, node dsv.NodeID, generation uint64, threshold int) (*split, error) {
-	var key [keySize]byte
-	defer clear(key[:])
-	_, _ = rand.Read(key[:])
-	return splitKey(key[:], head{generation: generation, threshold: threshold, cluster: cluster, node: node})
+	key := identity.NewKey()
+	defer key.Wipe()
+	return splitKey(key.Reveal(), head{generation: generation, threshold: threshold, cluster: cluster, node: node})
 }
 
 // again splits the same key anew, as a later generation.
