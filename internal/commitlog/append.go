@@ -33,8 +33,7 @@ const (
 // each partition one batch, which is one sync of the broker's disk.
 type producer struct {
 	cl    *kgo.Client
-	doubt func()          // called when a record was not taken
-	gone  context.Context // ended: makes Flush only kick
+	doubt func() // called when a record was not taken
 
 	mu      sync.Mutex
 	waiting list.List // of *waiting, in the order of Append
@@ -58,13 +57,6 @@ type waiting struct {
 	done   func(int64, error)
 }
 
-func (p *producer) init(cl *kgo.Client) {
-	p.cl = cl
-	var cancel context.CancelFunc
-	p.gone, cancel = context.WithCancel(context.Background())
-	cancel()
-}
-
 // Append seals body and hands it to the client library for partition p. It
 // never blocks on a broker. Bodies of one partition reach the log in the order
 // of Append as long as the brokers remember this producer; after an outage one
@@ -84,7 +76,7 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 		return ErrPartition
 	case len(body) > MaxBody:
 		return ErrTooLarge
-	case l.closed.Load():
+	case l.life.Err() != nil:
 		return ErrClosed
 	case l.consumer.stopped(p):
 		return ErrDiverged
@@ -99,7 +91,7 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 }
 
 func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
-	w := &waiting{to: to, since: now(), size: len(r.Value), done: done}
+	w := &waiting{to: to, since: time.Now(), size: len(r.Value), done: done}
 	p.mu.Lock()
 	if err := p.admit(w.size); err != nil {
 		p.mu.Unlock()
@@ -116,14 +108,7 @@ func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error))
 		}
 		p.settle(at, r.Offset, err)
 	})
-	kick := p.sent < company
-	if kick {
-		p.markSent()
-	}
-	p.mu.Unlock()
-	if kick {
-		p.kick()
-	}
+	p.unlock(p.sent < company)
 	return nil
 }
 
@@ -138,17 +123,26 @@ func (p *producer) admit(size int) error {
 	return nil
 }
 
-// markSent marks all waiting records as kicked; the caller then calls kick. Marked records are at the
-// front, so it walks from the back until it meets one. Called locked.
-func (p *producer) markSent() {
-	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() {
+// unlock releases p.mu, and with kick ends the lingering of all records that wait.
+func (p *producer) unlock(kick bool) {
+	if !kick {
+		p.mu.Unlock()
+		return
+	}
+	for at := p.waiting.Back(); at != nil && !at.Value.(*waiting).kicked; at = at.Prev() { // those kicked before are at the front
 		at.Value.(*waiting).kicked = true
 		p.sent++
 	}
+	p.mu.Unlock()
+	_ = p.cl.Flush(ended)
 }
 
-// kick ends all lingering. Flush with an ended context does that and returns.
-func (p *producer) kick() { _ = p.cl.Flush(p.gone) }
+// ended is a context that has ended. With it Flush only kicks, and does not wait.
+var ended = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
 
 // settle takes one record off the list and tells its owner.
 func (p *producer) settle(at *list.Element, offset int64, err error) {
@@ -160,18 +154,11 @@ func (p *producer) settle(at *list.Element, offset int64, err error) {
 	}
 	if err == nil {
 		p.acked++
-		p.lastAck, p.refused = now(), 0
+		p.lastAck, p.refused = time.Now(), 0
 	} else if !errors.Is(err, kerr.MessageTooLarge) {
-		p.lastRefusal, p.refused = now(), p.refused+1
+		p.lastRefusal, p.refused = time.Now(), p.refused+1
 	}
-	kick := p.sent == 0 && p.waiting.Len() > 0
-	if kick {
-		p.markSent()
-	}
-	p.mu.Unlock()
-	if kick {
-		p.kick()
-	}
+	p.unlock(p.sent == 0 && p.waiting.Len() > 0)
 	if w.done != nil {
 		w.done(offset, appendError(err))
 	}
@@ -203,7 +190,7 @@ func (p *producer) close() {
 // oldest is how long the oldest record has been waiting, 0 if none is.
 func (p *producer) oldest() time.Duration {
 	if at := p.waiting.Front(); at != nil {
-		return now().Sub(at.Value.(*waiting).since)
+		return time.Since(at.Value.(*waiting).since)
 	}
 	return 0
 }
@@ -211,7 +198,7 @@ func (p *producer) oldest() time.Duration {
 // Down reports whether writes to some partition cannot succeed now.
 func (l *Log) Down() bool {
 	l.producer.mu.Lock()
-	refuses := l.producer.refused > 1 && now().Sub(l.producer.lastRefusal) < 10*time.Second // only the next record can tell more
+	refuses := l.producer.refused > 1 && time.Since(l.producer.lastRefusal) < 10*time.Second // only the next record can tell more
 	l.producer.mu.Unlock()
 	return refuses || slices.ContainsFunc(l.cfg.all(), func(p dsv.Partition) bool { return l.Silent(p) || l.Blocked(p) })
 }
@@ -224,7 +211,7 @@ func (l *Log) Blocked(p dsv.Partition) bool {
 	defer l.producer.mu.Unlock()
 	for at := l.producer.waiting.Front(); at != nil; at = at.Next() {
 		switch w := at.Value.(*waiting); {
-		case now().Sub(w.since) < blockedAfter:
+		case time.Since(w.since) < blockedAfter:
 			return false // all later records are younger still
 		case w.to == p:
 			return true
@@ -240,5 +227,5 @@ func (l *Log) Good() bool {
 	p := &l.producer
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return !p.lastAck.IsZero() && now().Sub(p.lastAck) <= goodAck && p.oldest() <= goodWait
+	return !p.lastAck.IsZero() && time.Since(p.lastAck) <= goodAck && p.oldest() <= goodWait
 }

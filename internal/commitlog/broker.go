@@ -47,6 +47,7 @@ type BrokerConfig struct {
 // Whoever can connect, which with TLS is whoever its tls.Config lets in, can read and write all
 // topics.
 type Broker struct {
+	cfg     BrokerConfig
 	cluster *kfake.Cluster
 	addrs   []string
 	unlock  func() error
@@ -71,8 +72,11 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if n > 1 && (cfg.Listen != "" || cfg.Advertise != "") {
 		return nil, errors.New("commitlog: several brokers in one choose their addresses themselves")
 	}
-	b := &Broker{unlock: func() error { return nil }, conns: map[*brokerConn]struct{}{}}
-	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger})}
+	if cfg.NetListen == nil {
+		cfg.NetListen = net.Listen
+	}
+	b := &Broker{cfg: cfg, unlock: func() error { return nil }, conns: map[*brokerConn]struct{}{}}
+	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(b.listen)}
 	if cfg.DataDir != "" {
 		err := os.MkdirAll(cfg.DataDir, 0o700)
 		if err == nil {
@@ -83,7 +87,6 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		}
 		opts = append(opts, kfake.DataDir(cfg.DataDir), kfake.SyncWrites())
 	}
-	opts = append(opts, kfake.ListenFn(b.listen(cfg)))
 	cluster, err := kfake.NewCluster(opts...)
 	if err != nil {
 		return nil, fmt.Errorf("commitlog: embedded broker: %w", errors.Join(err, b.unlock()))
@@ -99,20 +102,12 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 }
 
 // listen is how kfake gets its listeners. It asks for 127.0.0.1 on a free port.
-func (b *Broker) listen(cfg BrokerConfig) func(network, addr string) (net.Listener, error) {
-	if cfg.NetListen == nil {
-		cfg.NetListen = net.Listen
+func (b *Broker) listen(network, addr string) (net.Listener, error) {
+	ln, err := b.cfg.NetListen(network, cmp.Or(b.cfg.Listen, addr))
+	if err != nil {
+		return nil, err
 	}
-	return func(network, addr string) (net.Listener, error) {
-		ln, err := cfg.NetListen(network, cmp.Or(cfg.Listen, addr))
-		if err != nil {
-			return nil, err
-		}
-		if cfg.TLS != nil {
-			ln = tls.NewListener(ln, cfg.TLS)
-		}
-		return &brokerListener{Listener: ln, broker: b, tls: cfg.TLS, manages: cfg.Manages, advertise: cfg.Advertise}, nil
-	}
+	return &brokerListener{ln, b}, nil
 }
 
 // Addrs are the addresses to connect to, host:port.

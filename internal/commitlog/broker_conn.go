@@ -45,7 +45,7 @@ func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
-			b.stampBatches(req.(*kmsg.ProduceRequest), now().Add(time.Duration(b.ahead.Load())))
+			b.stampBatches(req.(*kmsg.ProduceRequest), time.Now().Add(time.Duration(b.ahead.Load())))
 			return false
 		},
 	})
@@ -112,10 +112,7 @@ func markBatches(r []byte) {
 // brokerListener hands connections to kfake.
 type brokerListener struct {
 	net.Listener
-	broker    *Broker
-	tls       *tls.Config
-	manages   func(*tls.ConnectionState) bool
-	advertise string
+	broker *Broker
 }
 
 // Accept returns an error only when the listener is closed: kfake never listens again then.
@@ -128,17 +125,14 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		time.Sleep(acceptPause) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
-	wire, manages := conn, func() bool { return true }
-	if tc, ok := conn.(*tls.Conn); ok {
-		wire, conn = tc.NetConn(), checked(tc, l.tls)
-		if l.manages != nil {
-			manages = func() bool { state := tc.ConnectionState(); return l.manages(&state) }
-		}
+	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	l.broker.strangers.Enter(conn, from, maxStrangers)
+	c := &brokerConn{Conn: conn, wire: conn, broker: l.broker, fetches: map[int32]int16{}}
+	if conf := l.broker.cfg.TLS; conf != nil {
+		c.secure = tls.Server(conn, conf)
+		c.Conn = checked(c.secure, conf)
 	}
-	from, _, _ := net.SplitHostPort(wire.RemoteAddr().String())
-	l.broker.strangers.Enter(wire, from, maxStrangers)
-	c := &brokerConn{Conn: conn, wire: wire, manages: manages, broker: l.broker, fetches: map[int32]int16{}}
-	c.in = bufio.NewReaderSize(conn, 16<<10)
+	c.in = bufio.NewReaderSize(c.Conn, 16<<10)
 	l.broker.mu.Lock()
 	l.broker.conns[c] = struct{}{}
 	l.broker.mu.Unlock()
@@ -147,8 +141,8 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 
 // Addr is what clients are told.
 func (l *brokerListener) Addr() net.Addr {
-	if l.advertise != "" {
-		return advertised(l.advertise)
+	if addr := l.broker.cfg.Advertise; addr != "" {
+		return advertised(addr)
 	}
 	return l.Listener.Addr()
 }
@@ -159,12 +153,12 @@ func (l *brokerListener) Addr() net.Addr {
 // batches in their answers.
 type brokerConn struct {
 	net.Conn
-	wire    net.Conn    // below TLS
-	manages func() bool // it may change topics
-	known   sync.Once   // it leaves the strangers
-	broker  *Broker
-	in      *bufio.Reader
-	left    int // of the request being read
+	wire   net.Conn  // below TLS
+	secure *tls.Conn // nil without TLS
+	known  sync.Once // it leaves the strangers
+	broker *Broker
+	in     *bufio.Reader
+	left   int // of the request being read
 
 	mu      sync.Mutex
 	fetches map[int32]int16 // version, by correlation id
@@ -209,6 +203,12 @@ func (c *brokerConn) next() error {
 	c.left = 4 + int(size)
 	c.known.Do(func() { c.broker.strangers.Leave(c.wire) })
 	return nil
+}
+
+// manages reports whether the other side may change topics.
+func (c *brokerConn) manages() bool {
+	may := c.broker.cfg.Manages
+	return c.secure == nil || may == nil || may(new(c.secure.ConnectionState()))
 }
 
 // Write gets one whole answer; kfake writes no other way.

@@ -28,7 +28,7 @@ const (
 // record answers from a timer of its own. After an error that does break the
 // sequence (a broker that lost its memory of this producer) the client goes on
 // by itself.
-func newClient(cfg Config, hook kgo.Hook) (*kgo.Client, error) {
+func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("dsv"),
 		kgo.SeedBrokers(cfg.Brokers...),
@@ -39,6 +39,7 @@ func newClient(cfg Config, hook kgo.Hook) (*kgo.Client, error) {
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.MetadataMaxAge(30 * time.Second),
 		kgo.DisableClientMetrics(),
+		kgo.WithHooks(hooks...),
 
 		kgo.RequiredAcks(kgo.AllISRAcks()),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
@@ -59,9 +60,6 @@ func newClient(cfg Config, hook kgo.Hook) (*kgo.Client, error) {
 	}
 	if cfg.Login.User != "" {
 		opts = append(opts, kgo.SASL(cfg.Login.mechanism()))
-	}
-	if hook != nil {
-		opts = append(opts, kgo.WithHooks(hook))
 	}
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {

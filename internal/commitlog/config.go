@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -50,21 +51,25 @@ func (c Config) validateTopics() error {
 	return nil
 }
 
-func (c Config) logger() *slog.Logger {
-	if c.Logger == nil {
-		return slog.New(slog.DiscardHandler)
-	}
-	return c.Logger
-}
+func (c Config) logger() *slog.Logger { return cmp.Or(c.Logger, slog.New(slog.DiscardHandler)) }
 
 func (c Config) logTopic() string     { return c.Cluster + ".log" + c.suffix() }
 func (c Config) controlTopic() string { return c.Cluster + ".control" + c.suffix() }
+func (c Config) topics() []string     { return []string{c.logTopic(), c.controlTopic()} }
 
 func (c Config) suffix() string {
 	if c.Generation == 0 {
 		return ""
 	}
 	return "." + strconv.Itoa(c.Generation)
+}
+
+// partitionsOf is the number of partitions that one of the two topics must have.
+func (c Config) partitionsOf(topic string) int {
+	if topic == c.controlTopic() {
+		return 1
+	}
+	return c.Partitions
 }
 
 // topic is the Kafka topic and partition of p.

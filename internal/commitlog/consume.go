@@ -80,11 +80,6 @@ type reading struct {
 	failing time.Time // since when every read has failed; zero if the last did not
 }
 
-func (c *consumer) init(cfg Config) {
-	c.suspects, c.diverged = map[dsv.Partition]string{}, map[dsv.Partition]bool{}
-	c.parts = make(map[dsv.Partition]*reading, cfg.Partitions+1)
-}
-
 // Start begins to read every partition, each from its place in from, or from
 // its beginning if it has none there. It does not block: the places are checked
 // against the brokers in the background, and a partition whose place is not in
@@ -103,7 +98,7 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case l.closed.Load():
+	case l.life.Err() != nil:
 		return ErrClosed
 	case c.started:
 		return errors.New("commitlog: started before")
@@ -175,11 +170,11 @@ func (c *consumer) stopped(p dsv.Partition) bool {
 // Errors: ErrClosed, or that of ctx.
 func (l *Log) Poll(ctx context.Context) (Batch, error) {
 	for {
-		if l.closed.Load() {
+		if l.life.Err() != nil {
 			return Batch{}, ErrClosed
 		}
 		wait, cancel := context.WithCancel(ctx)
-		b := l.consumer.take(cancel)
+		b := Batch{Diverged: l.consumer.take(cancel)}
 		if len(b.Diverged) > 0 {
 			cancel()
 			return b, nil
@@ -187,7 +182,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		fetches := l.cl.PollFetches(wait)
 		cancel()
 		l.digest(fetches, &b)
-		b.Diverged = append(b.Diverged, l.consumer.take(nil).Diverged...)
+		b.Diverged = l.consumer.take(nil)
 		if len(b.Records) > 0 || len(b.Diverged) > 0 {
 			return b, nil
 		}
@@ -206,13 +201,12 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 }
 
 // take returns the divergences not yet returned; a later one calls wake.
-func (c *consumer) take(wake func()) Batch {
+func (c *consumer) take(wake func()) []Divergence {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	b := Batch{Diverged: c.fresh}
-	c.fresh = nil
-	c.wake = wake
-	return b
+	fresh := c.fresh
+	c.fresh, c.wake = nil, wake
+	return fresh
 }
 
 // digest turns fetches into records, partition by partition.
@@ -226,7 +220,9 @@ func (l *Log) digest(fetches kgo.Fetches, b *Batch) {
 					continue // an error of the whole poll
 				}
 				if reason := l.partition(p, t, fp, b); reason != "" {
-					l.stop(p, t.Topic, fp.Partition, reason)
+					l.consumer.parts[p].stopped = true
+					l.cl.RemoveConsumePartitions(map[string][]int32{t.Topic: {fp.Partition}})
+					l.suspect(p, reason)
 				}
 			}
 		}
@@ -287,7 +283,7 @@ func (at *reading) admit(r *kgo.Record) string {
 // mended from outside and stops nothing; the partition is merely not read.
 func (at *reading) fail(err error) string {
 	if at.failing.IsZero() {
-		at.failing = now()
+		at.failing = time.Now()
 	}
 	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
@@ -297,17 +293,10 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("the batch at offset %d is compressed: no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case errors.Is(err, kerr.TopicAuthorizationFailed) || now().Sub(at.failing) < maxFailing:
+	case errors.Is(err, kerr.TopicAuthorizationFailed) || time.Since(at.failing) < maxFailing:
 		return ""
 	}
 	return fmt.Sprintf("offset %d cannot be read: %s", at.next, err)
-}
-
-// stop stops a partition on the client's side too.
-func (l *Log) stop(p dsv.Partition, topic string, part int32, reason string) {
-	l.consumer.parts[p].stopped = true
-	l.cl.RemoveConsumePartitions(map[string][]int32{topic: {part}})
-	l.suspect(p, reason)
 }
 
 // record opens one record.

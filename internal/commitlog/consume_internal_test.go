@@ -21,7 +21,7 @@ func TestAdmit(t *testing.T) {
 		"leader epoch 1":       {Offset: 5, LeaderEpoch: 1, Attrs: appended},
 		"no append time":       {Offset: 5, LeaderEpoch: 2},
 	} {
-		at := &reading{next: 5, epoch: 2, failing: now()}
+		at := &reading{next: 5, epoch: 2, failing: time.Now()}
 		got := at.admit(&r)
 		if (say == "") != (got == "") || !strings.Contains(got, say) {
 			t.Errorf("%+v: %q, want %q", r, got, say)

@@ -15,24 +15,15 @@
 //
 // A cluster has two topics. "<cluster>.log" has a fixed number of partitions,
 // which are the partitions 0..P-1 of this package; "<cluster>.control" has one,
-// which is the pseudo partition Control. Both need
+// which is the pseudo partition Control. wantedSettings lists how both must be set.
+// With more than one broker they need replication 3 or more.
 //
-//	message.timestamp.type  LogAppendTime
-//	cleanup.policy          delete
-//	retention.ms            -1
-//	retention.bytes         -1
-//	max.message.bytes       at least 1000012
-//	compression.type        uncompressed
-//	flush.messages          1
-//
-// and, with more than one broker, replication 3 or more, min.insync.replicas 2
-// or more and unclean.leader.election.enable false. Kafka acknowledges from the
-// page cache: without flush.messages=1 a power cut of all brokers at once loses
-// acknowledged records. No node compresses, and a compressed batch in the log
-// stops its partition; with compression.type=uncompressed the broker unpacks it,
-// or refuses it because it is too large then. A setting that a broker does not
-// report counts as right (the embedded broker syncs every batch and knows no
-// flush.messages). Init makes topics so, Open refuses any other.
+// Kafka acknowledges from the page cache: without flush.messages=1 a power cut of
+// all brokers at once loses acknowledged records. No node compresses, and a
+// compressed batch in the log stops its partition; with compression.type=uncompressed
+// the broker unpacks it, or refuses it because it is too large then. A setting that a
+// broker does not report counts as right (the embedded broker syncs every batch and
+// knows no flush.messages). Init makes topics so, Open refuses any other.
 //
 // # The value of a Kafka record
 //

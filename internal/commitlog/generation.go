@@ -12,7 +12,7 @@ import (
 // Generations returns the generations of the log after cfg.Generation that have topics, the newest
 // first. It asks once. A generation may not be complete, or be made by others.
 func Generations(ctx context.Context, cfg Config) (found []int, err error) {
-	cl, err := newClient(cfg, nil)
+	cl, err := newClient(cfg)
 	if err != nil {
 		return nil, err
 	}

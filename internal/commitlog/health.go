@@ -89,12 +89,11 @@ func (h *health) start(cfg Config, st *topicState) {
 		h.broker(b.NodeID).addr = hostPort(b.Host, b.Port)
 	}
 	for _, p := range cfg.all() {
-		topic, part, _ := cfg.topic(p)
-		leader, ok := st.leaders[topic][part]
+		leader, ok := st.leaders[p]
 		if !ok {
 			leader = -1
 		}
-		h.leads[p] = leadership{leader, now()}
+		h.leads[p] = leadership{leader, time.Now()}
 	}
 }
 
@@ -106,7 +105,7 @@ func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, _ int16, _ int, _, _ time
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	b := h.broker(meta.NodeID)
-	b.heard, b.addr = now(), hostPort(meta.Host, meta.Port)
+	b.heard, b.addr = time.Now(), hostPort(meta.Host, meta.Port)
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
@@ -118,29 +117,24 @@ func (h *health) silence(p dsv.Partition) time.Duration {
 	if !ok {
 		return silentAfter
 	}
-	if now().Sub(h.looked) > stoodStill {
+	if time.Since(h.looked) > stoodStill {
 		return 0
 	}
-	last := lead.since
-	if h.resumed.After(last) {
-		last = h.resumed
-	}
+	quiet := min(time.Since(lead.since), time.Since(h.resumed))
 	if lead.broker >= 0 {
-		if b := h.broker(lead.broker); b.heard.After(last) {
-			last = b.heard
-		}
+		quiet = min(quiet, time.Since(h.broker(lead.broker).heard))
 	}
-	return now().Sub(last)
+	return quiet
 }
 
 // look notes that this process runs.
 func (h *health) look() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now().Sub(h.looked) > stoodStill {
-		h.resumed = now()
+	if time.Since(h.looked) > stoodStill {
+		h.resumed = time.Now()
 	}
-	h.looked = now()
+	h.looked = time.Now()
 }
 
 // lead notes the leader of p as the client library now sees it.
@@ -148,7 +142,7 @@ func (h *health) lead(p dsv.Partition, broker int32) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if old, ok := h.leads[p]; !ok || old.broker != broker {
-		h.leads[p] = leadership{broker, now()}
+		h.leads[p] = leadership{broker, time.Now()}
 	}
 }
 
@@ -162,8 +156,8 @@ func (h *health) quiet() []int32 {
 			continue
 		}
 		b := h.broker(lead.broker)
-		if !b.asking && now().Sub(b.heard) >= probeAfter && now().Sub(b.asked) >= probePause {
-			b.asking, b.asked = true, now()
+		if !b.asking && time.Since(b.heard) >= probeAfter && time.Since(b.asked) >= probePause {
+			b.asking, b.asked = true, time.Now()
 			ask = append(ask, lead.broker)
 		}
 	}
@@ -263,49 +257,44 @@ func (l *Log) guard() {
 				l.health.refused.Store(true)
 			}
 			if missing != "" && missing != told {
-				told, since = missing, now()
+				told, since = missing, time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			if lost != "" && now().Sub(since) >= goneAfter {
+			if lost != "" && time.Since(since) >= goneAfter {
 				l.health.gone.Store(&lost)
 			}
-			if l.Gone() != "" {
+			if l.Gone() != "" || !pause(l.life, silentAfter) {
 				return
-			}
-			select {
-			case <-l.life.Done():
-				return
-			case <-time.After(silentAfter):
 			}
 		}
-		l.cl.ResumeFetchTopics(l.cfg.logTopic(), l.cfg.controlTopic())
+		l.cl.ResumeFetchTopics(l.cfg.topics()...)
 		l.health.refused.Store(false)
-		l.consumer.diverge(suspects, l.beginsOf(suspects))
+		if len(suspects) > 0 {
+			ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+			begins, _ := l.begins(ctx)
+			cancel()
+			l.consumer.diverge(suspects, begins)
+		}
 	}
 }
 
-// beginsOf asks for the first offsets of stopped partitions. It skips a partition whose leader does not answer.
-func (l *Log) beginsOf(suspects map[dsv.Partition]string) map[dsv.Partition]int64 {
+// begins asks for the first offset of each partition. It skips a partition whose leader does not answer.
+func (l *Log) begins(ctx context.Context) (map[dsv.Partition]int64, error) {
 	begins := map[dsv.Partition]int64{}
-	if len(suspects) == 0 {
-		return begins
-	}
-	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
-	defer cancel()
-	found, _ := kadm.NewClient(l.cl).ListStartOffsets(ctx, l.cfg.logTopic(), l.cfg.controlTopic())
+	found, err := l.adm.ListStartOffsets(ctx, l.cfg.topics()...)
 	found.Each(func(o kadm.ListedOffset) {
 		if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
 			begins[p] = l.First() + o.Offset
 		}
 	})
-	return begins
+	return begins, err
 }
 
 // lost asks Kafka which topics were deleted or made anew, and reads these no more.
 func (l *Log) lost() (string, error) {
 	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
 	defer cancel()
-	st, err := inspect(ctx, kadm.NewClient(l.cl), l.cfg)
+	st, err := inspect(ctx, l.adm, l.cfg)
 	if err != nil {
 		return "", err
 	}
@@ -326,9 +315,9 @@ func (l *Log) lost() (string, error) {
 
 // Leave has this process neither read nor write the log again: it is closed, and counts as Gone.
 func (l *Log) Leave() {
-	names := strings.Join([]string{l.cfg.controlTopic(), l.cfg.logTopic()}, ", ")
+	names := l.cfg.controlTopic() + ", " + l.cfg.logTopic()
 	if l.health.gone.CompareAndSwap(nil, &names) {
-		l.cl.PauseFetchTopics(l.cfg.logTopic(), l.cfg.controlTopic())
+		l.cl.PauseFetchTopics(l.cfg.topics()...)
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +29,7 @@ func Init(ctx context.Context, cfg Config) error {
 	if err := cfg.validateTopics(); err != nil {
 		return err
 	}
-	cl, err := newClient(cfg, nil)
+	cl, err := newClient(cfg)
 	if err != nil {
 		return err
 	}
@@ -49,7 +48,7 @@ func Init(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("commitlog: the Kafka cluster has %d of its brokers in reach: a log needs at least %d, or a cluster of one", n, replicas)
 	}
 	for _, topic := range st.missing {
-		if err := create(ctx, adm, cfg, topic, len(st.brokers) > 1); err != nil {
+		if err := create(ctx, adm, cfg, topic, st.brokers); err != nil {
 			return err
 		}
 	}
@@ -62,13 +61,8 @@ func Init(ctx context.Context, cfg Config) error {
 			return err
 		}
 	}
-	return settle(ctx, cl, cfg)
-}
-
-// settle waits until the brokers report what Init asked for, each of them: a Log
-// may ask any. What Init cannot set is told at once.
-func settle(ctx context.Context, cl *kgo.Client, cfg Config) error {
-	st, err := inspectUntil(ctx, kadm.NewClient(cl), cfg, func(st *topicState) bool {
+	// Each broker has to report what was asked for: a Log may ask any. What Init cannot set is told at once.
+	st, err = inspectUntil(ctx, adm, cfg, func(st *topicState) bool {
 		return len(st.missing) == 0 && len(st.fixable) == 0 && knownToAll(ctx, cl, cfg, st)
 	})
 	if err != nil {
@@ -82,10 +76,8 @@ func settle(ctx context.Context, cl *kgo.Client, cfg Config) error {
 func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState) bool {
 	for _, b := range st.brokers {
 		req := kmsg.NewPtrMetadataRequest()
-		for _, name := range []string{cfg.logTopic(), cfg.controlTopic()} {
-			t := kmsg.NewMetadataRequestTopic()
-			t.Topic = kmsg.StringPtr(name)
-			req.Topics = append(req.Topics, t)
+		for _, name := range cfg.topics() {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 		}
 		resp, err := cl.Broker(int(b.NodeID)).Request(ctx, req)
 		if err != nil {
@@ -102,23 +94,15 @@ func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState)
 
 // knownSettings tells which broker settings the brokers report at all; nil is all of them:
 // Kafka knows all of them, but reports them only to authorized clients.
-func knownSettings(ctx context.Context, adm *kadm.Client) (map[string]bool, error) {
-	brokers, err := adm.ListBrokers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	known := map[string]bool{}
-	ids := brokers.NodeIDs()
-	if len(ids) == 0 {
-		return known, nil
-	}
-	rcs, err := adm.DescribeBrokerConfigs(ctx, ids[0]) // one speaks for all
+func knownSettings(ctx context.Context, adm *kadm.Client, broker int32) (map[string]bool, error) {
+	rcs, err := adm.DescribeBrokerConfigs(ctx, broker)
 	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
+	known := map[string]bool{}
 	for _, rc := range rcs {
 		for _, c := range rc.Configs {
 			known[c.Key] = true
@@ -127,21 +111,18 @@ func knownSettings(ctx context.Context, adm *kadm.Client) (map[string]bool, erro
 	return known, nil
 }
 
-func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, replicated bool) error {
-	known, err := knownSettings(ctx, adm)
+func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, brokers kadm.BrokerDetails) error {
+	known, err := knownSettings(ctx, adm, brokers[0].NodeID) // one speaks for all
 	if err != nil {
 		return err
 	}
-	settings := map[string]*string{}
+	settings, replicated := map[string]*string{}, len(brokers) > 1
 	for _, w := range wantedSettings(replicated) {
 		if w.probe == "" || known == nil || known[w.probe] {
 			settings[w.name] = kadm.StringPtr(w.value)
 		}
 	}
-	parts, reps := int32(cfg.Partitions), int16(1)
-	if topic == cfg.controlTopic() {
-		parts = 1
-	}
+	parts, reps := int32(cfg.partitionsOf(topic)), int16(1)
 	if replicated {
 		reps = replicas
 	}
@@ -153,7 +134,7 @@ func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, rep
 		return notAllowed("Create on topic " + topic)
 	}
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
-		return fmt.Errorf("commitlog: create topic %s with %s partitions: %w %s", topic, strconv.Itoa(int(parts)), err, resp.ErrMessage)
+		return fmt.Errorf("commitlog: create topic %s with %d partitions: %w %s", topic, parts, err, resp.ErrMessage)
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -17,6 +16,7 @@ import (
 type Log struct {
 	cfg  Config
 	cl   *kgo.Client
+	adm  *kadm.Client // of cl
 	seal *sealer
 	ids  map[string][16]byte // topic ids found by Connect, or those of the places of Start
 	life context.Context     // ends with Close
@@ -26,7 +26,6 @@ type Log struct {
 	health   health
 	producer producer
 	consumer consumer
-	closed   atomic.Bool
 }
 
 // Open is New and Connect. After an error nothing is left open.
@@ -58,9 +57,9 @@ func New(cfg Config) (*Log, error) {
 	if l.cl, err = newClient(cfg, &l.health); err != nil {
 		return nil, err
 	}
-	l.producer.init(l.cl)
-	l.producer.doubt = l.health.doubt
-	l.consumer.init(cfg)
+	l.adm = kadm.NewClient(l.cl)
+	l.producer = producer{cl: l.cl, doubt: l.health.doubt}
+	l.consumer = consumer{suspects: map[dsv.Partition]string{}, diverged: map[dsv.Partition]bool{}, parts: map[dsv.Partition]*reading{}}
 	l.life, l.end = context.WithCancel(context.Background())
 	return l, nil
 }
@@ -72,7 +71,7 @@ func New(cfg Config) (*Log, error) {
 //
 // Errors: a *SettingsError with every wrong setting, or ErrUnreachable.
 func (l *Log) Connect(ctx context.Context) error {
-	st, err := inspectUntil(ctx, kadm.NewClient(l.cl), l.cfg, func(*topicState) bool { return true })
+	st, err := inspectUntil(ctx, l.adm, l.cfg, func(*topicState) bool { return true })
 	if err == nil {
 		err = st.err()
 	}
@@ -89,10 +88,7 @@ func (l *Log) Connect(ctx context.Context) error {
 // TopicID is the id of the Kafka topic that p is in, or was when it was read; zero for
 // a partition that does not exist. Store it beside a position, for Cursor.
 func (l *Log) TopicID(p dsv.Partition) [16]byte {
-	topic, _, ok := l.cfg.topic(p)
-	if !ok {
-		return [16]byte{}
-	}
+	topic, _, _ := l.cfg.topic(p)
 	return l.ids[topic]
 }
 
@@ -107,17 +103,24 @@ func (l *Log) Partitions() []dsv.Partition { return l.cfg.all() }
 // the log. It can be repeated.
 func (l *Log) Close() error {
 	l.consumer.mu.Lock() // no Start halfway
-	closed := l.closed.Swap(true)
+	closed := l.life.Err() != nil
+	l.end()
 	l.consumer.mu.Unlock()
 	if closed {
 		return nil
 	}
-	l.end()
 	l.work.Wait()
 	l.producer.close()
 	l.cfg.Key.Wipe()
 	return nil
 }
 
-// now is the one clock of this package.
-func now() time.Time { return time.Now() }
+// pause waits for d, or returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

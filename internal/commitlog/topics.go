@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,16 +26,17 @@ const (
 type wanted struct {
 	name  string
 	value string
-	ok    func(found string) bool // nil: equal to value
-	words string                  // how an error tells it; "" is value
-	probe string                  // a broker setting that tells whether brokers know this one; "" is known to all
+	least int64  // a number from this one on is right too; 0: only value is
+	probe string // a broker setting that tells whether brokers know this one; "" is known to all
 }
 
-func atLeast(n int64) func(string) bool {
-	return func(s string) bool {
-		v, err := strconv.ParseInt(s, 10, 64)
-		return err == nil && v >= n
+// judge reports whether the setting may be as it was found, and tells in words how it must be.
+func (w wanted) judge(found string) (ok bool, words string) {
+	if w.least == 0 {
+		return found == w.value, w.value
 	}
+	n, err := strconv.ParseInt(found, 10, 64)
+	return err == nil && n >= w.least, fmt.Sprint("at least ", w.least)
 }
 
 // wantedSettings are the settings of both topics. replicated is whether the
@@ -45,7 +47,7 @@ func wantedSettings(replicated bool) []wanted {
 		{name: "cleanup.policy", value: "delete"},
 		{name: "retention.ms", value: "-1"},
 		{name: "retention.bytes", value: "-1"},
-		{name: "max.message.bytes", value: "1048588", ok: atLeast(maxBatchBytes), words: "at least " + strconv.Itoa(maxBatchBytes)},
+		{name: "max.message.bytes", value: "1048588", least: maxBatchBytes},
 		{name: "compression.type", value: "uncompressed"},                          // a compressed batch would stop its partition
 		{name: "flush.messages", value: "1", probe: "log.flush.interval.messages"}, // replicas do not help when all lose power
 	}
@@ -53,7 +55,7 @@ func wantedSettings(replicated bool) []wanted {
 		return ws
 	}
 	return append(ws,
-		wanted{name: "min.insync.replicas", value: strconv.Itoa(minISR), ok: atLeast(minISR), words: "at least 2"},
+		wanted{name: "min.insync.replicas", value: strconv.Itoa(minISR), least: minISR},
 		wanted{name: "unclean.leader.election.enable", value: "false", probe: "unclean.leader.election.enable"})
 }
 
@@ -64,16 +66,16 @@ type topicState struct {
 	wrong   []Setting
 	fixable map[string][]wanted // wrong settings that Init can set, by topic
 	missing []string
-	leaders map[string]map[int32]int32 // as metadata tells
+	leaders map[dsv.Partition]int32 // as metadata tells
 }
 
 // inspect asks the brokers about both topics and judges the answer. An error is
 // one of asking, or ErrRefused; what is wrong with the topics is in the state.
 func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, error) {
-	st := &topicState{ids: map[string][16]byte{}, fixable: map[string][]wanted{}, leaders: map[string]map[int32]int32{}}
+	st := &topicState{ids: map[string][16]byte{}, fixable: map[string][]wanted{}, leaders: map[dsv.Partition]int32{}}
 	var found, denied []string
 	replicated := map[string]bool{}
-	for _, name := range []string{cfg.logTopic(), cfg.controlTopic()} {
+	for _, name := range cfg.topics() {
 		md, err := adm.Metadata(kadm.WithAuthorizedOps(ctx), name)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) { // neither, since each of them allows to ask
 			denied = append(denied, "Read and Write on topic "+name)
@@ -153,15 +155,12 @@ func replication(t kadm.TopicDetail) int {
 // judgeShape judges the number of partitions and replicas.
 func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	st.ids[t.Topic] = t.ID
-	st.leaders[t.Topic] = map[int32]int32{}
-	for _, p := range t.Partitions {
-		st.leaders[t.Topic][p.Partition] = p.Leader
+	for _, part := range t.Partitions {
+		if p, ok := cfg.partition(t.Topic, part.Partition); ok {
+			st.leaders[p] = part.Leader
+		}
 	}
-	want := cfg.Partitions
-	if t.Topic == cfg.controlTopic() {
-		want = 1
-	}
-	if n := len(t.Partitions); n != want {
+	if n, want := len(t.Partitions), cfg.partitionsOf(t.Topic); n != want {
 		st.wrong = append(st.wrong, Setting{t.Topic, "the number of partitions", strconv.Itoa(n), strconv.Itoa(want)})
 	}
 	if n := replication(t); len(st.brokers) > 1 && n < replicas {
@@ -176,16 +175,10 @@ func (st *topicState) judgeSettings(topic string, have []kadm.Config, replicated
 		if i < 0 || have[i].Value == nil {
 			continue // not reported
 		}
-		found := *have[i].Value
-		if w.ok != nil && w.ok(found) || w.ok == nil && found == w.value {
-			continue
+		if ok, words := w.judge(*have[i].Value); !ok {
+			st.wrong = append(st.wrong, Setting{topic, w.name, *have[i].Value, words})
+			st.fixable[topic] = append(st.fixable[topic], w)
 		}
-		words := w.words
-		if words == "" {
-			words = w.value
-		}
-		st.wrong = append(st.wrong, Setting{topic, w.name, found, words})
-		st.fixable[topic] = append(st.fixable[topic], w)
 	}
 }
 
@@ -200,15 +193,12 @@ func (st *topicState) err() error {
 // Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a
 // *SettingsError. It also asks where the partitions begin, for LastBegin.
 func (l *Log) Inspect(ctx context.Context) error {
-	adm := kadm.NewClient(l.cl)
-	if starts, err := adm.ListStartOffsets(ctx, l.cfg.logTopic(), l.cfg.controlTopic()); err == nil {
-		starts.Each(func(o kadm.ListedOffset) {
-			if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
-				l.health.begins.Store(p, l.First()+o.Offset)
-			}
-		})
+	if begins, err := l.begins(ctx); err == nil {
+		for p, begin := range begins {
+			l.health.begins.Store(p, begin)
+		}
 	}
-	st, err := inspect(ctx, adm, l.cfg)
+	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {
 		err = st.err()
 	}
@@ -233,13 +223,12 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 		case last == nil || ctx.Err() == nil:
 			last = err
 		}
-		select {
-		case <-ctx.Done():
-			if st != nil {
-				return st, nil
-			}
-			return nil, fmt.Errorf("%w: %w (%w)", ErrUnreachable, last, ctx.Err())
-		case <-time.After(retryPause):
+		if pause(ctx, retryPause) {
+			continue
 		}
+		if st != nil {
+			return st, nil
+		}
+		return nil, fmt.Errorf("%w: %w (%w)", ErrUnreachable, last, ctx.Err())
 	}
 }

@@ -35,7 +35,7 @@ func (l *Log) Trim(ctx context.Context, p dsv.Partition, before int64) error {
 	topic, part, _ := l.cfg.topic(p)
 	var at kadm.Offsets
 	at.AddOffset(topic, part, before-l.First(), -1)
-	answers, err := kadm.NewClient(l.cl).DeleteRecords(ctx, at)
+	answers, err := l.adm.DeleteRecords(ctx, at)
 	if err == nil {
 		err = answers[topic][part].Err
 	}

@@ -45,13 +45,8 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 			good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cur.Epoch)
 		}
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || l.Gone() != "" {
+		if len(from) == 0 || l.Gone() != "" || !pause(l.life, retryPause) {
 			return
-		}
-		select {
-		case <-l.life.Done():
-			return
-		case <-time.After(retryPause):
 		}
 	}
 }
@@ -155,7 +150,7 @@ func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, e
 		return 0, ErrPartition
 	}
 	for {
-		if l.closed.Load() {
+		if l.life.Err() != nil {
 			return 0, ErrClosed
 		}
 		if l.Silent(p) {
