@@ -124,10 +124,7 @@ func HTTPClientTLS(caFile string) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.RootCAs = x509.NewCertPool()
-	for _, x := range certs {
-		c.RootCAs.AddCert(x)
-	}
+	c.RootCAs = newMaterial(certs, nil, nil).roots
 	return c, nil
 }
 

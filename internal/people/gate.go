@@ -129,8 +129,8 @@ func (g *Gate) take(a *Answer, list []Share, share []byte) {
 	if g.given[string(a.Share.Digest)] == nil {
 		g.given[string(a.Share.Digest)] = bytes.Clone(share)
 	}
-	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(g.of(list)), "need", a.Share.Need)
 	have := g.of(list)
+	g.Log.Warn("a person gave a share of the root key", "person", a.Share.Name, "have", len(have), "need", a.Share.Need)
 	if len(have) < a.Share.Need {
 		return
 	}
