@@ -24,6 +24,21 @@ func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "ro
 // backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
 func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, rescue.RestoreFile) }
 
+// openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
+func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badger, err error) {
+	if n.world.Memory {
+		return store.OpenMemory(), nil
+	}
+	opt := store.Options{Dir: n.storeDir(), EncryptionKey: root.Derive("store"), Logger: n.log,
+		FreeFloor: int64(n.cfg.Limits.FreeFloorBytes), Ballast: int64(n.cfg.Limits.BallastBytes)}
+	defer opt.EncryptionKey.Wipe()
+	err = n.withRoom(ctx, func() (err error) {
+		st, err = store.OpenBadger(opt)
+		return err
+	})
+	return st, err
+}
+
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from
 // then on.
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {

@@ -254,13 +254,8 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 		}
 	}()
 	n.seal("opening the store")
-	diskKey := root.Derive("store")
-	err := n.withRoom(ctx, func() (err error) {
-		o.store, err = n.world.OpenStore(n.storeDir(), diskKey, n.cfg, n.log)
-		return err
-	})
-	diskKey.Wipe()
-	if err != nil {
+	var err error
+	if o.store, err = n.openStore(ctx, root); err != nil {
 		return n.damaged(fmt.Errorf("open the store in %s: %w", n.storeDir(), err))
 	}
 	source, err := n.copies(ctx, o)
@@ -275,7 +270,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 		return err
 	}
 	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum.Quorum(), Partitions: n.cfg.Log.Partitions,
-		Store: o.store, Log: o.log, RowKey: o.rowKey, MemberKey: n.memberKey, Clean: o.store.Clean, Checked: o.store.Checked, Home: o.store.Home, Incarnation: n.inc,
+		Store: o.store, Log: o.log, RowKey: o.rowKey, MemberKey: n.memberKey, Clean: o.store.Whole(), Checked: o.store.Checked, Home: o.store.Home(), Incarnation: n.inc,
 		StagedBytes: int64(n.cfg.Limits.StagedBytes), KeepLog: n.cfg.Log.Keep, Logger: n.log, Room: n.hasRoom, Filled: n.filled, Changed: n.setMembers}
 	read := func() (err error) {
 		o.rep, err = replica.New(rc)

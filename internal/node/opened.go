@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
@@ -17,7 +18,7 @@ import (
 type opened struct {
 	root   *keeper.Root
 	rowKey dsv.Secret
-	store  OpenedStore
+	store  *store.Badger
 
 	backupKey dsv.Secret
 	log       *commitlog.Log
@@ -57,14 +58,12 @@ func (o *opened) close(log *slog.Logger) error {
 	if o.log != nil {
 		errs = append(errs, o.log.Close())
 	}
-	if o.store.Store != nil {
+	if o.store != nil {
 		errs = append(errs, o.store.Close())
 	}
-	if o.root != nil {
-		o.root.Wipe()
-		o.rowKey.Wipe()
-		o.backupKey.Wipe()
-	}
+	o.root.Wipe()
+	o.rowKey.Wipe()
+	o.backupKey.Wipe()
 	err := errors.Join(errs...)
 	if err != nil {
 		log.Warn("close", "err", err)

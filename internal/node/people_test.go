@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -49,16 +48,19 @@ func TestLostCheckFile(t *testing.T) {
 			t.Helper()
 			c, key := cfg, dsv.SecretOf(make([]byte, 32))
 			c.Node.DataDir = dir
-			n, err := New(c, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key,
-				OpenStore: func(string, dsv.Secret, Config, *slog.Logger) (OpenedStore, error) {
-					return OpenedStore{}, errors.New("no store")
-				}})
+			n, err := New(c, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
 			if err != nil {
 				t.Fatal(err)
 			}
 			opt, err := n.obtainOptions()
 			if err != nil {
 				t.Fatal(err)
+			}
+			if opt.NewDirectory { // a file stands where the store belongs
+				if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(n.storeDir(), nil, 0o600)); err != nil {
+					t.Fatal(err)
+				}
+				defer os.Remove(n.storeDir())
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			err = n.unseal(ctx, opt)
@@ -77,7 +79,7 @@ func TestLostCheckFile(t *testing.T) {
 			for _, k := range cfg.Keepers.Keepers {
 				stops = append(stops, startKeeper(t, network, k.Addr))
 			}
-			if err := start(data); err == nil || !strings.Contains(err.Error(), "no store") {
+			if err := start(data); err == nil || !strings.Contains(err.Error(), "open the store") {
 				t.Fatal(err)
 			}
 		}

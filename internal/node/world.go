@@ -13,10 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/store"
 )
 
-// World has the network, the disk and the logger that a node uses. The zero World is the one
+// World has the network, the keys and the logger that a node uses. The zero World is the one
 // for production. Tests replace parts of it, and can run a node in a testing/synctest bubble.
 type World struct {
 	Logger *slog.Logger
@@ -27,8 +26,6 @@ type World struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Gossip carries the packets and streams of gossip; nil is UDP and TCP.
 	Gossip gossip.Transport
-	// OpenStore opens the node's store; nil is Badger in the data directory.
-	OpenStore func(dir string, key dsv.Secret, c Config, log *slog.Logger) (OpenedStore, error)
 	// Insecure turns off TLS between nodes and to keepers, and the API's port. It is for
 	// tests on a network in memory.
 	Insecure bool
@@ -48,27 +45,12 @@ type World struct {
 	Bootstrap keeper.Limits
 }
 
-// OpenedStore is a store that was just opened.
-type OpenedStore struct {
-	store.Store
-	Clean   bool   // closed cleanly, or empty
-	Checked func() // see replica.Config; nil if it is always clean
-	Home    string // see replica.Config
-}
-
 func (w World) withDefaults(c Config) World {
 	if w.Logger == nil {
 		w.Logger = NewLogger(c.Telemetry, os.Stderr)
 	}
 	if w.Listen == nil {
 		w.Listen = net.Listen
-	}
-	switch {
-	case w.OpenStore != nil:
-	case w.Memory:
-		w.OpenStore = openMemory
-	default:
-		w.OpenStore = openBadger
 	}
 	return w
 }
@@ -84,20 +66,6 @@ func NewLogger(t TelemetryConfig, out io.Writer) *slog.Logger {
 		return slog.New(slog.NewTextHandler(out, opts))
 	}
 	return slog.New(slog.NewJSONHandler(out, opts))
-}
-
-func openBadger(dir string, key dsv.Secret, c Config, log *slog.Logger) (OpenedStore, error) {
-	b, err := store.OpenBadger(store.Options{
-		Dir: dir, EncryptionKey: key, FreeFloor: int64(c.Limits.FreeFloorBytes), Ballast: int64(c.Limits.BallastBytes), Logger: log,
-	})
-	if err != nil {
-		return OpenedStore{}, err
-	}
-	return OpenedStore{Store: b, Clean: b.Whole(), Checked: b.Checked, Home: b.Home()}, nil
-}
-
-func openMemory(string, dsv.Secret, Config, *slog.Logger) (OpenedStore, error) {
-	return OpenedStore{Store: store.OpenMemory(), Clean: true}, nil
 }
 
 func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {
