@@ -158,11 +158,9 @@ func hostPort(s string) (host string, port int, err error) {
 // joinLoop asks the addresses to join at whenever somebody is missing: at the
 // start, and after a cut so long that both sides gave the other up.
 func (g *Gossip) joinLoop() {
-	t := time.NewTimer(0)
-	defer t.Stop()
-	for {
+	for wait := time.Duration(0); ; wait = rejoinEvery {
 		select {
-		case <-t.C:
+		case <-time.After(wait):
 		case <-g.ctx.Done():
 			return
 		}
@@ -176,7 +174,6 @@ func (g *Gossip) joinLoop() {
 				}
 			}
 		}
-		t.Reset(rejoinEvery)
 	}
 }
 
@@ -206,11 +203,10 @@ func (g *Gossip) tell() {
 }
 
 func (g *Gossip) tellLoop() {
-	t := time.NewTicker(tellEvery)
-	defer t.Stop()
+	tick := time.Tick(tellEvery)
 	for {
 		select {
-		case <-t.C:
+		case <-tick:
 			g.tell()
 		case <-g.ctx.Done():
 			return

@@ -143,6 +143,16 @@ func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check
 // roomRetry is the pause between two attempts while the disk is full.
 const roomRetry = 10 * time.Second
 
+// pause waits for d, or returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
 // withRoom calls f again while it fails because the disk is full.
 func (n *Node) withRoom(ctx context.Context, f func() error) error {
 	for {
@@ -152,10 +162,8 @@ func (n *Node) withRoom(ctx context.Context, f func() error) error {
 		}
 		n.log.Error("the disk is full; the node starts once there is room", "err", err)
 		n.seal("the disk is full: " + err.Error())
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, roomRetry) {
 			return ctx.Err()
-		case <-time.After(roomRetry):
 		}
 	}
 }

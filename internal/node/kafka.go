@@ -73,15 +73,15 @@ func (c *Config) LogClient(own *identity.Identity) (lc commitlog.Config, guest *
 // file has a fault, it returns that, and the place of the present log.
 func (n *Node) nextLog() (commitlog.Config, error) {
 	if n.world.Config == nil {
-		return n.logConfig(), nil
+		return n.logClient, nil
 	}
 	file, err := n.world.Config()
 	if err != nil {
-		return n.logConfig(), err
+		return n.logClient, err
 	}
 	lc, _, err := file.LogClient(n.id)
 	if err != nil {
-		return n.logConfig(), err
+		return n.logClient, err
 	}
 	return n.withKeys(lc), nil
 }

@@ -27,18 +27,16 @@ const (
 	logPatience = 3 * time.Second
 )
 
-func (n *Node) logConfig() commitlog.Config { return n.withKeys(n.logClient) }
+// logConfig returns how to reach a generation of the log, where it was at the start of this node.
+func (n *Node) logConfig(g replica.Generation) commitlog.Config {
+	lc := n.logClient
+	lc.Generation = g.Number
+	return lc
+}
 
 func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
 	lc.Dial, lc.Key, lc.Incarnation, lc.Logger = n.world.Dial, n.logKey, n.inc, n.log
 	return lc
-}
-
-// newLog returns a Log that is not connected yet.
-func (n *Node) newLog(g replica.Generation) (*commitlog.Log, error) {
-	lc := n.logConfig()
-	lc.Generation = g.Number
-	return commitlog.New(lc)
 }
 
 // generation returns which log the store follows. A store without a state takes the newest log. If the
@@ -58,7 +56,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	n.noLog.Store(true)
 	defer n.noLog.Store(false)
 	for told := ""; ; {
-		if g, err = rescue.Follow(ctx, st, n.logConfig(), n.log); err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
+		if g, err = rescue.Follow(ctx, st, n.logClient, n.log); err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
 			return g, err
 		}
 		if err.Error() != told {
@@ -66,10 +64,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 			n.log.Warn("this node waits for a log that it can follow (dsvctl log rebuild makes one)", "err", err)
 		}
 		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (dsvctl log rebuild makes one): %w", err))
-		select {
-		case <-ctx.Done():
-		case <-time.After(time.Second):
-		}
+		pause(ctx, time.Second)
 	}
 }
 
@@ -118,9 +113,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		cancel()
 		other := newest > now.Number
 		if err == nil && !other && o.rep.Sound() != nil {
-			lc = n.logConfig()
-			lc.Generation = now.Number
-			other, err = rescue.Behind(ctx, o.store, lc)
+			other, err = rescue.Behind(ctx, o.store, n.logConfig(now))
 		}
 		switch {
 		case err != nil || !other:
@@ -137,12 +130,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 const inspectEvery = 2 * time.Minute
 
 func (n *Node) watchTopics(ctx context.Context, l *commitlog.Log) {
-	for wait := time.Duration(0); ; wait = inspectEvery {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := time.Duration(0); pause(ctx, wait); wait = inspectEvery {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		err := l.Inspect(attempt)
 		cancel()
@@ -174,8 +162,7 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 	if err := o.rep.Start(n.peers.Info); err != nil {
 		return err
 	}
-	t := time.NewTicker(20 * time.Millisecond)
-	defer t.Stop()
+	tick := time.Tick(20 * time.Millisecond)
 	for {
 		err := o.rep.Ready()
 		if err == nil {
@@ -187,7 +174,7 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 			return ctx.Err()
 		case <-o.rep.Failed():
 			return o.rep.Err()
-		case <-t.C:
+		case <-tick:
 		}
 	}
 }
@@ -222,10 +209,8 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 			n.log.Error("the log is not there until Kafka lets this node in", "err", err)
 		}
 		n.waitFor(fmt.Errorf("the log does not answer: %w", err))
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, logRetry) {
 			return ctx.Err()
-		case <-time.After(logRetry):
 		}
 	}
 }
@@ -234,8 +219,7 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 // the log does not answer or takes no records, or the disk is too full to apply it. Then reads
 // are answered from what was applied before, as docs/PROTOCOL.md allows.
 func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan struct{}) error {
-	t := time.NewTimer(logPatience)
-	defer t.Stop()
+	wait := logPatience
 	for told := ""; ; {
 		select {
 		case <-followed:
@@ -244,8 +228,8 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 			return n.cause
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-t.C:
-			t.Reset(time.Second)
+		case <-time.After(wait):
+			wait = time.Second
 		}
 		down := o.log.Down()
 		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) {
@@ -300,8 +284,7 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 // keepHearing calls hear every second. The log may fall silent for this node alone, and a node that
 // knows more may answer later.
 func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica, followed <-chan struct{}) {
-	t := time.NewTicker(time.Second)
-	defer t.Stop()
+	tick := time.Tick(time.Second)
 	for {
 		select {
 		case <-followed:
@@ -309,7 +292,7 @@ func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica, followed <
 			followed = nil
 		case <-ctx.Done():
 			return
-		case <-t.C:
+		case <-tick:
 			n.hear(ctx, rep)
 		}
 	}

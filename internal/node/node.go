@@ -103,11 +103,10 @@ func New(cfg Config, world World) (*Node, error) {
 	if n.id != nil && cfg.foreign(n.id.ID()) != "" {
 		errs[4] = dsv.Invalid("identity.cert", cfg.foreign(n.id.ID()))
 	}
-	var guest *identity.Identity
-	n.logClient, guest, errs[5] = cfg.LogClient(n.id)
+	lc, guest, err := cfg.LogClient(n.id)
+	n.logClient, errs[5] = n.withKeys(lc), err
 	n.ids = slices.DeleteFunc(slices.Compact([]*identity.Identity{n.id, n.apiID, guest}), func(i *identity.Identity) bool { return i == nil })
-	err := errors.Join(errs[:]...)
-	if err != nil {
+	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
 	n.seal("the node is starting")
@@ -266,7 +265,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 	if err != nil {
 		return err
 	}
-	if o.log, err = n.newLog(generation); err != nil {
+	if o.log, err = commitlog.New(n.logConfig(generation)); err != nil {
 		return err
 	}
 	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum.Quorum(), Partitions: n.cfg.Log.Partitions,

@@ -84,10 +84,8 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 		return
 	}
 	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, 100*time.Millisecond) {
 			return
-		case <-time.After(100 * time.Millisecond):
 		}
 	}
 	if err := os.RemoveAll(n.retiredDir()); err != nil {
