@@ -60,10 +60,8 @@ func (c *Config) check(f *Faults) {
 
 // Self is this node's members row, and whether there is one.
 func (c *Config) Self() (Member, bool) {
-	for _, m := range c.Members {
-		if m.ID == c.Node.ID {
-			return m, true
-		}
+	if i := indexOf(c.Members, c.Node.ID); i >= 0 {
+		return c.Members[i], true
 	}
 	return Member{}, false
 }

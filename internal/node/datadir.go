@@ -122,7 +122,7 @@ func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 // remember stores the check of the root key for the next start, unless it is the known one.
 // If the disk is full, it waits for room.
 func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check) error {
-	if n.world.Memory || known != nil && *known == c {
+	if known != nil && *known == c {
 		return nil
 	}
 	return n.withRoom(ctx, func() error {

@@ -19,7 +19,7 @@ import (
 func (n *Node) startGossip(ctx context.Context) error {
 	self, _ := n.cfg.Self()
 	gc := gossip.Config{Self: self.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: self.Gossip,
-		Sealed: func() bool { sealed, _ := n.state(); return sealed }, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log}
+		Sealed: n.isSealed, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log}
 	g := gossip.New(gc)
 	g.SetMembers(addresses(n.members(), func(m Member) string { return m.Gossip }))
 	if err := g.Start(ctx); err != nil {
@@ -32,7 +32,7 @@ func (n *Node) startGossip(ctx context.Context) error {
 // empty reports whether this node began with an empty disk, and does not have its shards yet.
 func (n *Node) empty() bool {
 	o := n.opened.Load()
-	sealed, _ := n.state()
+	sealed := n.isSealed()
 	if o == nil {
 		return false
 	}
@@ -87,14 +87,11 @@ func (n *Node) compareDigests(rep *replica.Replica) {
 	n.alarms.set("digests", strings.Join(found, "; "))
 }
 
-// alarms are the problems that there are now, by their causes.
+// alarms are the problems that there are now, by their causes. Those are a few fixed words.
 type alarms struct {
 	mu sync.Mutex
 	of map[string]string
 }
-
-// maxAlarms is how many alarms are shown.
-const maxAlarms = 32
 
 // set says what is wrong with a cause, "" if nothing is.
 func (a *alarms) set(cause, alarm string) {
@@ -119,8 +116,7 @@ func (a *alarms) has(cause string) bool {
 func (a *alarms) all() []string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	list := slices.Sorted(maps.Values(a.of))
-	return list[:min(len(list), maxAlarms)]
+	return slices.Sorted(maps.Values(a.of))
 }
 
 // said returns what another node told last of its copy, or nil.
@@ -204,17 +200,14 @@ func (p probe) member(c Member) dsv.MemberStatus {
 	rtt, _ := p.n.pool.RTT(c.ID)
 	s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
 		RTT: dsv.MillisOf(rtt), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
-	var lag int64
-	o := p.n.opened.Load()
-	said := p.n.said(c.ID)
-	s.Position = said.GetPosition()
+	o, said := p.n.opened.Load(), p.n.said(c.ID)
+	if said != nil {
+		s.Position, s.Lag = said.Position, 0
+	}
 	for _, ps := range said.GetPositions() {
 		if o != nil && int(ps.Partition) < o.rep.Partitions() {
-			lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
+			s.Lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
 		}
-	}
-	if said != nil {
-		s.Lag = lag
 	}
 	return s
 }

@@ -87,8 +87,8 @@ func (n *Node) hasRoom() bool {
 func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
 	i.DiskFree, i.DiskFloor = n.disk()
-	i.People, i.Keepers = n.peopleInForce(), n.keepersText()
-	i.KeeperAlarm = len(n.keepers.Alarms()) > 0
+	i.People, _ = n.people.Load().(string)
+	i.Keepers, i.KeeperAlarm = n.keepersText(), len(n.keepers.Alarms()) > 0
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()
 	}
@@ -121,7 +121,7 @@ func (n *Node) refusal() string {
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is
 // not about to stop, or to give up its store.
 func (n *Node) settled() bool {
-	return n.sealed.Load() == nil && !n.rotating.Load() && !n.stopping.Load() && !n.diskless()
+	return !n.isSealed() && !n.rotating.Load() && !n.stopping.Load() && !n.diskless()
 }
 
 // diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
@@ -194,7 +194,7 @@ func (n *Node) gauges() []api.Gauge {
 // is not ready, and for api.drain it goes on serving. A node that serves nothing does not
 // wait.
 func (n *Node) Drain() {
-	if sealed, _ := n.state(); sealed {
+	if n.isSealed() {
 		return
 	}
 	n.stopping.Store(true)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -82,7 +81,7 @@ const (
 // turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
 // restarted at once, nobody could read meanwhile.
 func (n *Node) turn(now time.Time) time.Duration {
-	i := slices.IndexFunc(n.members(), func(m Member) bool { return m.ID == n.cfg.Node.ID })
+	i := indexOf(n.members(), n.cfg.Node.ID)
 	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(len(n.members())))
 	if !at.After(now) {
 		at = at.Add(lookForLog)

@@ -50,7 +50,7 @@ func (n *Node) useRoster() {
 		if i := slices.IndexFunc(c.Addresses, func(a meta.Address) bool { return a.Member == id }); i >= 0 {
 			m.Peer, m.Gossip, m.API = c.Addresses[i].Peer, c.Addresses[i].Gossip, c.Addresses[i].API
 		}
-		if i := slices.IndexFunc(file, func(m Member) bool { return m.ID == id }); i >= 0 {
+		if i := indexOf(file, id); i >= 0 {
 			m = file[i]
 		}
 		if m.Peer != "" { // else it left long ago, and this node is reading an old CONFIG
@@ -60,6 +60,11 @@ func (n *Node) useRoster() {
 	n.inForce.Store(&now)
 	n.pool.SetMembers(addresses(now, func(m Member) string { return m.Peer }))
 	n.gossip.SetMembers(addresses(now, func(m Member) string { return m.Gossip }))
+}
+
+// indexOf returns where a member is in a list, or -1.
+func indexOf(members []Member, id dsv.NodeID) int {
+	return slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
 }
 
 func addresses(members []Member, of func(Member) string) map[dsv.NodeID]string {

@@ -1,12 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -43,13 +43,12 @@ type Node struct {
 	memberKey dsv.Secret
 	inc       dsv.Incarnation
 
-	api       *api.Server
-	apiListen net.Listener
-	peers     *peer.Peers
-	pool      *peer.Pool
-	gossip    *gossip.Gossip
-	keepers   *keeper.Client
-	gate      *people.Gate
+	api     *api.Server
+	peers   *peer.Peers
+	pool    *peer.Pool
+	gossip  *gossip.Gossip
+	keepers *keeper.Client
+	gate    *people.Gate
 
 	roster      roster
 	inForce     atomic.Pointer[[]Member]      // the members as CONFIG has them; nil before one is known
@@ -66,7 +65,8 @@ type Node struct {
 	stopping    atomic.Bool   // see Drain
 	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
 	badConfig   atomic.Bool   // the node would not start with its files as they are now
-	people      atomic.Value  // a string: see peopleInForce
+	people      atomic.Value  // a string: dsv.MemberStatus.People of this node
+	peopleFault string        // what keepPeople has met last
 	hangup      chan struct{} // has an element if watchFiles is to look now
 	restarts    bool          // Serve starts another Node when this one asks for that
 	newLogThere bool          // the log was made anew, as an earlier Node of this process has seen
@@ -125,18 +125,18 @@ func New(cfg Config, world World) (*Node, error) {
 		return nil, err
 	}
 	n.keepers, err = keeper.NewClient(n.keepersConfig(inForce))
-	n.gate = n.newGate()
+	n.gate = &people.Gate{File: n.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: n.keepers, Log: n.log}
 	return n, err
 }
 
 func (n *Node) seal(reason string) { n.sealed.Store(&reason) }
 
+func (n *Node) isSealed() bool { return n.sealed.Load() != nil }
+
+// state tells the API whether the node is sealed, and why.
 func (n *Node) state() (bool, string) {
 	if r := n.sealed.Load(); r != nil {
-		if reason := n.keepers.Reason(); reason != "" {
-			return true, reason
-		}
-		return true, *r
+		return true, cmp.Or(n.keepers.Reason(), *r)
 	}
 	return false, ""
 }
@@ -194,11 +194,11 @@ func (n *Node) listen(ctx context.Context) error {
 	if n.apiID == nil {
 		return nil
 	}
-	if n.apiListen, err = n.world.Listen("tcp", n.cfg.API.Listen); err != nil {
+	if l, err = n.world.Listen("tcp", n.cfg.API.Listen); err != nil {
 		return fmt.Errorf("api.listen: %w", err)
 	}
 	n.wg.Go(func() {
-		if err := n.api.Serve(n.apiListen, n.apiTLS()); err != nil {
+		if err := n.api.Serve(l, n.apiTLS()); err != nil {
 			n.fail(fmt.Errorf("api: %w", err))
 		}
 	})
@@ -232,7 +232,8 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	}
 	n.wg.Go(func() { n.keepers.Run(ctx) })   // from now on: the vault may open much later
 	err = n.givePeople(ctx, opt.Known, root) // first: a node that remembers a key never makes another one
-	if err == nil {
+	if err == nil && !n.world.Memory {
+		n.wg.Go(func() { n.watchFiles(ctx, root) })
 		err = n.remember(ctx, opt.Known, root.Check())
 	}
 	if err != nil {

@@ -16,11 +16,6 @@ import (
 // The people's shares of the root key lie beside the store, and belong into its backups.
 func (n *Node) sharesFile() string { return filepath.Join(n.cfg.Node.DataDir, "people.shares") }
 
-// newGate makes the node's side for people who unseal it.
-func (n *Node) newGate() *people.Gate {
-	return &people.Gate{File: n.sharesFile(), Cluster: n.cfg.Cluster.ID, Keepers: n.keepers, Log: n.log}
-}
-
 // apiTLS returns the TLS configuration of the API port. A client that asks for the people or rescue
 // protocol gets the node's certificate, because the API may use a different one. If both identities
 // name this node, it gets the certificate from the files.
@@ -51,9 +46,8 @@ func readPeople(path string) (people.Group, error) {
 	return g, err
 }
 
-// givePeople gives the people their shares of the root key before the node serves, and again
-// on SIGHUP and within seconds when their file changes, until ctx ends. A node that remembers no key
-// yet waits for room on its disk, and does not go on without: nobody else could open it.
+// givePeople gives the people their shares of the root key before the node serves. A node that remembers
+// no key yet waits for room on its disk, and does not go on without: nobody else could open it.
 func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
 	case n.world.Memory:
@@ -65,25 +59,20 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 			return err
 		}
 	}
-	told := ""
-	renew := func() {
-		err := n.renewPeople(root)
-		if err != nil && err.Error() != told {
-			n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
-		}
-		told = fmt.Sprint(err)
-		n.oldPeople.Store(err != nil)
-		n.people.Store(people.InForce(n.sharesFile(), root))
-	}
-	renew()
-	n.wg.Go(func() { n.watchFiles(ctx, renew) })
+	n.keepPeople(root)
 	return nil
 }
 
-// peopleInForce is dsv.MemberStatus.People of this node.
-func (n *Node) peopleInForce() string {
-	who, _ := n.people.Load().(string)
-	return who
+// keepPeople renews the people's shares if their file has changed, and notes for status how that went.
+// It logs a fault once.
+func (n *Node) keepPeople(root *keeper.Root) {
+	err := n.renewPeople(root)
+	if err != nil && err.Error() != n.peopleFault {
+		n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
+	}
+	n.peopleFault = fmt.Sprint(err)
+	n.oldPeople.Store(err != nil)
+	n.people.Store(people.InForce(n.sharesFile(), root))
 }
 
 func (n *Node) renewPeople(root *keeper.Root) error {

@@ -37,9 +37,9 @@ func (n *Node) Reload() error {
 	return err
 }
 
-// watchFiles calls renew, and looks whether the configuration would do for a start: every few seconds, and
-// at each Reload, until ctx ends.
-func (n *Node) watchFiles(ctx context.Context, renew func()) {
+// watchFiles renews the people's shares, and looks whether the configuration would do for a start:
+// every few seconds, and at each Reload, until ctx ends.
+func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -47,7 +47,7 @@ func (n *Node) watchFiles(ctx context.Context, renew func()) {
 		case <-n.hangup:
 		case <-time.After(identity.LookEvery):
 		}
-		renew()
+		n.keepPeople(root)
 		err := n.couldStart()
 		if was := n.badConfig.Swap(err != nil); err != nil && !was {
 			n.log.Error("this node would not start again", "err", err)

@@ -11,12 +11,8 @@ import (
 // allowMember refuses all but the members. That the caller is of this cluster is
 // checked before.
 func (n *Node) allowMember(id identity.ID) error {
-	if id.Role == identity.RoleNode {
-		for _, m := range n.members() {
-			if m.ID == id.NodeID() {
-				return nil
-			}
-		}
+	if id.Role == identity.RoleNode && indexOf(n.members(), id.NodeID()) >= 0 {
+		return nil
 	}
 	return fmt.Errorf("%s is no member of this cluster", id)
 }
