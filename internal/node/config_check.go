@@ -1,13 +1,13 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
@@ -41,7 +41,7 @@ func (c *Config) check(f *Faults) {
 	CheckQuorum(f, c.Quorum, len(c.Members))
 	c.checkListeners(f)
 	c.checkAPI(f)
-	CheckLog(f, c.Log)
+	checkLog(f, c.Log)
 	checkKeepers(f, "keepers.", c.Keepers)
 	checkFiles(f, "identity", c.Identity)
 	if c.APIIdentity != c.Identity {
@@ -67,9 +67,7 @@ func (c *Config) Self() (Member, bool) {
 }
 
 func (c *Config) fill() {
-	if c.APIIdentity == (identity.Files{}) {
-		c.APIIdentity = c.Identity
-	}
+	c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity)
 	self, _ := c.Self()
 	fillListen(&c.API.Listen, self.API, "")
 	fillListen(&c.Peer.Listen, self.Peer, "")
@@ -84,14 +82,11 @@ func fillListen(listen *string, row, every string) {
 }
 
 func (c *Config) checkMembers(f *Faults) {
-	_, err := dsv.ParseNodeID(string(c.Node.ID))
-	_, member := c.Self()
-	switch {
-	case c.Node.ID == "":
+	if c.Node.ID == "" {
 		f.Add("node.id", "is missing: name this node's row in members")
-	case err != nil:
-		f.Add("node.id", "%s", dsv.AsError(err).Detail)
-	case !member:
+	}
+	checkID(f, "node.id", c.Node.ID, map[dsv.NodeID]string{})
+	if _, ok := c.Self(); !ok {
 		f.Add("node.id", "%q is not in members: add its row or use an id that is there", c.Node.ID)
 	}
 	if len(c.Members) == 0 {
@@ -186,8 +181,7 @@ func (c *Config) checkAPI(f *Faults) {
 	between(f, "api.drain", c.API.Drain, 0, maxDrain)
 }
 
-// CheckLog records under log what is wrong with l.
-func CheckLog(f *Faults, l LogConfig) {
+func checkLog(f *Faults, l LogConfig) {
 	if len(l.Brokers) == 0 {
 		f.Add("log.brokers", "is missing: list host:port of one or more brokers")
 	}

@@ -75,11 +75,11 @@ func (f *Faults) Err(what, file string) error {
 	}
 	slices.SortStableFunc(f.list, func(a, b dsv.Fault) int { return a.Line - b.Line })
 	var b strings.Builder
-	fmt.Fprintf(&b, "has %d fault", len(f.list))
-	if len(f.list) > 1 {
-		b.WriteByte('s')
+	if len(f.list) == 1 {
+		b.WriteString("has 1 fault:")
+	} else {
+		fmt.Fprintf(&b, "has %d faults:", len(f.list))
 	}
-	b.WriteByte(':')
 	for _, x := range f.list {
 		b.WriteString("\n  ")
 		if x.Line > 0 {
@@ -130,13 +130,10 @@ func (f *Faults) decode(n *yaml.Node, v reflect.Value, path string) {
 		f.Add(path, "has no value: give one or remove the key")
 		return
 	}
-	_, own := v.Addr().Interface().(yaml.Unmarshaler)
-	switch {
-	case own:
-		f.scalar(n, v, path)
-	case v.Kind() == reflect.Struct:
+	switch v.Kind() {
+	case reflect.Struct:
 		f.mapping(n, v, path)
-	case v.Kind() == reflect.Slice:
+	case reflect.Slice:
 		f.sequence(n, v, path)
 	default:
 		f.scalar(n, v, path)
@@ -178,11 +175,11 @@ func (f *Faults) sequence(n *yaml.Node, v reflect.Value, path string) {
 }
 
 func (f *Faults) mapping(n *yaml.Node, v reflect.Value, path string) {
+	known := yamlNames(v.Type())
 	if n.Kind != yaml.MappingNode {
-		f.Add(path, "must be a block of keys: %s", strings.Join(yamlNames(v.Type()), ", "))
+		f.Add(path, "must be a block of keys: %s", strings.Join(known, ", "))
 		return
 	}
-	known := yamlNames(v.Type())
 	seen := map[string]bool{}
 	for i := 0; i < len(n.Content); i += 2 {
 		key := n.Content[i]

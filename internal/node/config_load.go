@@ -168,8 +168,9 @@ func checkIdentity(f *Faults, path string, x identity.Files, load func(identity.
 	return id
 }
 
-// checkRole is checkIdentity for a process that may have any name in its role.
+// checkRole checks the identity of a process that may have any name in its role.
 func checkRole(f *Faults, path string, x identity.Files, role identity.Role) {
+	checkFiles(f, path, x)
 	if id := checkIdentity(f, path, x, identity.Load); id != nil && id.ID().Role != role {
 		f.Add(path+".cert", "is the certificate of %s: use that of a %s", id.ID(), role)
 	}

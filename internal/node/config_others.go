@@ -2,18 +2,13 @@ package node
 
 import (
 	"os"
-	"path/filepath"
 
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Where a process that is told nothing looks for its identity.
-const (
-	defaultCA   = "/etc/dsv/ca.crt"
-	defaultCert = "/etc/dsv/tls.crt"
-	defaultKey  = "/etc/dsv/tls.key"
-)
+// etcFiles are where a process that is told nothing looks for its identity.
+var etcFiles = identity.Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
 
 // workloadAPI stands for the files of an identity that comes from the SPIFFE Workload API.
 var workloadAPI = identity.Files{CA: identity.SocketVar, Cert: identity.SocketVar, Key: identity.SocketVar}
@@ -24,11 +19,11 @@ func ownFiles() identity.Files {
 	if os.Getenv(identity.SocketVar) != "" {
 		return workloadAPI
 	}
-	here := identity.Files{CA: filepath.Base(defaultCA), Cert: filepath.Base(defaultCert), Key: filepath.Base(defaultKey)}
+	here := identity.Files{CA: "ca.crt", Cert: "tls.crt", Key: "tls.key"}
 	if _, err := os.Stat(here.Cert); err == nil {
 		return here
 	}
-	return identity.Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey}
+	return etcFiles
 }
 
 // KeeperConfig is everything a keeper is told: by flags and environment, never
@@ -61,7 +56,6 @@ func (c KeeperConfig) Check() error {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
 	if c.Given == nil {
-		checkFiles(f, "identity", c.Identity)
 		checkRole(f, "identity", c.Identity, identity.RoleKeeper)
 	}
 	checkTelemetry(f, c.Telemetry)
@@ -92,7 +86,7 @@ type BrokerConfig struct {
 func DefaultBrokerConfig() BrokerConfig {
 	return BrokerConfig{
 		Listen:    "127.0.0.1:9094",
-		TLS:       identity.Files{CA: defaultCA, Cert: defaultCert, Key: defaultKey},
+		TLS:       etcFiles,
 		Telemetry: DefaultConfig().Telemetry,
 	}
 }
@@ -118,7 +112,6 @@ func (c *BrokerConfig) Check() error {
 			f.Add("tls", "is missing: without certificates the broker listens on loopback only, not on %q", c.Listen)
 		}
 	default:
-		checkFiles(f, "tls", c.TLS)
 		checkRole(f, "tls", c.TLS, identity.RoleBroker)
 	}
 	if c.DataDir != "" {

@@ -52,9 +52,8 @@ func (c Config) Probe(ctx context.Context) error {
 // Probe reports whether the keeper of this configuration, on this machine,
 // takes connections. It answers nobody but nodes, so more cannot be asked.
 func (c KeeperConfig) Probe(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", here(c.Listen))
+	dialer := net.Dialer{Timeout: probeTimeout}
+	conn, err := dialer.DialContext(ctx, "tcp", here(c.Listen))
 	if err != nil {
 		return fmt.Errorf("probe: %w", err)
 	}
@@ -63,12 +62,8 @@ func (c KeeperConfig) Probe(ctx context.Context) error {
 
 // here is the address at which this machine reaches its own listener.
 func here(listen string) string {
-	host, port, err := net.SplitHostPort(listen)
-	if err != nil {
-		return listen
+	if host, port, err := net.SplitHostPort(listen); err == nil && everyInterface(host) {
+		return net.JoinHostPort("localhost", port)
 	}
-	if host == "" || host == "0.0.0.0" || host == "::" {
-		host = "localhost"
-	}
-	return net.JoinHostPort(host, port)
+	return listen
 }

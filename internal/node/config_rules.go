@@ -92,9 +92,10 @@ func checkListen(f *Faults, path, v string) {
 func overlap(a, b string) bool {
 	hostA, portA, errA := net.SplitHostPort(a)
 	hostB, portB, errB := net.SplitHostPort(b)
-	every := func(h string) bool { return h == "" || h == "0.0.0.0" || h == "::" }
-	return errA == nil && errB == nil && portA == portB && (hostA == hostB || every(hostA) || every(hostB))
+	return errA == nil && errB == nil && portA == portB && (hostA == hostB || everyInterface(hostA) || everyInterface(hostB))
 }
+
+func everyInterface(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
 
 func loopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)

@@ -35,7 +35,7 @@ func (k *KafkaConfig) check(f *Faults, tls bool) {
 }
 
 // CheckFiles records under log.kafka what is wrong with the files of k. Of a pair that is not
-// complete it says nothing: CheckLog does.
+// complete it says nothing: checkLog does.
 func (k *KafkaConfig) CheckFiles(f *Faults) {
 	if k.PasswordFile != "" {
 		checkSecret(f, "log.kafka.password_file", k.PasswordFile, identity.ReadPasswordFile)
