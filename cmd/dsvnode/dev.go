@@ -77,10 +77,9 @@ func runDev(cmd *cobra.Command, opt dev.Options, t node.TelemetryConfig, h hangu
 	case err != nil:
 		return err
 	}
-	switch {
-	case opt.Memory:
+	if opt.Memory {
 		fmt.Fprintln(out, "# a cluster in memory: everything is gone when it ends")
-	default:
+	} else {
 		fmt.Fprintf(out, "# INSECURE, for development only: the keepers' shares lie in %s\n", filepath.Join(opt.Dir, "insecure-dev-keepers"))
 	}
 	fmt.Fprintln(out, "# five nodes, three keepers and a broker are up; paste into another shell:")

@@ -38,15 +38,10 @@ func run(args []string) int {
 		return exitOK
 	}
 	fmt.Fprintln(os.Stderr, "dsvnode:", err)
-	if usageError(err) {
+	if dsv.KindOf(err) == dsv.KindInvalid || errors.Is(err, dsv.ErrBootstrapKeeperUnreachable) {
 		return exitUsage
 	}
 	return exitFailed
-}
-
-// usageError reports whether the caller has something to do before the next attempt.
-func usageError(err error) bool {
-	return dsv.KindOf(err) == dsv.KindInvalid || errors.Is(err, dsv.ErrBootstrapKeeperUnreachable)
 }
 
 func newRoot(h hangups) *cobra.Command {

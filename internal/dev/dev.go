@@ -153,9 +153,6 @@ func (c *Cluster) configure(m setup.Node) (node.Config, node.World, error) {
 	return cfg, node.World{}, err
 }
 
-// Node returns one of the nodes; for tests.
-func (c *Cluster) Node(id dsv.NodeID) *node.Node { return c.nodes[id] }
-
 // Close stops everything, nodes first.
 func (c *Cluster) Close() error {
 	var nodes errgroup.Group

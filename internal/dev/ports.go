@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"runtime"
+	"slices"
 	"strconv"
 	"syscall"
 )
@@ -15,13 +16,11 @@ import (
 func FreePorts(n int) ([]int, error) {
 	const first, last = 10000, 28000
 	out := make([]int, 0, n)
-	seen := map[int]bool{}
 	for range 100 * n {
 		p := first + rand.IntN(last-first)
-		if seen[p] || !Claim(p) {
+		if slices.Contains(out, p) || !Claim(p) {
 			continue
 		}
-		seen[p] = true
 		if out = append(out, p); len(out) == n {
 			return out, nil
 		}

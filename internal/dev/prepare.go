@@ -19,16 +19,12 @@ import (
 // log.
 func (c *Cluster) prepareDir(ctx context.Context) error {
 	c.lay = setup.Layout{Dir: c.opt.Dir}
-	t, err := setup.LoadTopology(c.lay.Topology())
-	switch {
-	case err == nil:
-		c.topo = t
-	case !errors.Is(err, os.ErrNotExist):
+	var err error
+	if c.topo, err = setup.LoadTopology(c.lay.Topology()); errors.Is(err, os.ErrNotExist) {
+		c.topo, err = plan(c.opt.FirstPort)
+	}
+	if err != nil {
 		return err
-	default:
-		if err := c.plan(); err != nil {
-			return err
-		}
 	}
 	offline := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Offline: true, Logger: c.opt.Logger}
 	if err := setup.Run(ctx, offline, io.Discard); err != nil {
@@ -43,10 +39,10 @@ func (c *Cluster) prepareDir(ctx context.Context) error {
 
 // prepareMemory does the same without a directory.
 func (c *Cluster) prepareMemory(ctx context.Context) error {
-	if err := c.plan(); err != nil {
+	var err error
+	if c.topo, err = plan(c.opt.FirstPort); err != nil {
 		return err
 	}
-	var err error
 	if c.mem, err = newMemory(&c.topo); err != nil {
 		return err
 	}
@@ -65,45 +61,40 @@ func onLoopback(address string) string {
 	return net.JoinHostPort(loopback, port)
 }
 
-// plan sets the topology of a new cluster.
-func (c *Cluster) plan() error {
-	ports, err := c.ports(3*Nodes + Keepers + 1)
+func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(port)) }
+
+// plan returns the topology of a new cluster.
+func plan(firstPort int) (setup.Topology, error) {
+	t := setup.Topology{Cluster: node.ClusterConfig{Name: "dev"}, Log: node.LogConfig{TLS: true}}
+	ports, err := portsFrom(firstPort, 3*Nodes+Keepers+1)
 	if err != nil {
-		return err
+		return t, err
 	}
-	take := func() int {
-		p := ports[0]
-		ports = ports[1:]
-		return p
-	}
-	c.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "dev"}, Log: node.LogConfig{TLS: true}}
 	for i := range Nodes {
-		c.topo.Nodes = append(c.topo.Nodes, setup.Node{ID: dsv.NodeID("n" + strconv.Itoa(i+1)), Host: loopback, Names: []string{"localhost"},
-			Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
+		t.Nodes = append(t.Nodes, setup.Node{ID: dsv.NodeID("n" + strconv.Itoa(i+1)), Host: loopback, Names: []string{"localhost"},
+			Ports: setup.Ports{API: ports[3*i], Peer: ports[3*i+1], Gossip: ports[3*i+2]}})
 	}
 	for i := range Keepers {
-		c.topo.Keepers.Keepers = append(c.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: dsv.NodeID("k" + strconv.Itoa(i+1)), Addr: net.JoinHostPort(loopback, strconv.Itoa(take()))})
+		t.Keepers.Keepers = append(t.Keepers.Keepers, dsv.KeeperAddress{Keeper: dsv.NodeID("k" + strconv.Itoa(i+1)), Addr: atPort(ports[3*Nodes+i])})
 	}
-	c.topo.Log.Brokers = []string{net.JoinHostPort(loopback, strconv.Itoa(take()))}
-	return nil
+	t.Log.Brokers = []string{atPort(ports[3*Nodes+Keepers])}
+	return t, nil
 }
 
-// ports returns n ports on loopback: the block from FirstPort on, or free ones.
-func (c *Cluster) ports(n int) ([]int, error) {
-	var out []int
-	if c.opt.FirstPort > 0 {
-		for i := range n {
-			p := c.opt.FirstPort + i
-			l, err := net.Listen("tcp", net.JoinHostPort(loopback, strconv.Itoa(p)))
-			if err != nil { // told before files are made that name this port for good
-				return nil, err
-			}
-			_ = l.Close()
-			out = append(out, p)
-		}
-		return out, nil
+// portsFrom returns n ports on loopback: the block from first on, or free ones if first is 0.
+func portsFrom(first, n int) (ports []int, err error) {
+	if first <= 0 {
+		return FreePorts(n)
 	}
-	return FreePorts(n)
+	for p := first; p < first+n; p++ {
+		l, err := net.Listen("tcp", atPort(p))
+		if err != nil { // told before files are made that name this port for good
+			return nil, err
+		}
+		_ = l.Close()
+		ports = append(ports, p)
+	}
+	return ports, nil
 }
 
 func (c *Cluster) startBroker() error {
