@@ -151,14 +151,14 @@ func (m *mux) readRequest(h header) error {
 		m.control(frameError, h.id, m.pool.tooMany)
 		return nil
 	}
-	buf, err := m.pool.bufs.read(payload{m}, h.size)
+	buf, err := m.readPayload(h.size)
 	if err != nil {
 		m.handling.Add(-1)
 		return err
 	}
-	j := job{m: m, id: h.id, buf: buf}
-	if m.r.Buffered() > 0 || !m.pool.serveNow(j) { // with more to read, several workers are faster
-		m.pool.dispatch(j)
+	j := job{m: m, id: h.id, payload: buf}
+	if m.r.Buffered() > 0 || !m.pool.serveNow(j) { // with more to read, several goroutines are faster
+		m.pool.wg.Go(func() { m.pool.serve(j) })
 	}
 	return nil
 }
@@ -169,11 +169,10 @@ func (m *mux) readAnswer(h header) error {
 	if !m.waiting(h.id) {
 		return m.discard(h.size)
 	}
-	s, err := dsv.ReadSecret(payload{m}, h.size)
+	b, err := m.readPayload(h.size)
 	if err != nil {
 		return err
 	}
-	b := s.Reveal()
 	done := m.take(h.id)
 	switch {
 	case done == nil: // given up meanwhile
@@ -184,6 +183,13 @@ func (m *mux) readAnswer(h header) error {
 		done(b, nil)
 	}
 	return nil
+}
+
+// readPayload returns a payload in a new buffer. That grows with what arrives, since the size is
+// only announced.
+func (m *mux) readPayload(size int) ([]byte, error) {
+	s, err := dsv.ReadSecret(payload{m}, size)
+	return s.Reveal(), err
 }
 
 // payload reads what follows a header, and wipes it in the buffer that it came

@@ -66,10 +66,7 @@ type Pool struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // everything the pool started
-	work       chan job       // to an idle worker
-	idle       atomic.Int32
-	handshakes crowd.Crowd // connections not authenticated yet
-	bufs       buffers
+	handshakes crowd.Crowd    // connections not authenticated yet
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
@@ -99,7 +96,7 @@ func NewPool(cfg PoolConfig) *Pool {
 	}
 	p := &Pool{
 		cfg: cfg, log: cfg.Logger, tooMany: encodeError(errTooMany), maxQueued: 2 * cfg.MaxFrame,
-		process: rand.Uint64(), work: make(chan job),
+		process: rand.Uint64(),
 	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.remotes.Store(&map[dsv.NodeID]*remote{})

@@ -48,10 +48,11 @@ func TestBuffersAreWiped(t *testing.T) {
 // must not be larger than what came calls for.
 func TestAnnouncedFramesTakeNoMemory(t *testing.T) {
 	var before, after runtime.MemStats
-	var b buffers
+	m := &mux{r: bufio.NewReader(nil)}
 	runtime.ReadMemStats(&before)
 	for range 100 {
-		if _, err := b.read(io.MultiReader(bytes.NewReader(make([]byte, 100)), broken{}), DefaultMaxFrame); err == nil {
+		m.r.Reset(io.MultiReader(bytes.NewReader(make([]byte, 100)), broken{}))
+		if _, err := m.readPayload(DefaultMaxFrame); err == nil {
 			t.Fatal("a frame that never came whole")
 		}
 	}
