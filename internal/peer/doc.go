@@ -24,7 +24,7 @@
 //	length u32   of what follows: 9 bytes and the payload
 //	type   u8
 //	id     u64
-//	payload      a message of package wire; before a Hello "DSVP" and the version, u8 = 6
+//	payload      a message of package wire; before a Hello "DSVP" and wireVersion, u8
 //
 //	type          id                    payload
 //	1 hello       0                     Hello

@@ -136,9 +136,7 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	}
 	var timer <-chan time.Time
 	if hedge > 0 {
-		t := time.NewTimer(hedge)
-		defer t.Stop()
-		timer = t.C
+		timer = time.After(hedge)
 	}
 	select {
 	case r := <-g.replies:

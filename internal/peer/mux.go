@@ -1,11 +1,9 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -52,20 +50,16 @@ var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of t
 // and sends everything that was queued during its last write at once.
 //
 // Invariant: a request's entry in pending is removed once: by its answer, by
-// forget or by fail. Only the one that removes it calls done. So done runs at most once,
-// and does not start after a forget that has removed the entry.
+// its caller or by fail. Only the one that removes it calls done. So done runs at most once,
+// and does not start after its caller has removed the entry.
 type mux struct {
+	link
 	pool   *Pool
 	remote *remote
-	hello  *wire.Hello // the dialer's
-	nc     net.Conn
-	raw    net.Conn // under nc's TLS: closing it never blocks
-	r      *bufio.Reader
+	hello  *wire.Hello     // the dialer's
 	ctx    context.Context // of the handlers
 	cancel context.CancelFunc
-
-	eager *eagerConn   // raw; nil: every write may block
-	good  func() error // see recheck
+	eager  *eagerConn // raw; nil: every write may block
 
 	mu      sync.Mutex
 	room    sync.Cond // out was emptied, or the connection ended
@@ -88,16 +82,16 @@ type mux struct {
 	born     time.Time
 }
 
-func newMux(p *Pool, r *remote, h *wire.Hello, nc, raw net.Conn, br *bufio.Reader, good func() error) *mux {
+func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 	m := &mux{
-		pool: p, remote: r, hello: h, nc: nc, raw: raw, r: br, good: good,
+		link: l, pool: p, remote: r, hello: h,
 		pending: map[uint64]func([]byte, error){},
 		wake:    make(chan struct{}, 1),
 		done:    make(chan struct{}),
 		born:    time.Now(),
 	}
 	m.room.L = &m.mu
-	m.eager, _ = raw.(*eagerConn)
+	m.eager, _ = l.raw.(*eagerConn)
 	m.ctx, m.cancel = context.WithCancel(p.ctx)
 	return m
 }
@@ -163,10 +157,8 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	return id, nil
 }
 
-// forget gives up a request.
-func (m *mux) forget(id uint64) { m.take(id) }
-
-func (m *mux) take(id uint64) func([]byte, error) {
+// forget removes a request from pending and returns its done, nil if it was not there.
+func (m *mux) forget(id uint64) func([]byte, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	done := m.pending[id]

@@ -74,7 +74,7 @@ func (m *mux) keepalive() {
 	defer t.Stop()
 	for n := 1 + rand.N(recheckPings); ; n++ { // not all connections at once
 		if n%recheckPings == 0 {
-			if err := m.good(); err != nil {
+			if err := m.recheck(); err != nil {
 				m.fail(err)
 				return
 			}
@@ -173,7 +173,7 @@ func (m *mux) readAnswer(h header) error {
 	if err != nil {
 		return err
 	}
-	done := m.take(h.id)
+	done := m.forget(h.id)
 	switch {
 	case done == nil: // given up meanwhile
 		clear(b)

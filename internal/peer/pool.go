@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"log/slog"
@@ -79,15 +80,9 @@ type Pool struct {
 
 // NewPool makes a pool; nothing runs before Start.
 func NewPool(cfg PoolConfig) *Pool {
-	if cfg.MaxFrame == 0 {
-		cfg.MaxFrame = DefaultMaxFrame
-	}
-	if cfg.MaxInFlight == 0 {
-		cfg.MaxInFlight = DefaultMaxInFlight
-	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.MaxFrame = cmp.Or(cfg.MaxFrame, DefaultMaxFrame)
+	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, DefaultMaxInFlight)
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Dial == nil {
 		cfg.Dial = new(net.Dialer).DialContext
 	}
@@ -170,11 +165,9 @@ func (p *Pool) Close() {
 	p.stop()
 	done := make(chan struct{})
 	go func() { p.wg.Wait(); close(done) }()
-	limit := time.NewTimer(closeTime)
-	defer limit.Stop()
 	select {
 	case <-done:
-	case <-limit.C:
+	case <-time.After(closeTime):
 		p.log.Error("peer: handlers still run after the pool was closed")
 	}
 }

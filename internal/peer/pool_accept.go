@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -82,44 +81,38 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	defer cancel()
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
-	var binding []byte
-	nc, name, good := raw, dsv.NodeID(""), func() error { return nil }
-	if p.cfg.ServerTLS != nil {
-		tc := tls.Server(raw, p.cfg.ServerTLS)
-		var err error
-		if name, binding, err = p.handshake(ctx, tc); err != nil {
-			return nil, err
-		}
-		nc, good = tc, recheck(p.cfg.ServerTLS, tc)
+	l, err := p.handshake(ctx, raw, tls.Server, p.cfg.ServerTLS)
+	if err != nil {
+		return nil, err
 	}
-	br := bufio.NewReaderSize(nc, readBuffer)
-	h, err := readHello(br)
+	h, err := readHello(l.r)
 	if errors.Is(err, errVersion) {
-		refuse(nc, err)
+		refuse(l.nc, err)
 	}
 	if err != nil {
 		return nil, err
 	}
+	l.proofs = h.Stores
 	var stores Stores
-	r, err := p.judge(h, name)
+	r, err := p.judge(h, l.name)
 	if err == nil {
-		err = p.letIn(ctx, r.id, binding, h.Stores)
+		err = p.letIn(ctx, r.id, &l)
 	}
 	if err == nil {
 		stores, err = p.stores()
 	}
 	if err != nil {
-		refuse(nc, err)
+		refuse(l.nc, err)
 		return nil, err
 	}
-	mine := &wire.Hello{Process: p.process, Dial: h.Dial, Node: string(p.cfg.Self), Stores: stores.Prove(binding)}
-	if _, err := nc.Write(appendHello(nil, mine)); err != nil {
+	mine := &wire.Hello{Process: p.process, Dial: h.Dial, Node: string(p.cfg.Self), Stores: stores.Prove(l.binding)}
+	if _, err := l.nc.Write(appendHello(nil, mine)); err != nil {
 		return nil, err
 	}
 	if !stop() {
 		return nil, ctx.Err()
 	}
-	m := newMux(p, r, h, nc, raw, br, p.stillGood(good, r.id, binding, h))
+	m := newMux(p, r, h, l)
 	if err := r.install(m); err != nil {
 		m.cancel()
 		return nil, err

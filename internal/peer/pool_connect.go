@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -20,7 +19,6 @@ const (
 	backoffMin = 50 * time.Millisecond
 	backoffMax = time.Second
 	steadyTime = 5 * time.Second // a connection that held so long ends a streak of failures
-	readBuffer = 64 << 10
 )
 
 // remote is another member and the connection to it, if any.
@@ -106,10 +104,8 @@ func (p *Pool) dialLoop(r *remote) {
 
 // pause waits, at most until the pool is closed.
 func (p *Pool) pause(d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-p.ctx.Done():
 	}
 }
@@ -144,48 +140,31 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 }
 
 func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
-	var binding []byte
-	nc, good := raw, func() error { return nil }
+	var config *tls.Config
 	if p.cfg.ClientTLS != nil {
-		cfg := wholeRecords(p.cfg.ClientTLS(r.id))
-		tc := tls.Client(raw, cfg)
-		name, exported, err := p.handshake(ctx, tc)
-		if err != nil {
-			return nil, err
-		}
-		if name != r.id {
-			return nil, fmt.Errorf("peer: the certificate is of %s, not %s", name, r.id)
-		}
-		nc, binding, good = tc, exported, recheck(cfg, tc)
+		config = wholeRecords(p.cfg.ClientTLS(r.id))
 	}
-	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self), Stores: stores.Prove(binding)}
-	if _, err := nc.Write(appendHello(nil, mine)); err != nil {
+	l, err := p.handshake(ctx, raw, tls.Client, config)
+	if err != nil {
 		return nil, err
 	}
-	br := bufio.NewReaderSize(nc, readBuffer)
-	theirs, err := readHello(br)
+	if config != nil && l.name != r.id {
+		return nil, fmt.Errorf("peer: the certificate is of %s, not %s", l.name, r.id)
+	}
+	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self), Stores: stores.Prove(l.binding)}
+	if _, err := l.nc.Write(appendHello(nil, mine)); err != nil {
+		return nil, err
+	}
+	theirs, err := readHello(l.r)
 	if err != nil {
 		return nil, err
 	}
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	if err := p.letIn(ctx, r.id, binding, theirs.Stores); err != nil {
+	l.proofs = theirs.Stores
+	if err := p.letIn(ctx, r.id, &l); err != nil {
 		return nil, err
 	}
-	return newMux(p, r, mine, nc, raw, br, p.stillGood(good, r.id, binding, theirs)), nil
-}
-
-// handshake returns the node at the other end of tc, and 32 bytes that both ends know and no other
-// connection has.
-func (p *Pool) handshake(ctx context.Context, tc *tls.Conn) (name dsv.NodeID, binding []byte, err error) {
-	if err := tc.HandshakeContext(ctx); err != nil {
-		return "", nil, err
-	}
-	cs := tc.ConnectionState()
-	if name, err = p.cfg.PeerName(&cs); err != nil {
-		return "", nil, err
-	}
-	binding, err = cs.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
-	return name, binding, err
+	return newMux(p, r, mine, l), nil
 }

@@ -18,7 +18,7 @@ import (
 // What went through the buffers of a connection does not stay in them: neither in
 // one that the queue outgrew, nor in that of the reader.
 func TestBuffersAreWiped(t *testing.T) {
-	m := &mux{r: bufio.NewReader(strings.NewReader("a shard, a token and the next frame"))}
+	m := &mux{link: link{r: bufio.NewReader(strings.NewReader("a shard, a token and the next frame"))}}
 	m.out = append(m.out, "a shard"...)
 	small := m.out
 	m.reserve(1000)
@@ -48,7 +48,7 @@ func TestBuffersAreWiped(t *testing.T) {
 // must not be larger than what came calls for.
 func TestAnnouncedFramesTakeNoMemory(t *testing.T) {
 	var before, after runtime.MemStats
-	m := &mux{r: bufio.NewReader(nil)}
+	m := &mux{link: link{r: bufio.NewReader(nil)}}
 	runtime.ReadMemStats(&before)
 	for range 100 {
 		m.r.Reset(io.MultiReader(bytes.NewReader(make([]byte, 100)), broken{}))

@@ -29,12 +29,19 @@ func (p *Pool) stores() (Stores, error) {
 // admitFor is how long a peer may wait to be admitted: its JOIN, or this node's, may be on its way.
 const admitFor = time.Second
 
-func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error {
+// inForce returns an error unless the other end of l has proved that it has the node's store in force.
+func (p *Pool) inForce(node dsv.NodeID, l *link) error {
+	stores, err := p.stores()
+	if err != nil {
+		return err
+	}
+	return stores.Admit(node, l.binding, l.proofs)
+}
+
+// letIn is inForce that tries for admitFor.
+func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, l *link) error {
 	for end := time.Now().Add(admitFor); ; {
-		stores, err := p.stores()
-		if err == nil {
-			err = stores.Admit(node, binding, proofs)
-		}
+		err := p.inForce(node, l)
 		if err == nil || ctx.Err() != nil || !time.Now().Before(end) {
 			return err
 		}
