@@ -2,7 +2,6 @@ package txn
 
 import (
 	"context"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,22 +15,14 @@ import (
 // silenceCheck is how often an attempt checks whether the log still answers.
 const silenceCheck = 25 * time.Millisecond
 
-type holderState uint8
-
-const (
-	asked holderState = iota
-	acknowledged
-	refused
-)
-
 type ackMsg struct {
 	rank int
 	ack  *metapb.Ack
 	err  error
 }
 
-// attempt runs one transaction under one txid. Only the goroutine of run uses its fields, except
-// for the last two.
+// attempt runs one transaction under one txid. Only the goroutine of run changes its fields, except
+// for users.
 type attempt struct {
 	r        *Runner
 	req      *Request
@@ -45,22 +36,19 @@ type attempt struct {
 	users    atomic.Int32 // of the shards: by run, and by the stage at this node
 	forget   []func()     // gives up the answers of other nodes
 
-	acks   chan ackMsg
-	log    chan error    // what it said of the TICK of askLog
-	acked  []*metapb.Ack // well signed ones, by rank
-	state  []holderState // by rank
-	good   int           // acknowledgements that count
-	failed error         // of a holder; one that the caller can use comes first
-	by     dsv.NodeID    // that holder
-	full   []string      // holders that have no room
+	acks    chan ackMsg   // has room for each holder, since holders can answer after the end
+	log     chan error    // what it said of the TICK of askLog
+	acked   []*metapb.Ack // well signed ones, by rank
+	good    []*metapb.Ack // those of acked that count
+	refused []int         // ranks
+	failed  error         // of a holder; one that the caller can use comes first
+	by      dsv.NodeID    // that holder
+	full    []string      // holders that have no room
 
 	probed  bool // a TICK went to the log, to see whether it answers
 	answers bool // it does
 	handed  bool // COMMIT was handed to the log: it can take effect from now on
 	waiting bool // for the newest COMMIT to be applied
-
-	mu   sync.Mutex // guards over: holders can answer after the end
-	over bool
 }
 
 func (a *attempt) run(ctx context.Context) (Result, error) {
@@ -94,7 +82,6 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 				return a.settle(e)
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
 			case e.Void == meta.VoidLate, e.Void == meta.VoidEpoch:
-				a.end()
 				return Result{}, errAgain
 			case e.Void == meta.VoidAcks: // a store was replaced meanwhile; others may have acknowledged
 				a.waiting = false
@@ -122,23 +109,14 @@ func (a *attempt) askLog() error {
 	return a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}, func(_ int64, err error) { a.log <- err })
 }
 
-// stageAll sends every holder its part, this node last: it stores its own before it returns. An heir
-// gets the same as the holder.
+// stageAll sends every holder its part. An heir gets the same as the holder.
 func (a *attempt) stageAll() {
-	self := -1
 	for rank, h := range a.holders {
-		if h == a.r.rep.Node() {
-			self = rank
-			continue
-		}
-		a.send(rank)
-	}
-	if self >= 0 {
-		a.send(self)
+		a.stage(h, rank, func(ack *metapb.Ack, err error) { a.acks <- ackMsg{rank, ack, err} })
 	}
 	for rank, h := range a.heirs {
 		if h != "" {
-			a.r.stage(a, h, rank, func(*metapb.Ack, error) {})
+			a.stage(h, rank, func(*metapb.Ack, error) {})
 		}
 	}
 }
@@ -156,22 +134,12 @@ func (a *attempt) release() {
 	}
 }
 
-func (a *attempt) send(rank int) {
-	a.r.stage(a, a.holders[rank], rank, func(ack *metapb.Ack, err error) {
-		a.mu.Lock()
-		defer a.mu.Unlock()
-		if !a.over {
-			a.acks <- ackMsg{rank, ack, err} // room for each holder
-		}
-	})
-}
-
 func (a *attempt) onAck(m ackMsg) {
 	if m.err == nil && !a.r.rep.Acknowledged(m.ack, a.prepare.Digest) {
 		m.err = dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, string(a.holders[m.rank])+" gave an acknowledgement that is not signed by its store")
 	}
 	if m.err != nil {
-		a.state[m.rank] = refused
+		a.refused = append(a.refused, m.rank)
 		if dsv.KindOf(m.err) == dsv.KindDiskFull {
 			a.full = append(a.full, string(a.holders[m.rank]))
 		}
@@ -196,14 +164,10 @@ func forCaller(err error) bool {
 // countAcks counts the acknowledgements of holders' current stores. An acknowledgement of another
 // store may count later, if this node has not read its JOIN yet.
 func (a *attempt) countAcks() {
-	a.good = 0
+	a.good = nil
 	for rank, ack := range a.acked {
-		if a.state[rank] == refused || ack == nil {
-			continue
-		}
-		if a.state[rank] = asked; a.r.rep.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
-			a.state[rank] = acknowledged
-			a.good++
+		if ack != nil && a.r.rep.CurrentStore(a.tx.Partition, a.holders[rank], dsv.StoreID(ack.GetStoreId())) {
+			a.good = append(a.good, ack)
 		}
 	}
 }
@@ -215,38 +179,23 @@ func (a *attempt) commitIfReady() error {
 		return nil
 	}
 	a.countAcks()
-	lost := 0
-	for _, s := range a.state {
-		if s == refused {
-			lost++
-		}
-	}
-	if !a.handed && len(a.holders)-lost < a.need {
+	if !a.handed && len(a.holders)-len(a.refused) < a.need {
 		if dsv.CodeOf(a.failed) == replica.ErrEpoch.Code {
 			return errAgain
 		}
 		return a.noQuorum(false)
 	}
-	if a.good < a.need {
+	if len(a.good) < a.need {
 		return nil
 	}
 	if !a.answers && !a.r.rep.Log().Good() {
 		return a.askLog()
 	}
-	err := a.r.rep.Append(a.tx.Partition, a.commitRecord(), nil)
+	commit := &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage, Acks: a.good}
+	err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Commit{Commit: commit}}, nil)
 	if err != nil && !a.handed {
 		return replica.LogError(err)
 	}
 	a.handed, a.waiting = true, err == nil
 	return nil
-}
-
-func (a *attempt) commitRecord() *metapb.Record {
-	c := &metapb.Commit{Prepare: a.prepare.Bytes, Preimage: a.preimage}
-	for rank, s := range a.state {
-		if s == acknowledged {
-			c.Acks = append(c.Acks, a.acked[rank])
-		}
-	}
-	return &metapb.Record{Body: &metapb.Record_Commit{Commit: c}}
 }

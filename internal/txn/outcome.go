@@ -15,7 +15,6 @@ import (
 func (a *attempt) settle(e replica.Event) (Result, error) {
 	s := e.Decided.Status
 	res := Result{Tx: a.tx, Status: s, Position: e.Position}
-	a.end()
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
 		return res, errAgain // another writer has used our txid after our COMMIT was void
@@ -28,23 +27,16 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 	return res, Rejection(s, a.req)
 }
 
-// end marks the attempt as over.
-func (a *attempt) end() {
-	a.mu.Lock()
-	a.over = true
-	a.mu.Unlock()
-}
-
 // noQuorum returns an error with the holders that refused and, if the time is over, those
 // that have not answered.
 func (a *attempt) noQuorum(timeout bool) error {
 	var silent []string
-	for rank, s := range a.state {
-		if s == refused || s == asked && timeout {
-			silent = append(silent, string(a.holders[rank]))
+	for rank, h := range a.holders {
+		if slices.Contains(a.refused, rank) || timeout && !slices.Contains(a.good, a.acked[rank]) {
+			silent = append(silent, string(h))
 		}
 	}
-	err := quorumError(a.good, a.need, silent, a.failed)
+	err := quorumError(len(a.good), a.need, silent, a.failed)
 	switch {
 	case dsv.KindOf(err) == dsv.KindDiskFull:
 		dsv.AsError(err).Detail = "nothing took effect: no room on the disk of " + strings.Join(a.full, " and of ")
@@ -56,7 +48,6 @@ func (a *attempt) noQuorum(timeout bool) error {
 
 // giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
 func (a *attempt) giveUp(cause error) (Result, error) {
-	a.end()
 	if a.handed {
 		return Result{Tx: a.tx}, a.unknown()
 	}

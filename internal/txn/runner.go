@@ -70,16 +70,13 @@ func (r *Runner) Admit(req *Request) error {
 	if r.rep.Log().Silent(p) || r.rep.Log().Blocked(p) || r.rep.Ended(p) {
 		return replica.ErrLogSilent
 	}
-	up := 0
 	var silent []string
 	for _, h := range holders {
-		if r.peers.Reachable(h) {
-			up++
-		} else {
+		if !r.peers.Reachable(h) {
 			silent = append(silent, string(h))
 		}
 	}
-	if up < need {
+	if up := len(holders) - len(silent); up < need {
 		return quorumError(up, need, silent, nil)
 	}
 	return nil
@@ -117,7 +114,6 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 		acks:  make(chan ackMsg, len(holders)),
 		log:   make(chan error, 1),
 		acked: make([]*metapb.Ack, len(holders)),
-		state: make([]holderState, len(holders)),
 	}
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
@@ -172,20 +168,15 @@ func (a *attempt) describe(epoch uint64) error {
 	return err
 }
 
-// stageRequest returns the request to one holder.
-func (a *attempt) stageRequest(rank int) replica.StageRequest {
-	q := replica.StageRequest{Prepare: a.prepare, From: a.r.rep.Node(), Shards: make([][]byte, len(a.sealed))}
+// stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.
+func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
+	r := a.r
+	q := replica.StageRequest{Prepare: a.prepare, From: r.rep.Node(), Shards: make([][]byte, len(a.sealed))}
 	for i, s := range a.sealed {
 		if s.Shards != nil {
 			q.Shards[i] = s.Shards[rank]
 		}
 	}
-	return q
-}
-
-// stage sends one node the part of a rank and calls done with the answer. It does not block.
-func (r *Runner) stage(a *attempt, to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
-	q := a.stageRequest(rank)
 	if to != r.rep.Node() {
 		a.forget = append(a.forget, r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)) // it has copied the shards
 		return
