@@ -57,14 +57,9 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 // agree computes the shards of all other ranks from k shards, and checks them against their digests.
 // Otherwise the writer of the version could make different sets of k holders give different values.
 func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
-	code, err := codeOf(q)
-	if err != nil {
-		return err
-	}
-	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
 	rows, want := make([][]byte, q.N), make([]bool, q.N)
-	for i, s := range good {
-		xs[i], ys[i], rows[s.Rank] = placeOf(s.Rank), s.KeyShare, s.Fragment
+	for _, s := range good {
+		rows[s.Rank] = s.Fragment
 	}
 	others := make([][]byte, q.N)
 	defer wipeAll(others)
@@ -74,7 +69,7 @@ func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
 		}
 		out := make([]byte, headerSize+len(good[0].Fragment))
 		putHeader(out, good[0].Set, rank, q, good[0].padded)
-		share, err := valueAt(xs, ys, placeOf(rank))
+		share, err := keyOfShards(good, placeOf(rank))
 		if err != nil {
 			return err
 		}
@@ -82,7 +77,7 @@ func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
 		clear(share)
 		others[rank], rows[rank], want[rank] = out, out[headerSize:headerSize], true // an empty row with room is decoded into
 	}
-	if err := code.ReconstructSome(rows, want); err != nil {
+	if err := codeOf(q).ReconstructSome(rows, want); err != nil {
 		return fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
 	}
 	for rank, out := range others {
@@ -124,11 +119,7 @@ func open(q dsv.Quorum, b Binding, good []Shard) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
-	for i, s := range good {
-		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
-	}
-	key, err := valueAt(xs, ys, 0)
+	key, err := keyOfShards(good, 0)
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w: key shares: %w", ErrCorrupt, err)
 	}
@@ -144,6 +135,15 @@ func open(q dsv.Quorum, b Binding, good []Shard) (dsv.Secret, error) {
 		return dsv.Secret{}, fmt.Errorf("%w: padding", ErrCorrupt)
 	}
 	return dsv.SecretOf(value), nil
+}
+
+// keyOfShards returns the key share at x that goes with those of the shards. At 0 that is the key.
+func keyOfShards(good []Shard, x byte) ([]byte, error) {
+	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
+	for i, s := range good {
+		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
+	}
+	return valueAt(xs, ys, x)
 }
 
 // gather puts the ciphertext together.
@@ -167,11 +167,7 @@ func gather(q dsv.Quorum, good []Shard) ([]byte, error) {
 		rows[s.Rank], decode = s.Fragment, true
 	}
 	if decode {
-		code, err := codeOf(q)
-		if err != nil {
-			return nil, err
-		}
-		if err := code.ReconstructData(rows); err != nil {
+		if err := codeOf(q).ReconstructData(rows); err != nil {
 			return nil, fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
 		}
 	}

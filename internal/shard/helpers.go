@@ -98,11 +98,7 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 		rows[rank] = part[keySize:]
 	}
 	rows[h.lost], want[h.lost] = out[headerSize:headerSize], true // an empty row with room is decoded into
-	code, err := codeOf(h.q)
-	if err != nil {
-		return nil, err
-	}
-	if err := code.ReconstructSome(rows, want); err != nil {
+	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
 	if sum := Digest(out); !bytes.Equal(sum[:], digest) {

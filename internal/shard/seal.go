@@ -111,11 +111,7 @@ func spread(q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, text []byte, pad
 	for rank := range q.K {
 		text = text[copy(fragments[rank], text):]
 	}
-	code, err := codeOf(q)
-	if err != nil {
-		return Sealed{}, err
-	}
-	if err := code.Encode(fragments); err != nil {
+	if err := codeOf(q).Encode(fragments); err != nil {
 		return Sealed{}, fmt.Errorf("shard: encode: %w", err)
 	}
 	for rank, b := range out.Shards {
@@ -152,17 +148,18 @@ var codes sync.Map // [2]int -> reedsolomon.Encoder
 // above it there are too many sets of survivors.
 const maxCachedInversions = 16
 
-func codeOf(q dsv.Quorum) (reedsolomon.Encoder, error) {
+// codeOf returns the encoder of a quorum that was validated.
+func codeOf(q dsv.Quorum) reedsolomon.Encoder {
 	id := [2]int{q.K, q.N}
 	if c, ok := codes.Load(id); ok {
-		return c.(reedsolomon.Encoder), nil
+		return c.(reedsolomon.Encoder)
 	}
 	c, err := reedsolomon.New(q.K, q.N-q.K,
 		reedsolomon.WithMaxGoroutines(1), // fragments are small, and the node has other work for its cores
 		reedsolomon.WithInversionCache(q.N <= maxCachedInversions))
 	if err != nil {
-		return nil, fmt.Errorf("shard: code %d of %d: %w", q.K, q.N, err)
+		panic(fmt.Sprintf("shard: code %d of %d: %v", q.K, q.N, err)) // 2 <= k < n <= 255 is always accepted
 	}
 	codes.Store(id, c)
-	return c, nil
+	return c
 }
