@@ -165,13 +165,6 @@ func faultsOf(faults []dsv.Fault) error {
 }
 
 func printable(s string) bool {
-	if len(s) > MaxName || !utf8.ValidString(s) {
-		return false
-	}
-	for _, r := range s {
-		if !unicode.IsPrint(r) {
-			return false
-		}
-	}
-	return true
+	unprintable := func(r rune) bool { return !unicode.IsPrint(r) }
+	return len(s) <= MaxName && utf8.ValidString(s) && !strings.ContainsFunc(s, unprintable)
 }

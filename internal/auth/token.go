@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -65,15 +66,7 @@ func ParseID(s string) (string, error) {
 }
 
 func wellFormedID(s string) bool {
-	if len(s) != idSize {
-		return false
-	}
-	for i := range len(s) {
-		if c := s[i]; !('0' <= c && c <= '9' || 'a' <= c && c <= 'f') {
-			return false
-		}
-	}
-	return true
+	return len(s) == idSize && strings.Trim(s, "0123456789abcdef") == ""
 }
 
 // Text is the form ParseToken reads. The caller wipes it.

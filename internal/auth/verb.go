@@ -1,7 +1,7 @@
 package auth
 
 import (
-	"math/bits"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -62,12 +62,12 @@ func ParseVerbs(names []string) (Verb, error) {
 	var unknown []string
 	var faults []dsv.Fault
 	for _, name := range names {
-		bit := parseVerb(name)
-		if bit == 0 {
-			unknown = append(unknown, shown(name))
-			faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a verb"})
+		if i := slices.Index(verbNames[:], name); i >= 0 {
+			v |= 1 << i
+			continue
 		}
-		v |= bit
+		unknown = append(unknown, shown(name))
+		faults = append(faults, dsv.Fault{Name: shown(name), Code: dsv.CodeInvalid, Detail: "is not a verb"})
 	}
 	if unknown != nil {
 		e := dsv.Invalid("verbs", "has unknown verbs: "+strings.Join(unknown, ", ")+"; use "+AllVerbs.String())
@@ -77,20 +77,10 @@ func ParseVerbs(names []string) (Verb, error) {
 	return v, nil
 }
 
-func parseVerb(name string) Verb {
-	for i, n := range verbNames {
-		if n == name {
-			return 1 << i
-		}
-	}
-	return 0
-}
-
 // Names lists the verbs of the set in their fixed order; bits that are no
 // verb are left out.
 func (v Verb) Names() []string {
-	v &= AllVerbs | Admin
-	out := make([]string, 0, bits.OnesCount16(uint16(v)))
+	out := []string{}
 	for i, n := range verbNames {
 		if v&(1<<i) != 0 {
 			out = append(out, n)

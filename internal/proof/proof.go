@@ -43,11 +43,7 @@ func Verify(key, signature []byte, l Label, cluster string, fields ...[]byte) bo
 }
 
 func message(l Label, cluster string, fields [][]byte) []byte {
-	size := len("dsv//1") + len(l) + 1 + 4 + len(cluster)
-	for _, f := range fields {
-		size += 4 + len(f)
-	}
-	b := append(append(append(make([]byte, 0, size), "dsv/"...), l...), "/1\x00"...)
+	b := []byte("dsv/" + l + "/1\x00")
 	b = append(binary.BigEndian.AppendUint32(b, uint32(len(cluster))), cluster...)
 	for _, f := range fields {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(f))), f...)

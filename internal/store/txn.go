@@ -107,13 +107,11 @@ func (t *txn) get(key []byte) ([]byte, error) {
 	}
 	if !known {
 		item, err := t.badger.Get(key)
+		if err == nil {
+			value, err = item.ValueCopy([]byte{})
+		}
 		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-		if err == nil {
-			if value, err = item.ValueCopy([]byte{}); err != nil {
-				return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
-			}
 		}
 		t.s.cache.add(key, value, t.at)
 	}
