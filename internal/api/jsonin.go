@@ -5,20 +5,18 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"slices"
+	"io"
 	"strconv"
+
+	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
 )
 
 // decoder reads one JSON text strictly and without reflection, directed by
-// what is expected. It never turns a value into a Go string, and its errors
+// what is expected. It never turns a secret into a Go string, and its errors
 // repeat nothing of the text but the names of unknown fields.
-type decoder struct {
-	b     []byte
-	i     int
-	fresh bool // the last string has bytes of its own, outside b
-}
+type decoder struct{ in *jsontext.Decoder }
 
 // errUnknown is what a field callback returns for a name it does not know.
 var errUnknown = errors.New("api: unknown field")
@@ -26,121 +24,89 @@ var errUnknown = errors.New("api: unknown field")
 // decodeObject reads b as one object and nothing after it. field is called at
 // each member's value and reads it, or returns errUnknown.
 func decodeObject(b []byte, field func(d *decoder, name string) error) error {
-	d := &decoder{b: b}
+	// jsontext reads a bytes.Buffer in place. From any other reader it would copy the secrets into a buffer of its own.
+	d := &decoder{jsontext.NewDecoder(bytes.NewBuffer(b))}
 	if err := d.object("body", field); err != nil {
 		return err
 	}
-	if d.space(); d.i != len(d.b) {
-		return d.fault("body", "has data after the JSON object")
+	end := d.in.InputOffset()
+	if _, err := d.in.ReadToken(); err != io.EOF {
+		return faultAt("body", "has data after the JSON object", end)
 	}
 	return nil
 }
 
-func (d *decoder) space() {
-	for d.i < len(d.b) {
-		switch d.b[d.i] {
-		case ' ', '\t', '\n', '\r':
-			d.i++
-		default:
-			return
-		}
-	}
+func faultAt(field, detail string, offset int64) error {
+	return dsv.Invalid(field, fmt.Sprintf("%s (at byte %d of the body)", detail, offset+1))
 }
 
-// peek is the next byte that is no space, 0 at the end.
-func (d *decoder) peek() byte {
-	d.space()
-	if d.i < len(d.b) {
-		return d.b[d.i]
-	}
-	return 0
-}
-
-// take takes c if it is the next byte that is no space.
-func (d *decoder) take(c byte) bool {
-	if d.peek() != c {
-		return false
-	}
-	d.i++
-	return true
-}
-
+// fault refuses what comes next.
 func (d *decoder) fault(field, detail string) error {
-	return dsv.Invalid(field, fmt.Sprintf("%s (at byte %d of the body)", detail, d.i+1))
+	return faultAt(field, detail, d.in.InputOffset())
+}
+
+// malformed puts an error of jsontext in our words, because its own may quote a part of a secret.
+func (d *decoder) malformed(field string, err error) error {
+	e, ok := errors.AsType[*jsontext.SyntacticError](err)
+	switch {
+	case !ok:
+		return d.fault(field, "is not JSON")
+	case e.Err == jsontext.ErrDuplicateName:
+		return dsv.Invalid(clip(e.JSONPointer.LastToken()), "is given twice")
+	}
+	return faultAt(field, "is not well-formed JSON in UTF-8", e.ByteOffset)
+}
+
+// token reads a bracket, true or false.
+func (d *decoder) token(field string) error {
+	if _, err := d.in.ReadToken(); err != nil {
+		return d.malformed(field, err)
+	}
+	return nil
 }
 
 // object reads {"name": value, …} with no name twice.
 func (d *decoder) object(at string, field func(d *decoder, name string) error) error {
-	if !d.take('{') {
+	if d.in.PeekKind() != '{' {
 		return d.fault(at, "must be a JSON object")
 	}
-	if d.take('}') {
-		return nil
+	if err := d.token(at); err != nil {
+		return err
 	}
-	var seen []string
-	for {
-		name, err := d.name(at, seen)
+	for d.in.PeekKind() == '"' {
+		name, err := d.text(at)
 		if err != nil {
 			return err
 		}
-		seen = append(seen, name)
+		if !bytes.HasPrefix(bytes.TrimLeft(d.in.UnreadBuffer(), " \t\r\n"), []byte{':'}) { // else the value would be blamed
+			return d.fault(at, "is not JSON: a colon is missing")
+		}
 		if err := field(d, name); err == errUnknown {
 			return dsv.Invalid(clip(name), "is not known here")
 		} else if err != nil {
 			return err
 		}
-		switch {
-		case d.take(','):
-		case d.take('}'):
-			return nil
-		default:
-			return d.fault(at, "is not JSON: a comma or } is missing")
-		}
 	}
-}
-
-// name reads a member's name and its colon.
-func (d *decoder) name(at string, seen []string) (string, error) {
-	if d.peek() != '"' {
-		return "", d.fault(at, "is not JSON: the name of a field is missing")
-	}
-	raw, err := d.str(at)
-	if err != nil {
-		return "", err
-	}
-	name := string(raw)
-	if slices.Contains(seen, name) {
-		return "", dsv.Invalid(clip(name), "is given twice")
-	}
-	if !d.take(':') {
-		return "", d.fault(at, "is not JSON: a colon is missing")
-	}
-	return name, nil
+	return d.token(at) // jsontext takes nothing but } here
 }
 
 // array reads [item, …], at most limit of them, and calls item at each.
 func (d *decoder) array(field string, limit int, item func() error) error {
-	if !d.take('[') {
+	if d.in.PeekKind() != '[' {
 		return d.fault(field, "must be a JSON array")
 	}
-	if d.take(']') {
-		return nil
+	if err := d.token(field); err != nil {
+		return err
 	}
-	for n := 0; ; n++ {
+	for n := 0; d.in.PeekKind() != ']' && d.in.PeekKind() != jsontext.KindInvalid; n++ {
 		if n == limit {
 			return tooMany(field, limit)
 		}
 		if err := item(); err != nil {
 			return err
 		}
-		switch {
-		case d.take(','):
-		case d.take(']'):
-			return nil
-		default:
-			return d.fault(field, "is not JSON: a comma or ] is missing")
-		}
 	}
+	return d.token(field)
 }
 
 // maxNumber is the largest whole number that JSON readers of all languages hold.
@@ -148,38 +114,47 @@ const maxNumber = 1<<53 - 1
 
 // uint reads a whole number from low on.
 func (d *decoder) uint(field string, low uint64) (uint64, error) {
-	d.peek()
-	start := d.i
-	for d.i < len(d.b) && numeric(d.b[d.i]) {
-		d.i++
-	}
-	text := d.b[start:d.i]
-	if len(text) == 0 {
+	if d.in.PeekKind() != jsontext.KindNumber {
 		return 0, d.fault(field, "must be a whole number")
 	}
+	text, err := d.in.ReadValue()
+	if err != nil {
+		return 0, d.malformed(field, err)
+	}
+	rest := d.in.UnreadBuffer()
+	leadingZero := len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' // of 01 jsontext has read only the 0
 	v, err := strconv.ParseUint(string(text), 10, 64)
-	if err != nil || v < low || v > maxNumber || len(text) > 1 && text[0] == '0' {
+	if err != nil || v < low || v > maxNumber || leadingZero {
 		return 0, dsv.Invalid(field, fmt.Sprintf("must be a whole number from %d to %d", low, maxNumber))
 	}
 	return v, nil
 }
 
-func numeric(c byte) bool {
-	return '0' <= c && c <= '9' || c == '-' || c == '+' || c == '.' || c == 'e' || c == 'E'
-}
-
 // bool reads true or false.
 func (d *decoder) bool(field string) (bool, error) {
-	d.peek()
-	switch rest := d.b[d.i:]; {
-	case bytes.HasPrefix(rest, []byte("true")):
-		d.i += 4
-		return true, nil
-	case bytes.HasPrefix(rest, []byte("false")):
-		d.i += 5
-		return false, nil
+	kind := d.in.PeekKind()
+	if kind != jsontext.KindTrue && kind != jsontext.KindFalse {
+		return false, d.fault(field, "must be true or false")
 	}
-	return false, d.fault(field, "must be true or false")
+	return kind == jsontext.KindTrue, d.token(field)
+}
+
+// str reads a string into bytes of its own, which the caller wipes if they are secret.
+func (d *decoder) str(field string) ([]byte, error) {
+	if d.in.PeekKind() != '"' {
+		return nil, d.fault(field, "must be a string")
+	}
+	quoted, err := d.in.ReadValue()
+	if err != nil {
+		return nil, d.malformed(field, err)
+	}
+	// The buffer never grows, which would leave a copy behind: an escape is never shorter than what it stands for.
+	out, err := jsontext.AppendUnquote(make([]byte, 0, len(quoted)), quoted)
+	if err != nil {
+		clear(out)
+		return nil, d.malformed(field, err)
+	}
+	return out, nil
 }
 
 // text reads a string; the body bounds its length.
@@ -195,16 +170,16 @@ func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 	case err != nil:
 		return dsv.Secret{}, err
 	case len(raw) > limit:
+		clear(raw)
 		return dsv.Secret{}, tooLarge(field, limit)
-	case d.fresh:
-		return dsv.SecretOf(raw), nil
 	}
-	return dsv.SecretOf(append(make([]byte, 0, len(raw)), raw...)), nil
+	return dsv.SecretOf(raw), nil
 }
 
 // secretBase64 reads a string in strict, padded standard base64 as a secret.
 func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	raw, err := d.str(field)
+	defer clear(raw)
 	switch {
 	case err != nil:
 		return dsv.Secret{}, err

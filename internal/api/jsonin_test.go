@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"strings"
 	"testing"
 	"unicode/utf8"
 
@@ -105,6 +106,30 @@ func TestTheWholeTextIsRead(t *testing.T) {
 		}
 	}
 	if _, err := decodeForTest(whole); err != nil {
+		t.Error(err)
+	}
+}
+
+// TestErrorsQuoteNoValue: the errors of jsontext do.
+func TestErrorsQuoteNoValue(t *testing.T) {
+	for _, body := range []string{`{"text":"a\Z"}`, `{"text":"\uZZZZ"}`, `{"text":"\ud800ZZZZZZ"}`, `{"text":Z}`, `{"text":"a"Z"}`, `{"flag":tZ}`, `{"number":-Z}`, `{"words":[Z]}`, `{}Z`} {
+		if _, err := decodeForTest([]byte(body)); err == nil || strings.Contains(err.Error(), "Z") {
+			t.Errorf("%s: %v", body, err)
+		}
+	}
+}
+
+// TestTheBodyIsReadInPlace: a copy in a buffer of jsontext would never be wiped.
+func TestTheBodyIsReadInPlace(t *testing.T) {
+	body := []byte(`{"text":"plain"}`)
+	err := decodeObject(body, func(d *decoder, name string) error {
+		if rest := d.in.UnreadBuffer(); &rest[0] != &body[len(`{"text"`)] {
+			t.Error("the body was copied")
+		}
+		_, err := d.text(name)
+		return err
+	})
+	if err != nil {
 		t.Error(err)
 	}
 }
