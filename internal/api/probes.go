@@ -21,29 +21,26 @@ func (c *call) livez() error {
 
 // readyz tells whether the node serves: all named checks, the seal first.
 func (c *call) readyz() error {
-	checks := c.checks()
-	status := http.StatusOK
+	ready := true
 	var out bytes.Buffer
-	for _, k := range checks {
+	for _, k := range c.checks() {
 		switch {
 		case !k.OK:
 			fmt.Fprintf(&out, "[-]%s failed: %s\n", k.Name, k.Reason)
-			status = http.StatusServiceUnavailable
+			ready = false
 		case k.Reason != "":
 			fmt.Fprintf(&out, "[+]%s ok, but %s\n", k.Name, k.Reason)
 		default:
 			fmt.Fprintf(&out, "[+]%s ok\n", k.Name)
 		}
 	}
-	if _, verbose := c.r.URL.Query()["verbose"]; !verbose && status == http.StatusOK {
+	if !ready {
+		return c.bytes(http.StatusServiceUnavailable, textType, append(out.Bytes(), "not ready\n"...))
+	}
+	if !c.r.URL.Query().Has("verbose") {
 		out.Reset()
 	}
-	if status == http.StatusOK {
-		out.WriteString("ok\n")
-	} else {
-		out.WriteString("not ready\n")
-	}
-	return c.bytes(status, textType, out.Bytes())
+	return c.bytes(http.StatusOK, textType, append(out.Bytes(), "ok\n"...))
 }
 
 func (c *call) checks() []Check {
