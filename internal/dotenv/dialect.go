@@ -1,6 +1,7 @@
 package dotenv
 
 import (
+	"regexp"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -103,7 +104,7 @@ func ParseDialect(s string) (Dialect, error) {
 			continue
 		case named && d.name != "k8s":
 			return Dialect{}, dsv.Invalid("dialect", "only k8s takes a name")
-		case named && !k8sName(name):
+		case named && (len(name) > 253 || !subdomain.MatchString(name)):
 			return Dialect{}, dsv.Invalid("dialect", "has a Secret name that Kubernetes refuses")
 		case !named:
 			name = "env"
@@ -132,20 +133,8 @@ func (d Dialect) of() *dialect {
 	return d.d
 }
 
-// k8sName is a DNS-1123 subdomain, as names of Secrets are.
-func k8sName(s string) bool {
-	for label := range strings.SplitSeq(s, ".") {
-		if label == "" || label[0] == '-' || label[len(label)-1] == '-' {
-			return false
-		}
-		for i := range len(label) {
-			if c := label[i]; !(wordByte(c) && c != '_' && !('A' <= c && c <= 'Z') || c == '-') {
-				return false
-			}
-		}
-	}
-	return len(s) <= 253
-}
+// subdomain is one of DNS-1123, as names of Secrets are.
+var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
 
 // Literal reports whether the reader fills in no variables by itself.
 func (d Dialect) Literal() bool { return d.of().fills == "" }

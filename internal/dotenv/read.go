@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bufio"
 	"bytes"
+	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -61,19 +62,20 @@ func readDocker(text []byte) ([]entry, []dsv.Fault) {
 
 // readSystemd reads as EnvironmentFile= does: the machine of
 // src/basic/env-file.c of systemd, which never fails but on names.
-func readSystemd(text []byte) ([]entry, []dsv.Fault) {
-	var out []entry
-	var faults []dsv.Fault
+func readSystemd(text []byte) (out []entry, faults []dsv.Fault) {
 	r := systemdReader{cursor{text: text, line: 1}}
-	for r.pos < len(text) {
-		line := r.line
-		name, value, ok := r.assignment()
-		switch {
-		case !ok:
-		case !shellName(name):
-			faults = append(faults, invalid(line, "", "it wants NAME=value, the name of [A-Za-z0-9_], without export"))
+	for r.more() {
+		switch c := r.peek(); {
+		case blank(c) || lineEnd(c):
+			r.next()
+		case c == '#' || c == ';':
+			r.comment()
 		default:
-			out = append(out, entry{name: name, line: line, alone: value == nil, reading: reading{value: value}})
+			if e := r.assignment(); shellName(e.name) {
+				out = append(out, e)
+			} else {
+				faults = append(faults, invalid(e.line, "", "it wants NAME=value, the name of [A-Za-z0-9_], without export"))
+			}
 		}
 	}
 	return out, faults
@@ -81,121 +83,61 @@ func readSystemd(text []byte) ([]entry, []dsv.Fault) {
 
 type systemdReader struct{ cursor }
 
-func (r *systemdReader) next() byte {
-	c := r.text[r.pos]
-	r.pos++
-	if c == '\n' {
-		r.line++
-	}
-	return c
-}
+func lineEnd(c byte) bool { return c == '\n' || c == '\r' }
 
-// assignment reads the next NAME=value; not ok for a blank line or a comment.
-func (r *systemdReader) assignment() (name string, value []byte, ok bool) {
-	if c := r.text[r.pos]; strings.IndexByte(" \t\n\r", c) >= 0 {
+// assignment reads NAME=value, or a name alone, which systemd ignores.
+func (r *systemdReader) assignment() entry {
+	name := r.word(func(c byte) bool { return c != '=' && !lineEnd(c) })
+	e := entry{name: strings.TrimRight(name, " \t"), line: r.line, alone: r.peek() != '='}
+	if !e.alone {
 		r.next()
-		return "", nil, false
-	} else if c == '#' || c == ';' {
-		r.comment()
-		return "", nil, false
+		e.value = r.value()
 	}
-	from := r.pos
-	for r.pos < len(r.text) && r.text[r.pos] != '\n' && r.text[r.pos] != '\r' && r.text[r.pos] != '=' {
-		r.pos++
-	}
-	name = strings.TrimRight(string(r.text[from:r.pos]), " \t")
-	if r.pos == len(r.text) || r.next() != '=' {
-		return name, nil, true // it is ignored
-	}
-	return name, r.value(), true
+	return e
 }
 
 func (r *systemdReader) comment() {
-	for r.pos < len(r.text) {
-		switch c := r.next(); {
-		case c == '\\' && r.pos < len(r.text):
+	for !lineEnd(r.peek()) {
+		if r.next() == '\\' && r.more() {
 			r.next()
-		case c == '\n' || c == '\r':
-			return
 		}
 	}
 }
 
-// value reads pieces in quotes and a bare piece, up to the line end.
+// value reads pieces in quotes and then a bare piece, up to the line end.
 func (r *systemdReader) value() []byte {
 	out := []byte{}
-	bareFrom := -1
-	for r.pos < len(r.text) {
+	for r.blanks(); r.peek() == '\'' || r.peek() == '"'; r.blanks() {
+		out = r.quoted(out)
+	}
+	quoted := len(out)
+	for !lineEnd(r.peek()) {
 		c := r.next()
-		switch {
-		case c == '\n' || c == '\r':
-			return r.trim(out, bareFrom)
-		case bareFrom < 0 && (c == ' ' || c == '\t'):
-		case bareFrom < 0 && c == '\'':
-			out = r.single(out)
-		case bareFrom < 0 && c == '"':
-			out = r.double(out)
-		default:
-			if bareFrom < 0 {
-				bareFrom = len(out)
+		if c == '\\' {
+			if !r.more() {
+				return out
 			}
-			if c == '\\' {
-				if r.pos == len(r.text) {
-					return out
-				}
-				if c = r.next(); c == '\n' || c == '\r' {
-					continue
-				}
-			}
-			out = append(out, c)
-		}
-	}
-	return r.trim(out, bareFrom)
-}
-
-func (r *systemdReader) trim(out []byte, bareFrom int) []byte {
-	for bareFrom >= 0 && len(out) > bareFrom && blank(out[len(out)-1]) {
-		out = out[:len(out)-1]
-	}
-	return out
-}
-
-func (r *systemdReader) single(out []byte) []byte {
-	for r.pos < len(r.text) {
-		c := r.next()
-		if c == '\'' {
-			break
-		}
-		out = append(out, c)
-	}
-	return out
-}
-
-func (r *systemdReader) double(out []byte) []byte {
-	for r.pos < len(r.text) {
-		c := r.next()
-		if c == '"' {
-			break
-		}
-		if c == '\\' && r.pos < len(r.text) {
-			switch c = r.next(); {
-			case c == '\n':
+			if c = r.next(); lineEnd(c) {
 				continue
-			case strings.IndexByte(shellEscapes, c) < 0:
-				out = append(out, '\\')
 			}
 		}
 		out = append(out, c)
 	}
+	return out[:quoted+len(bytes.TrimRight(out[quoted:], " \t"))]
+}
+
+// quoted appends a piece in quotes. The end of the text closes them too.
+func (r *systemdReader) quoted(out []byte) []byte {
+	if r.next() == '\'' {
+		body, _ := r.through('\'')
+		return append(out, body...)
+	}
+	for r.more() && r.peek() != '"' {
+		out = r.inDoubleQuotes(out)
+	}
+	r.through('"')
 	return out
 }
 
-// shellName is a name that a shell and systemd take.
-func shellName(s string) bool {
-	for i := range len(s) {
-		if !wordByte(s[i]) {
-			return false
-		}
-	}
-	return s != "" && !('0' <= s[0] && s[0] <= '9')
-}
+// shellName reports a name that a shell and systemd take.
+var shellName = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString

@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bytes"
 	"strconv"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -57,8 +58,35 @@ type cursor struct {
 	pos, line int
 }
 
+func (c *cursor) more() bool { return c.pos < len(c.text) }
+
+// peek is the next byte, or a line end at the end.
+func (c *cursor) peek() byte {
+	if c.more() {
+		return c.text[c.pos]
+	}
+	return '\n'
+}
+
+// take reads n bytes.
+func (c *cursor) take(n int) []byte {
+	b := c.text[c.pos : c.pos+n]
+	c.pos += n
+	c.line += bytes.Count(b, []byte{'\n'})
+	return b
+}
+
+func (c *cursor) next() byte { return c.take(1)[0] }
+
+// through reads up to end and that byte too, or all of the rest if there is none.
+func (c *cursor) through(end byte) (before []byte, found bool) {
+	before, after, found := bytes.Cut(c.text[c.pos:], []byte{end})
+	c.take(len(c.text) - c.pos - len(after))
+	return before, found
+}
+
 func (c *cursor) blanks() {
-	for c.pos < len(c.text) && blank(c.text[c.pos]) {
+	for blank(c.peek()) {
 		c.pos++
 	}
 }
@@ -66,19 +94,24 @@ func (c *cursor) blanks() {
 // word reads the bytes that are part of one.
 func (c *cursor) word(part func(byte) bool) string {
 	from := c.pos
-	for c.pos < len(c.text) && part(c.text[c.pos]) {
+	for c.more() && part(c.text[c.pos]) {
 		c.pos++
 	}
 	return string(c.text[from:c.pos])
 }
 
-func (c *cursor) nextLine() {
-	if i := bytes.IndexByte(c.text[c.pos:], '\n'); i >= 0 {
-		c.pos += i + 1
-		c.line++
-		return
+// inDoubleQuotes reads one byte or escape as a shell and systemd do there, and appends what it stands for.
+func (c *cursor) inDoubleQuotes(out []byte) []byte {
+	b := c.next()
+	switch {
+	case b != '\\' || !c.more():
+	case c.peek() == '\n':
+		c.next()
+		return out
+	case strings.IndexByte(shellEscapes, c.peek()) >= 0:
+		b = c.next()
 	}
-	c.pos = len(c.text)
+	return append(out, b)
 }
 
 type scanner struct {
@@ -94,7 +127,7 @@ func (g grammar) scan(text []byte) ([]statement, []dsv.Fault) {
 	if bytes.HasPrefix(text, []byte(bom)) {
 		s.pos = len(bom)
 	}
-	for s.pos < len(text) {
+	for s.more() {
 		s.statement()
 	}
 	return s.out, s.faults
@@ -106,13 +139,13 @@ func (s *scanner) nextLine() {
 	if i := bytes.IndexByte(line, '\r'); i >= 0 && i < len(line)-1 {
 		s.faults = append(s.faults, invalid(s.line, "", "has a CR that is no part of a line end: save the file with LF or CR LF as line ends"))
 	}
-	s.cursor.nextLine()
+	s.through('\n')
 }
 
 func (s *scanner) statement() {
 	st := statement{line: s.line, all: span{from: s.pos}}
 	s.blanks()
-	if s.atEnd() || s.text[s.pos] == '#' {
+	if s.atEnd() || s.peek() == '#' {
 		s.nextLine()
 		return
 	}
@@ -148,7 +181,7 @@ func faultName(st statement) string {
 // name reads an optional export and the name.
 func (s *scanner) name() (name string, export bool) {
 	name = s.word(nameByte)
-	if name != "export" || s.pos >= len(s.text) || !blank(s.text[s.pos]) {
+	if name != "export" || !blank(s.peek()) {
 		return name, false
 	}
 	behind := s.pos
@@ -165,12 +198,12 @@ func (s *scanner) assignment(st *statement) string {
 	name := s.pos
 	s.blanks()
 	switch {
-	case s.atEnd() || s.text[s.pos] == '#' && s.pos > name:
+	case s.atEnd() || s.peek() == '#' && s.pos > name:
 		st.alone = true
 		return ""
-	case s.text[s.pos] == ':':
+	case s.peek() == ':':
 		return "has a colon: write NAME=value"
-	case s.text[s.pos] != '=':
+	case s.peek() != '=':
 		return "is not like NAME=value, with a name of letters, digits, _, . and -; if it belongs to the value above, put all of that in one pair of quotes"
 	}
 	s.pos++
@@ -178,14 +211,14 @@ func (s *scanner) assignment(st *statement) string {
 	equals := s.pos
 	s.blanks()
 	switch {
-	case s.atEnd() || s.text[s.pos] == '#' && s.pos > equals && !s.hashValue:
+	case s.atEnd() || s.peek() == '#' && s.pos > equals && !s.hashValue:
 		st.outer = span{s.pos, s.pos}
 		if s.pos > equals && !s.atEnd() {
 			st.outer = span{equals, equals} // a comment needs its blank
 		}
 		st.value = st.outer
 		return ""
-	case s.text[s.pos] == '\'' || s.text[s.pos] == '"':
+	case s.peek() == '\'' || s.peek() == '"':
 		return s.quoted(st)
 	case s.template && s.isLiteral():
 		return s.literal(st)
@@ -196,8 +229,8 @@ func (s *scanner) assignment(st *statement) string {
 
 func (s *scanner) bare(st *statement) {
 	from := s.pos
-	for !s.atEnd() && s.text[s.pos] != '\r' {
-		if s.text[s.pos] == '#' && s.pos > from && s.commentBlank(s.text[s.pos-1]) {
+	for !s.atEnd() && s.peek() != '\r' {
+		if s.peek() == '#' && s.pos > from && s.commentBlank(s.text[s.pos-1]) {
 			break
 		}
 		s.pos++
@@ -232,8 +265,7 @@ func (s *scanner) quotes(st *statement) string {
 		switch c := s.text[i]; {
 		case c == st.quote:
 			st.value = span{s.pos + 1, i}
-			s.line += bytes.Count(s.text[s.pos:i], []byte{'\n'})
-			s.pos = i + 1
+			s.take(i + 1 - s.pos)
 			return ""
 		case c == '\\' && escapes && i+1 < len(s.text) && (st.quote == '"' || s.text[i+1] == '\''):
 			i++
@@ -245,7 +277,7 @@ func (s *scanner) quotes(st *statement) string {
 // onlyCommentAfter returns a fault unless only blanks and a comment follow.
 func (s *scanner) onlyCommentAfter(what string) string {
 	s.blanks()
-	if s.atEnd() || s.text[s.pos] == '#' {
+	if s.atEnd() || s.peek() == '#' {
 		return ""
 	}
 	return "has text behind " + what + ": remove that, or put the whole value in one pair of quotes"
@@ -264,7 +296,7 @@ func (s *scanner) literal(st *statement) string {
 	if text := s.quotes(st); text != "" {
 		return text
 	}
-	if s.pos >= len(s.text) || s.text[s.pos] != ')' {
+	if s.peek() != ')' {
 		return "has an enc( whose literal is not followed by )"
 	}
 	s.pos++
