@@ -83,8 +83,7 @@ func (f *File) PlainValues() map[string][]byte {
 	out := map[string][]byte{}
 	for i := range f.items {
 		if it := &f.items[i]; !it.alone {
-			read, _ := it.fill(f.text, func(int) []byte { return nil })
-			out[it.name] = read.value
+			out[it.name] = it.own(f.text).value
 		}
 	}
 	return out

@@ -192,6 +192,12 @@ func (it *item) fill(text []byte, with func(n int) []byte) (reading, []span) {
 	return reading{value, expansions(value, candidates)}, filled
 }
 
+// own is the value without its references.
+func (it *item) own(text []byte) reading {
+	read, _ := it.fill(text, func(int) []byte { return nil })
+	return read
+}
+
 // opens is what makes a variable or a command of the text after it, if a program fills in the
 // value once more: HOME after a $, in single quotes too.
 var opens = regexp.MustCompile("(\\$[{(]?|`)$")

@@ -62,7 +62,7 @@ func (f *File) Plain() []string {
 
 // ownText reports text in a value beside references and variables, or in ${NAME:-text}.
 func (f *File) ownText(it *item) bool {
-	own, _ := it.fill(f.text, func(int) []byte { return nil })
+	own := it.own(f.text)
 	clear(own.value)
 	size := len(own.value)
 	for _, m := range f.variables(it) {

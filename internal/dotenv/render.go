@@ -156,7 +156,7 @@ func (it *item) filledIn(text []byte, values [][]byte) reading {
 	}
 	want, _ := it.fill(text, func(n int) []byte { return values[n] })
 	if len(want.active) > 0 {
-		own, _ := it.fill(text, func(int) []byte { return nil }) // without the secrets
+		own := it.own(text)
 		if !own.expands() {
 			want.active = nil // a password hash, which no reader may change
 		}

@@ -96,7 +96,7 @@ func (f *File) variables(it *item) [][][]byte {
 	if it.alone || it.literal {
 		return nil
 	}
-	own, _ := it.fill(f.text, func(int) []byte { return nil }) // without the secrets
+	own := it.own(f.text)
 	if !own.expands() {
 		return nil
 	}
