@@ -265,13 +265,10 @@ func configOf(document []byte, before Config) (c Config, err error) {
 		return c, err
 	}
 	for _, a := range doc.GetAddresses() {
-		if unknown(a) {
-			return c, fmt.Errorf("%w: an address is malformed", ErrRecord)
-		}
 		c.Addresses = append(c.Addresses, Address{dsv.NodeID(a.GetMember()), a.GetPeer(), a.GetGossip(), a.GetApi()})
 	}
 	for _, p := range doc.GetPlaces() {
-		if len(p.GetSum()) != sha256.Size || p.GetNext() < 1 || unknown(p) {
+		if len(p.GetSum()) != sha256.Size || p.GetNext() < 1 {
 			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)
 		}
 		c.Places = append(c.Places, Place{p.GetNext(), [sha256.Size]byte(p.GetSum())})

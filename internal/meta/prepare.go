@@ -37,7 +37,7 @@ type Prepare struct {
 // afterwards.
 func ReadPrepare(b []byte) *Prepare {
 	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare)}
-	if proto.Unmarshal(b, p.Msg) != nil || unknown(p.Msg) || anyUnknown(p.Msg.GetOps()) {
+	if proto.Unmarshal(b, p.Msg) != nil || unknown(p.Msg) {
 		p.void = VoidMalformed
 		return p
 	}

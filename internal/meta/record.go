@@ -40,7 +40,7 @@ func Decode(body []byte) (*metapb.Record, error) {
 	if v := rec.GetVersion(); v < 1 || v > Level {
 		return nil, fmt.Errorf("%w: version %d", ErrRecord, rec.GetVersion())
 	}
-	if rec.GetBody() == nil || unknown(rec) || unknownInBody(rec) {
+	if rec.GetBody() == nil || unknown(rec) {
 		return nil, fmt.Errorf("%w: a body or field of another version", ErrRecord)
 	}
 	return rec, nil
@@ -63,37 +63,24 @@ func Encode(rec *metapb.Record) ([]byte, error) {
 	return b, nil
 }
 
-// unknown reports whether a message has fields that this version does not know. They
+// unknown reports whether a message, or one inside it, has fields that this version does not know. They
 // would reach rows, and nodes of a later version could decide otherwise.
-func unknown(m proto.Message) bool { return len(m.ProtoReflect().GetUnknown()) > 0 }
-
-func anyUnknown[M proto.Message](ms []M) bool {
-	for _, m := range ms {
-		if unknown(m) {
+func unknown(msg proto.Message) bool {
+	m := msg.ProtoReflect()
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		switch f := fields.Get(i); {
+		case f.Message() == nil || !m.Has(f):
+		case f.IsList():
+			list := m.Get(f).List()
+			for j := range list.Len() {
+				if unknown(list.Get(j).Message().Interface()) {
+					return true
+				}
+			}
+		case unknown(m.Get(f).Message().Interface()):
 			return true
 		}
 	}
-	return false
-}
-
-func unknownInBody(rec *metapb.Record) bool {
-	switch b := rec.GetBody().(type) {
-	case *metapb.Record_Commit:
-		return unknown(b.Commit) || anyUnknown(b.Commit.GetAcks())
-	case *metapb.Record_Join:
-		return unknown(b.Join)
-	case *metapb.Record_Tick:
-		return unknown(b.Tick)
-	case *metapb.Record_Config:
-		return unknown(b.Config)
-	case *metapb.Record_State:
-		return unknown(b.State) || anyUnknown(b.State.GetRows())
-	case *metapb.Record_Mark:
-		return unknown(b.Mark)
-	case *metapb.Record_Confirm:
-		return unknown(b.Confirm)
-	case *metapb.Record_Setting:
-		return unknown(b.Setting)
-	}
-	return true
+	return len(m.GetUnknown()) > 0
 }
