@@ -79,10 +79,10 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 	if c.Owners == nil {
 		c.Owners = c.spread()
 	}
-	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: nodeNames(c.Members), MemberKeys: c.MemberKeys,
+	doc := &metapb.ConfigDocument{Cluster: c.Cluster, Epoch: c.Epoch, Members: convert[string](c.Members), MemberKeys: c.MemberKeys,
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
-		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: nodeNames(c.Removed), Stolen: nodeNames(c.Stolen)}
+		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
 	for _, p := range c.Places {
 		doc.Places = append(doc.Places, &metapb.Place{Next: p.Next, Sum: p.Sum[:]})
 	}
@@ -231,13 +231,10 @@ func ReadConfig(tx store.Txn, p dsv.Partition) (Config, bool, error) {
 		return Config{}, false, err
 	}
 	c, err := configOf(row.GetDocument(), Config{ClusterID: row.GetClusterId(), Epoch: 1})
-	if errors.Is(err, ErrTooOld) {
-		return c, false, err
+	if err != nil && !errors.Is(err, ErrTooOld) {
+		err = corrupt(configKey(p), err)
 	}
-	if err != nil {
-		return c, false, corrupt(configKey(p), err)
-	}
-	return c, true, nil
+	return c, err == nil, err
 }
 
 func configOf(document []byte, before Config) (c Config, err error) {
@@ -245,19 +242,14 @@ func configOf(document []byte, before Config) (c Config, err error) {
 	if err := proto.Unmarshal(document, doc); err != nil || unknown(doc) && doc.GetLevel() <= Level {
 		return c, fmt.Errorf("%w: not a CONFIG of this version: %w", ErrRecord, err)
 	}
-	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: nodeIDs(doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
+	c = Config{Cluster: doc.GetCluster(), Epoch: doc.GetEpoch(), Members: convert[dsv.NodeID](doc.GetMembers()), MemberKeys: doc.GetMemberKeys(),
 		Operators: doc.GetOperators(), Q: dsv.Quorum{K: int(doc.GetK()), N: int(doc.GetN()), W: int(doc.GetW())}, Partitions: int(doc.GetPartitions()),
 		Generation: int(doc.GetGeneration()), Closed: doc.GetClosed(), Level: doc.GetLevel(), Software: doc.GetSoftware(), Salt: doc.GetSalt()}
 	c.identify(document, before)
 	if c.Level > Level {
 		return c, c.TooOld()
 	}
-	if len(doc.GetRemoved()) > 0 {
-		c.Removed = nodeIDs(doc.GetRemoved())
-	}
-	if len(doc.GetStolen()) > 0 {
-		c.Stolen = nodeIDs(doc.GetStolen())
-	}
+	c.Removed, c.Stolen = convert[dsv.NodeID](doc.GetRemoved()), convert[dsv.NodeID](doc.GetStolen())
 	if c.Owners, err = c.decodeOwners(doc.GetOwners()); err == nil {
 		c.Next, err = c.decodeOwners(doc.GetNext())
 	}
@@ -276,18 +268,10 @@ func configOf(document []byte, before Config) (c Config, err error) {
 	return c, nil
 }
 
-func nodeNames(ids []dsv.NodeID) []string {
-	out := make([]string, len(ids))
-	for i, id := range ids {
-		out[i] = string(id)
-	}
-	return out
-}
-
-func nodeIDs(names []string) []dsv.NodeID {
-	out := make([]dsv.NodeID, len(names))
-	for i, s := range names {
-		out[i] = dsv.NodeID(s)
+// convert turns node ids into strings, or back. It returns nil for none.
+func convert[To, From ~string](list []From) (out []To) {
+	for _, s := range list {
+		out = append(out, To(s))
 	}
 	return out
 }
@@ -327,11 +311,11 @@ func HasConfig(configs []*metapb.Config, document []byte) bool {
 }
 
 // KeepConfig applies a CONFIG to the control topic, which has no rows of the machine but this one.
-// It returns nil if it has no effect.
-func KeepConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (*Config, error) {
+// The Effects have no Config if it is void.
+func KeepConfig(tx store.Txn, p dsv.Partition, offset int64, pb *metapb.Config) (Effects, error) {
 	m := machine{tx: tx, p: p, head: new(metapb.HeadRow), in: Input{Offset: offset}}
 	err := m.applyConfig(pb)
-	return m.eff.Config, err
+	return m.eff, err
 }
 
 // config returns the CONFIG of a partition that has one.
@@ -368,15 +352,13 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if void != "" {
 		return m.void(void)
 	}
-	old, err := get(m.tx, configKey(m.p), nil)
+	row := new(metapb.ConfigRow)
+	old, err := get(m.tx, configKey(m.p), row)
 	if err != nil {
 		return err
 	}
-	stolen, err := m.stolenBy(before, c)
-	if err != nil {
-		return err
-	}
-	if err := m.put(configKey(m.p), old, &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: stolen}); err != nil {
+	row = &metapb.ConfigRow{ClusterId: c.ClusterID, Document: pb.GetDocument(), Stolen: m.stolenBy(row.GetStolen(), before, c)}
+	if err := m.put(configKey(m.p), old, row); err != nil {
 		return err
 	}
 	if m.head.Configured {

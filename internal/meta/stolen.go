@@ -21,11 +21,10 @@ func theftsOf(tx store.Txn, p dsv.Partition) (thefts, error) {
 	return row.GetStolen(), err
 }
 
-// stolenBy returns the thefts once now follows before.
-func (m *machine) stolenBy(before, now Config) (thefts, error) {
-	t, err := theftsOf(m.tx, m.p)
-	if err != nil || before.Epoch == 0 || int(m.p) >= now.Partitions {
-		return t, err
+// stolenBy returns t with the thefts that now tells of, which follows before.
+func (m *machine) stolenBy(t thefts, before, now Config) thefts {
+	if before.Epoch == 0 || int(m.p) >= now.Partitions {
+		return t
 	}
 	for _, s := range now.Stolen {
 		if r := before.Rank(m.p, s); r >= 0 { // it was a member until now
@@ -35,7 +34,7 @@ func (m *machine) stolenBy(before, now Config) (thefts, error) {
 			t[r] = m.in.Offset
 		}
 	}
-	return t, nil
+	return t
 }
 
 // of returns how many different shards of the last version of a secret thieves have, 0 if it is destroyed.

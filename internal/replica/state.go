@@ -44,18 +44,14 @@ var seenConfigsPrefix = []byte{'r', 'n'}
 
 // keepConfig stores a CONFIG of the control topic if it counts, and notes that in sum and out.
 func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, out *applied) error {
-	before, _, err := meta.ReadConfig(tx, commitlog.Control)
-	if err != nil {
+	eff, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
+	if err != nil || eff.Config == nil {
 		return err
 	}
-	now, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
-	if err != nil || now == nil {
-		return err
-	}
-	out.confs[commitlog.Control] = *now
-	sum.mix('c', before.Sum[:])
-	sum.mix('c', now.Sum[:])
-	return putConfig(tx, configsPrefix, now.Epoch, c)
+	out.confs[commitlog.Control] = *eff.Config
+	sum.mix('c', eff.Before.Sum[:])
+	sum.mix('c', eff.Config.Sum[:])
+	return putConfig(tx, configsPrefix, eff.Config.Epoch, c)
 }
 
 func putConfig(tx store.Txn, prefix []byte, epoch uint64, c *metapb.Config) error {
