@@ -76,12 +76,8 @@ type Head struct {
 // ReadHead returns the head of a partition.
 func ReadHead(tx store.Txn, p dsv.Partition) (Head, error) {
 	m := machine{tx: tx, p: p}
-	found, err := m.loadHead()
-	if err != nil {
-		return Head{}, err
-	}
-	if !found {
-		return Head{Partition: p, Offset: -1}, nil
+	if found, err := m.loadHead(); err != nil || !found {
+		return Head{Partition: p, Offset: -1}, err
 	}
 	return m.headNow(), nil
 }

@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -190,11 +192,7 @@ func askedKind(op *metapb.Op) metapb.OpKind {
 	return op.GetKind()
 }
 
-func sameShape(a, b *metapb.OpShape) bool {
-	return a.GetKey() == b.GetKey() && a.GetKind() == b.GetKind() && a.GetAll() == b.GetAll() &&
-		(a.IfVersion == nil) == (b.IfVersion == nil) && a.GetIfVersion() == b.GetIfVersion() &&
-		slices.Equal(a.GetVersions(), b.GetVersions())
-}
+func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
 
 // countAcks returns the ranks of the holders that have acknowledged under their current store.
 func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {

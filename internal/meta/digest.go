@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"math/bits"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -41,35 +42,25 @@ func (d *digest) sub(o digest) {
 	}
 }
 
-// appendRowKey appends the first part of a row in the form that is hashed: the length
-// of the key and the key. The value follows.
-func appendRowKey(b, key []byte) []byte {
-	return append(binary.BigEndian.AppendUint16(b, uint16(len(key))), key...)
-}
-
-// hashRow returns what one row adds to the digest.
-func hashRow(row []byte) digest {
-	sum := sha256.Sum256(row)
+// hashRow returns what one row adds to the digest: the hash of its key's length, its key and its value.
+func hashRow(key, value []byte) digest {
+	sum := sha256.Sum256(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(key))), key, value))
 	return digestFrom(sum[:])
 }
 
 // headDigest returns what the head adds to the digest: the hash of its fields but the
 // digest itself, 8 bytes big endian each, in order of field number.
 func headDigest(p dsv.Partition, h *metapb.HeadRow) digest {
-	var a [128]byte
-	b := appendRowKey(a[:0], headKey(p))
-	for _, v := range [...]int64{h.GetOffset(), h.GetTUs(), h.GetEUs(), h.GetLastAppendUs(),
-		int64(h.GetApplied()), int64(h.GetVoid())} {
-		b = binary.BigEndian.AppendUint64(b, uint64(v))
-	}
-	var configured uint64
+	var configured int64
 	if h.GetConfigured() {
 		configured = 1
 	}
-	b = binary.BigEndian.AppendUint64(b, configured)
-	b = binary.BigEndian.AppendUint64(b, uint64(h.GetClearedUs()))
-	b = binary.BigEndian.AppendUint64(b, uint64(h.GetOwnersOffset()))
-	return hashRow(b)
+	fields := make([]byte, 0, 9*8)
+	for _, v := range [...]int64{h.GetOffset(), h.GetTUs(), h.GetEUs(), h.GetLastAppendUs(),
+		int64(h.GetApplied()), int64(h.GetVoid()), configured, h.GetClearedUs(), h.GetOwnersOffset()} {
+		fields = binary.BigEndian.AppendUint64(fields, uint64(v))
+	}
+	return hashRow(headKey(p), fields)
 }
 
 // DigestOf computes the state digest of a partition from all its rows. It must equal
@@ -81,12 +72,10 @@ func DigestOf(tx store.Txn, p dsv.Partition) ([32]byte, error) {
 		return [32]byte{}, err
 	}
 	sum := headDigest(p, m.head)
-	var buf []byte
 	head := string(headKey(p))
 	err = scan(tx, Prefix(p), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
 		if string(it.Key) != head {
-			buf = append(appendRowKey(buf[:0], it.Key), it.Value...)
-			sum.add(hashRow(buf))
+			sum.add(hashRow(it.Key, it.Value))
 		}
 		return true, nil
 	})

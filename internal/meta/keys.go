@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 
@@ -34,20 +35,17 @@ func rowKey(p dsv.Partition, kind byte, extra int) []byte {
 	return append(make([]byte, 0, prefixLen+extra), 'm', byte(p>>8), byte(p), kind)
 }
 
-func appendTime(b []byte, t int64) []byte {
-	return binary.BigEndian.AppendUint64(b, uint64(t)^(1<<63))
-}
-
-func timeAt(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ (1 << 63)) }
-
 func headKey(p dsv.Partition) []byte   { return rowKey(p, kindHead, 0) }
 func configKey(p dsv.Partition) []byte { return rowKey(p, kindConfig, 0) }
 func storesKey(p dsv.Partition) []byte { return rowKey(p, kindStores, 0) }
 
 func checkpointKey(p dsv.Partition) []byte { return rowKey(p, kindCheckpoint, 0) }
 
+// signBit is flipped in the T0 of a key, so that negative times sort first.
+const signBit = 1 << 63
+
 func txKey(id dsv.TxID) []byte {
-	b := appendTime(rowKey(id.Partition, kindTx, 24), id.T0)
+	b := binary.BigEndian.AppendUint64(rowKey(id.Partition, kindTx, 24), uint64(id.T0)^signBit)
 	return append(b, id.Nonce[:]...)
 }
 
@@ -56,7 +54,7 @@ func txOfKey(p dsv.Partition, key []byte) (dsv.TxID, bool) {
 	if len(key) != prefixLen+24 {
 		return dsv.TxID{}, false
 	}
-	id := dsv.TxID{Partition: p, T0: timeAt(key[prefixLen:])}
+	id := dsv.TxID{Partition: p, T0: int64(binary.BigEndian.Uint64(key[prefixLen:]) ^ signBit)}
 	copy(id.Nonce[:], key[prefixLen+8:])
 	return id, true
 }
@@ -116,11 +114,7 @@ func versionOfKey(key []byte) (path dsv.Path, n uint64, ok bool) {
 
 // pathOf reads "ns 00 key".
 func pathOf(b []byte) (dsv.Path, bool) {
-	for i, c := range b {
-		if c == 0 {
-			path, err := dsv.ParsePath(string(b[:i]), string(b[i+1:]))
-			return path, err == nil
-		}
-	}
-	return dsv.Path{}, false
+	ns, key, ok := bytes.Cut(b, []byte{0})
+	path, err := dsv.ParsePath(string(ns), string(key))
+	return path, ok && err == nil
 }

@@ -34,10 +34,7 @@ func get(tx store.Txn, key []byte, msg proto.Message) ([]byte, error) {
 	case msg == nil:
 		return value, nil
 	}
-	if err := proto.Unmarshal(value, msg); err != nil {
-		return nil, corrupt(key, err)
-	}
-	return value, nil
+	return value, unmarshal(store.Row{Key: key, Value: value}, msg)
 }
 
 // scan walks the rows under prefix, page by page, until visit returns false.
@@ -68,7 +65,6 @@ type machine struct {
 	head   *metapb.HeadRow
 	sum    digest // of all rows but the head
 	eff    Effects
-	buf    []byte            // the row that is being hashed
 	conf   *Config           // nil until it is read
 	stores *metapb.StoresRow // nil until it is read; read-only
 }
@@ -96,61 +92,45 @@ func (m *machine) loadHead() (found bool, err error) {
 func (m *machine) storeHead() error {
 	sum := m.sum.bytes()
 	m.head.Digest = sum[:]
-	key := headKey(m.p)
-	value, err := m.marshal(key, m.head)
+	value, err := marshal(headKey(m.p), m.head)
 	if err != nil {
 		return err
 	}
-	return m.tx.Put(key, value)
+	return m.tx.Put(headKey(m.p), value)
+}
+
+func marshal(key []byte, msg proto.Message) ([]byte, error) {
+	value, err := deterministic.Marshal(msg)
+	if err != nil {
+		return nil, fmt.Errorf("%w: row %x: %w", ErrBroken, key, err)
+	}
+	return value, nil
 }
 
 // put replaces old (nil: there is no such row) by the message.
 func (m *machine) put(key, old []byte, msg proto.Message) error {
-	if old != nil {
-		m.subtract(key, old)
-	}
-	value, err := m.marshal(key, msg)
+	value, err := marshal(key, msg)
 	if err != nil {
 		return err
 	}
-	m.sum.add(hashRow(m.buf))
-	return m.tx.Put(key, value)
-}
-
-// marshal writes the row to m.buf, in the form that is hashed, and returns the part
-// that holds the value. The next row overwrites it.
-func (m *machine) marshal(key []byte, msg proto.Message) ([]byte, error) {
-	m.buf = appendRowKey(m.buf[:0], key)
-	at := len(m.buf)
-	var err error
-	if m.buf, err = deterministic.MarshalAppend(m.buf, msg); err != nil {
-		return nil, fmt.Errorf("%w: row %x: %w", ErrBroken, key, err)
-	}
-	return m.buf[at:], nil
+	return m.putRaw(key, old, value)
 }
 
 // putRaw is put for a value that is not a message.
 func (m *machine) putRaw(key, old, value []byte) error {
 	if old != nil {
-		m.subtract(key, old)
+		m.sum.sub(hashRow(key, old))
 	}
-	m.buf = append(appendRowKey(m.buf[:0], key), value...)
-	m.sum.add(hashRow(m.buf))
+	m.sum.add(hashRow(key, value))
 	return m.tx.Put(key, value)
 }
 
 // remove deletes a row whose value is old.
 func (m *machine) remove(key, old []byte) error {
-	m.subtract(key, old)
+	m.sum.sub(hashRow(key, old))
 	n, err := m.tx.Delete(key)
 	if err == nil && n != 1 {
 		return corrupt(key, "missing")
 	}
 	return err
-}
-
-// subtract takes a row out of the digest.
-func (m *machine) subtract(key, value []byte) {
-	m.buf = append(appendRowKey(m.buf[:0], key), value...)
-	m.sum.sub(hashRow(m.buf))
 }
