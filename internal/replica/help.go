@@ -77,7 +77,7 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 	if err != nil {
 		return Part{}, err
 	}
-	if r.placement(l.Path.NS).conf.Rank(p, from) != q.Rank {
+	if r.part(p).conf.Load().Rank(p, from) != q.Rank {
 		return Part{}, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
 	}
 	shared := make(map[int][]byte, len(q.Stores))

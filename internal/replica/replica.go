@@ -72,7 +72,6 @@ type Replica struct {
 	stats      counters
 	summing    sync.Mutex // one state of a partition
 	mayNotTrim atomic.Pointer[string]
-	placements placements
 	changes    changes
 	audits     chan struct{} // closed when the audit after an unclean close is done
 	filled     atomic.Bool   // this store had all its shards once
