@@ -184,7 +184,7 @@ type applied struct {
 }
 
 // deltas are changes of the counters in Stats.
-type deltas struct{ shards, holes, staged int64 }
+type deltas struct{ shards, holes, staged, damaged int64 }
 
 func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, error) {
 	tx, err := r.begin(ctx, store.ReadWriteReserve)
@@ -325,6 +325,7 @@ func (r *Replica) publish(out *applied) {
 	r.stats.shards.Add(out.delta.shards)
 	r.stats.holes.Add(out.delta.holes)
 	r.stats.staged.Add(out.delta.staged)
+	r.stats.damaged.Add(out.delta.damaged)
 	for _, st := range out.freed {
 		r.stats.stagedBytes.give(st.coordinator, int64(st.bytes))
 	}

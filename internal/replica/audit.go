@@ -144,8 +144,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 
 // dropShards removes shards of destroyed versions.
 func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
-	out := &applied{}
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
 		for _, s := range sets {
 			if err := r.dropShard(tx, s, out); err != nil {
 				return err
@@ -153,10 +152,6 @@ func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
 		}
 		return nil
 	})
-	if err == nil {
-		r.publish(out)
-	}
-	return err
 }
 
 // ownShard reads this node's shard of a version, and checks it against its digest. The state is

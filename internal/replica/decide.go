@@ -88,19 +88,15 @@ func (r *Replica) sweep(ctx context.Context, p *part) error {
 		if len(late) == 0 {
 			return nil
 		}
-		if err := r.sweepSome(ctx, late); err != nil {
+		err := r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error { return r.sweepSome(tx, late, out) })
+		if err != nil {
 			return err
 		}
 	}
 }
 
-func (r *Replica) sweepSome(ctx context.Context, late []dsv.TxID) error {
-	tx, err := r.begin(ctx, store.ReadWriteReserve)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	out := &applied{unstaged: late} // also those of which a failed write left no row
+func (r *Replica) sweepSome(tx store.Txn, late []dsv.TxID, out *applied) error {
+	out.unstaged = late // also those of which a failed write left no row
 	for _, t := range late {
 		st, err := r.dropStaged(tx, t, out)
 		if err != nil {
@@ -117,10 +113,6 @@ func (r *Replica) sweepSome(ctx context.Context, late []dsv.TxID) error {
 			return err
 		}
 	}
-	if err := tx.CommitNoSync(); err != nil {
-		return err
-	}
-	r.publish(out)
 	return nil
 }
 

@@ -75,8 +75,7 @@ func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after,
 // clearDestroyed removes the shards of destroyed versions that dropGone has left.
 func (r *Replica) clearDestroyed(ctx context.Context) error {
 	for r.clearing.Swap(false) {
-		out := &applied{}
-		err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		err := r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
 			rows, more, err := tx.Scan([]byte("rd"), store.Page{Limit: 1})
 			if err != nil || len(rows) == 0 {
 				return err
@@ -95,7 +94,6 @@ func (r *Replica) clearDestroyed(ctx context.Context) error {
 			r.clearing.Store(true)
 			return err
 		}
-		r.publish(out)
 	}
 	return nil
 }

@@ -42,8 +42,7 @@ func (r *Replica) missingLoop(ctx context.Context) {
 // NoteHoles stores a hole for each version whose shard is missing or damaged here, unless it has
 // one.
 func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
-	out, damaged := &applied{}, int64(0)
-	err := r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error {
 		tx = meta.InOrder(tx)
 		for _, l := range lost {
 			h, known, err := r.holeAt(tx, l)
@@ -54,7 +53,7 @@ func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
 				continue
 			}
 			if h.State == ShardDamaged {
-				damaged++
+				out.delta.damaged++
 			}
 			if err := r.putHole(tx, h.Set.Tx.Partition, h, out); err != nil {
 				return err
@@ -62,12 +61,6 @@ func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	r.publish(out)
-	r.stats.damaged.Add(damaged)
-	return nil
 }
 
 // holeAt looks for this node's shard of a version. State is ShardNotAsked if it is good or not to

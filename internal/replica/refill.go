@@ -27,8 +27,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 			return err
 		}
 	}
-	out := &applied{}
-	err := r.changeShards(ctx, store.ReadWrite, func(tx store.Txn) error {
+	err := r.changeShards(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *applied) error {
 		tx = meta.InOrder(tx)
 		for i, m := range list {
 			if err := r.refill(tx, m.Version, rows[i], out); err != nil {
@@ -37,11 +36,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 		}
 		return nil
 	})
-	if err != nil {
-		return storeError(err)
-	}
-	r.publish(out)
-	return nil
+	return storeError(err)
 }
 
 // refill stores one sealed shard and ends its hole.
@@ -68,7 +63,7 @@ func (r *Replica) refill(tx store.Txn, v meta.Version, row []byte, out *applied)
 
 // PutOff leaves holes alone for a while: no choice of helpers makes their shards again.
 func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...Hole) error {
-	return r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, _ *applied) error {
 		for _, h := range holes {
 			key := holeKey(h.Set.Tx.Partition, h.Path, h.Version)
 			_, err := tx.Get(key)

@@ -274,17 +274,27 @@ func (r *Replica) View(f func(store.Txn) error) error {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.commit(ctx, mode, f, store.Txn.Commit)
+	return r.noteFailure(transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
-// changeShards is change for what concerns only shards that are lost or were made again. It does
-// not wait for the disk: after a power cut all shards are looked at anyway.
-func (r *Replica) changeShards(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.commit(ctx, mode, f, store.Txn.CommitNoSync)
+// changeShards is change for shards and holes: what f notes in out is published after the commit. What
+// concerns only shards that are lost or were made again need not wait for the disk: after a power cut all
+// shards are looked at anyway.
+func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func(store.Txn) error, f func(tx store.Txn, out *applied) error) error {
+	out := &applied{}
+	err := transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
+	if err == nil {
+		r.publish(out)
+	}
+	return r.noteFailure(err)
 }
 
-func (r *Replica) commit(ctx context.Context, mode store.Mode, f, commit func(store.Txn) error) error {
-	tx, err := r.begin(ctx, mode)
+// The two ways to commit: one waits for the disk.
+var withSync, noSync = store.Txn.Commit, store.Txn.CommitNoSync
+
+// transact runs f in a transaction and commits it, unless f returns an error.
+func transact(ctx context.Context, st store.Store, mode store.Mode, commit, f func(store.Txn) error) error {
+	tx, err := st.Begin(ctx, mode)
 	if err != nil {
 		return err
 	}
@@ -292,7 +302,7 @@ func (r *Replica) commit(ctx context.Context, mode store.Mode, f, commit func(st
 	if err := f(tx); err != nil {
 		return err
 	}
-	return r.noteFailure(commit(tx))
+	return commit(tx)
 }
 
 func (r *Replica) begin(ctx context.Context, mode store.Mode) (store.Txn, error) {

@@ -255,8 +255,7 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	}
 	unlock := r.latch.lock(t)
 	defer unlock()
-	out := &applied{}
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
 		st, err := readStaged(tx, t)
 		if err != nil || st == nil || st.revoked {
 			return err // decided, never here, or done
@@ -272,8 +271,4 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 		st.bytes, st.revoked = left, true
 		return tx.Put(stagedKey(t), st.encode())
 	})
-	if err == nil {
-		r.publish(out)
-	}
-	return err
 }

@@ -227,7 +227,7 @@ func DropCopy(ctx context.Context, st store.Store) error { return drop(ctx, st, 
 func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
 	for _, prefix := range prefixes {
 		for more := true; more; {
-			err := writeTo(ctx, st, func(tx store.Txn) error {
+			err := transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 				rows, m, err := tx.Scan(prefix, store.Page{Limit: 1024})
 				more = m
 				for _, r := range rows {
@@ -287,7 +287,7 @@ func AddState(ctx context.Context, st store.Store, p dsv.Partition, piece *metap
 
 // AddRows writes the rows of a piece, whatever they are.
 func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
-	return writeTo(ctx, st, func(tx store.Txn) error {
+	return transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		for _, r := range piece.GetRows() {
 			if err := tx.Put(r.GetKey(), r.GetValue()); err != nil {
 				return err
@@ -295,18 +295,6 @@ func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
 		}
 		return nil
 	})
-}
-
-func writeTo(ctx context.Context, st store.Store, f func(store.Txn) error) error {
-	tx, err := st.Begin(ctx, store.ReadWriteReserve)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	if err := f(tx); err != nil {
-		return err
-	}
-	return tx.CommitNoSync()
 }
 
 // Generation is the log that a store follows.
@@ -337,27 +325,17 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 // recheck the store counts as one that was not closed cleanly: it gets new keys, and all its rows
 // are checked at the next start.
 func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
-	tx, err := st.Begin(ctx, store.ReadWriteReserve)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
 	row := append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), 0)
 	if g.Whole {
 		row[4] = 'w'
 	} else if g.Restored {
 		row[4] = 'r'
 	}
-	if err := tx.Put(generationKey, row); err != nil {
-		return err
-	}
-	if _, err := tx.DeletePrefix([]byte{'r', 'e'}); err != nil {
-		return err
-	}
-	if recheck {
-		if err := tx.Put(uncheckedKey, nil); err != nil {
-			return err
+	return transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
+		_, err := tx.DeletePrefix([]byte{'r', 'e'})
+		if err == nil && recheck {
+			err = tx.Put(uncheckedKey, nil)
 		}
-	}
-	return tx.Commit()
+		return errors.Join(err, tx.Put(generationKey, row))
+	})
 }

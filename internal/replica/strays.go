@@ -77,8 +77,7 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 }
 
 func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareSet) error {
-	out := &applied{}
-	err := r.changeShards(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error {
 		for _, s := range found {
 			if err := tx.Put(strayKey(s), binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))); err != nil {
 				return err
@@ -96,8 +95,4 @@ func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareS
 		}
 		return nil
 	})
-	if err == nil {
-		r.publish(out)
-	}
-	return err
 }
