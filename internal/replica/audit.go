@@ -164,13 +164,10 @@ func (r *Replica) ownShard(tx store.Txn, v meta.Version) (ShardState, []byte, er
 	if err != nil {
 		return 0, nil, err
 	}
-	var a Answer
-	if err := r.readShard(tx, v.Path, v.ShareSet, rank, &a); err != nil {
-		return 0, nil, err
-	}
-	if a.State == ShardGood && shard.Check(r.cfg.Quorum, a.Shard, v.ShareSet, rank, v.Digests[rank]) != nil {
-		clear(a.Shard)
+	state, b, err := r.readShard(tx, v.Path, v.ShareSet, rank)
+	if state == ShardGood && shard.Check(r.cfg.Quorum, b, v.ShareSet, rank, v.Digests[rank]) != nil {
+		clear(b)
 		return ShardDamaged, nil, nil
 	}
-	return a.State, a.Shard, nil
+	return state, b, err
 }

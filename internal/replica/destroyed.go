@@ -81,9 +81,8 @@ func (r *Replica) clearDestroyed(ctx context.Context) error {
 				return err
 			}
 			key, row := rows[0].Key, rows[0].Value
-			ns, k, ok := cutPath(key[min(4, len(key)):])
-			path, err := dsv.ParsePath(ns, k)
-			if !ok || err != nil || len(row) != 16 {
+			path, err := readPath(key[min(4, len(key)):])
+			if err != nil || len(row) != 16 {
 				return errRow
 			}
 			left := clearAtOnce

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -83,7 +82,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		if q.Set.IsZero() {
 			return nil
 		}
-		if err := r.readShard(tx, q.Path, q.Set, rank, &a); err != nil || a.State == ShardGood {
+		if a.State, a.Shard, err = r.readShard(tx, q.Path, q.Set, rank); err != nil || a.State == ShardGood {
 			return err
 		}
 		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
@@ -100,24 +99,20 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 
 // readShard reads this node's shard of a share set that was made for path. A shard of another path
 // counts as damaged and is not handed out.
-func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int, a *Answer) error {
-	row, err := tx.Get(shardKey(set))
-	if errors.Is(err, store.ErrNotFound) {
-		a.State = ShardMissing
-		return nil
-	}
+func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (ShardState, []byte, error) {
+	row, err := valueOf(tx, shardKey(set))
 	if err != nil {
-		return err
+		return ShardNotAsked, nil, err
+	}
+	if row == nil {
+		return ShardMissing, nil, nil
 	}
 	b, err := r.seal.open(path, set, rank, row)
 	if err != nil {
-		a.State = ShardDamaged
-		return nil
+		return ShardDamaged, nil, nil
 	}
 	if s, err := shard.Parse(b); err != nil || s.Set != set || s.Rank != rank {
-		a.State = ShardDamaged
-		return nil
+		return ShardDamaged, nil, nil
 	}
-	a.State, a.Shard = ShardGood, b
-	return nil
+	return ShardGood, b, nil
 }

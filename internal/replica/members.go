@@ -95,18 +95,6 @@ func (r *Replica) noteWalk(tx store.Txn, p dsv.Partition, eff meta.Effects, out 
 	return tx.Put(walkKey(p), nil)
 }
 
-func (r *Replica) loadWalks(tx store.Txn) error {
-	for _, p := range r.parts {
-		switch _, err := tx.Get(walkKey(p.id)); {
-		case err == nil:
-			p.walk.Store(true)
-		case !errors.Is(err, store.ErrNotFound):
-			return err
-		}
-	}
-	return nil
-}
-
 // settled reports whether each partition has the newest CONFIG, and this node knows which shards it
 // lacks there.
 func (r *Replica) settled() bool {

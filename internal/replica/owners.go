@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"slices"
 	"time"
 
@@ -221,19 +220,4 @@ func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.
 		return known
 	}
 	return about.newest
-}
-
-// loadKnown reads what judgeOwners has stored.
-func loadKnown(tx store.Txn, p *part) error {
-	row, err := tx.Get(knownKey(p.id))
-	switch {
-	case errors.Is(err, store.ErrNotFound):
-		return nil
-	case err != nil:
-		return err
-	case len(row) != 8:
-		return errRow
-	}
-	p.ownersConfirmedAt.Store(int64(binary.BigEndian.Uint64(row)))
-	return nil
 }

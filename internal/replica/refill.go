@@ -66,12 +66,9 @@ func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...Hole)
 	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, _ *applied) error {
 		for _, h := range holes {
 			key := holeKey(h.Set.Tx.Partition, h.Path, h.Version)
-			_, err := tx.Get(key)
-			if errors.Is(err, store.ErrNotFound) { // destroyed, or filled after all
-				continue
-			}
 			h.Due = time.Now().Add(wait)
-			if err == nil {
+			old, err := valueOf(tx, key)
+			if old != nil { // else it is destroyed, or filled after all
 				err = tx.Put(key, h.encode())
 			}
 			if err != nil {

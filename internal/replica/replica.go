@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"crypto/ed25519"
+	"encoding/binary"
 	"errors"
 	"log/slog"
 	"sync"
@@ -161,36 +162,37 @@ func (r *Replica) load(tx store.Txn) error {
 		}
 	}
 	for _, p := range r.parts {
-		h, err := meta.ReadHead(tx, p.id)
-		if err != nil {
-			return err
-		}
-		p.setHead(h)
-		if err := errors.Join(r.loadStores(tx, p.id), loadKnown(tx, p)); err != nil {
+		if err := r.loadPart(tx, p); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(r.loadSettings(tx), r.loadWalks(tx)); err != nil {
-		return err
+	filled, err := valueOf(tx, filledKey)
+	r.filled.Store(filled != nil)
+	return errors.Join(err, r.loadSettings(tx), r.loadCounters(tx))
+}
+
+// loadPart reads the head and the stores of a partition, and this node's notes on it.
+func (r *Replica) loadPart(tx store.Txn, p *part) error {
+	head, err1 := meta.ReadHead(tx, p.id)
+	walk, err2 := valueOf(tx, walkKey(p.id))
+	known, err3 := valueOf(tx, knownKey(p.id))
+	p.setHead(head)
+	p.walk.Store(walk != nil)
+	if len(known) == 8 {
+		p.ownersConfirmedAt.Store(int64(binary.BigEndian.Uint64(known)))
+	} else if known != nil {
+		err3 = errRow
 	}
-	if err := r.loadFilled(tx); err != nil {
-		return err
-	}
-	return r.loadCounters(tx)
+	return errors.Join(err1, err2, err3, r.loadStores(tx, p.id))
 }
 
 func (r *Replica) loadCounters(tx store.Txn) error {
-	for _, c := range []struct {
-		n      *atomic.Int64
-		prefix string
-	}{{&r.stats.shards, "rs"}, {&r.stats.holes, "rh"}, {&r.stats.staged, "rx"}} {
-		n, err := tx.Count([]byte(c.prefix))
-		if err != nil {
-			return err
-		}
-		c.n.Store(int64(n))
-	}
-	rows, _, err := tx.Scan([]byte("rx"), store.Page{})
+	shards, err1 := tx.Count([]byte("rs"))
+	holes, err2 := Lacks(tx)
+	rows, _, err3 := tx.Scan([]byte("rx"), store.Page{})
+	r.stats.shards.Store(int64(shards))
+	r.stats.holes.Store(int64(holes))
+	r.stats.staged.Store(int64(len(rows)))
 	for _, it := range rows {
 		s, err := decodeStaged(it.Value)
 		if err != nil {
@@ -205,7 +207,7 @@ func (r *Replica) loadCounters(tx store.Txn) error {
 		index.begin(t, s.ns, s.ops)
 		index.written(t, true)
 	}
-	return err
+	return errors.Join(err1, err2, err3)
 }
 
 // Start begins to read the log. It returns at once; Ready reports when the node may

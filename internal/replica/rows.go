@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -14,13 +15,19 @@ import (
 
 var errRow = errors.New("replica: damaged row")
 
-func shardKey(s dsv.ShareSet) []byte {
-	return s.AppendBinary(append(make([]byte, 0, 2+dsv.ShareSetSize), 'r', 's'))
+// partKey is the key of a partition's row of some kind, or the prefix of several. doc.go lists the kinds.
+func partKey(kind byte, p dsv.Partition) []byte {
+	return binary.BigEndian.AppendUint16([]byte{'r', kind}, uint16(p))
 }
 
-func stagedKey(t dsv.TxID) []byte {
-	return t.AppendBinary(append(make([]byte, 0, 2+dsv.TxIDSize), 'r', 'x'))
-}
+func holePrefix(p dsv.Partition) []byte { return partKey('h', p) }
+func gonePrefix(p dsv.Partition) []byte { return partKey('d', p) }
+func epochKey(p dsv.Partition) []byte   { return partKey('e', p) }
+func knownKey(p dsv.Partition) []byte   { return partKey('k', p) }
+
+func shardKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 's'}) }
+func strayKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 'a'}) }
+func stagedKey(t dsv.TxID) []byte    { return t.AppendBinary([]byte{'r', 'x'}) }
 
 func appendPath(b []byte, p dsv.Path) []byte {
 	b = append(b, p.NS.String()...)
@@ -29,39 +36,15 @@ func appendPath(b []byte, p dsv.Path) []byte {
 	return append(b, 0)
 }
 
-func holePrefix(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 'h'}, uint16(p))
-}
-
 func holeKey(p dsv.Partition, path dsv.Path, version uint64) []byte {
 	return binary.BigEndian.AppendUint64(appendPath(holePrefix(p), path), version)
 }
 
-func epochKey(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 'e'}, uint16(p))
-}
-
-func strayKey(s dsv.ShareSet) []byte {
-	return s.AppendBinary(append(make([]byte, 0, 2+dsv.ShareSetSize), 'r', 'a'))
-}
-
-func gonePrefix(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 'd'}, uint16(p))
-}
-
-func knownKey(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 'k'}, uint16(p))
-}
-
 // walkKey is there while a partition has to be looked through for shards that this node has not got yet.
-func walkKey(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 'w'}, uint16(p))
-}
+func walkKey(p dsv.Partition) []byte { return partKey('w', p) }
 
 // seenKey has the place of a partition's newest whole checkpoint, and when this store first saw it, in microseconds.
-func seenKey(p dsv.Partition) []byte {
-	return binary.BigEndian.AppendUint16([]byte{'r', 't'}, uint16(p))
-}
+func seenKey(p dsv.Partition) []byte { return partKey('t', p) }
 
 // storeSeedKey has the random bytes that the keys of this store are made of, followed by the seeds
 // of earlier stores; empty once another store of this node has taken its place.
@@ -107,22 +90,19 @@ func decodeHole(key, value []byte) (Hole, error) {
 	h.Due = time.UnixMicro(int64(binary.BigEndian.Uint64(value[dsv.ShareSetSize:])))
 	h.State = ShardState(value[len(value)-1])
 	h.Version = binary.BigEndian.Uint64(key[len(key)-8:])
-	ns, k, ok := cutPath(key[4 : len(key)-8])
-	if !ok {
-		return Hole{}, errRow
-	}
 	var err error
-	h.Path, err = dsv.ParsePath(ns, k)
+	h.Path, err = readPath(key[4 : len(key)-8])
 	return h, err
 }
 
-func cutPath(b []byte) (ns, key string, ok bool) {
-	for i, c := range b {
-		if c == 0 && len(b) > i+1 && b[len(b)-1] == 0 {
-			return string(b[:i]), string(b[i+1 : len(b)-1]), true
-		}
+// readPath reads what appendPath has appended.
+func readPath(b []byte) (dsv.Path, error) {
+	names, ended := strings.CutSuffix(string(b), "\x00")
+	ns, key, parted := strings.Cut(names, "\x00")
+	if !ended || !parted {
+		return dsv.Path{}, errRow
 	}
-	return "", "", false
+	return dsv.ParsePath(ns, key)
 }
 
 // staged is the row 'x': what a transaction will change here if it commits.
@@ -171,11 +151,8 @@ func decodeStaged(b []byte) (*staged, error) {
 
 // readStaged reads the row 'x' of a transaction, nil if nothing is staged.
 func readStaged(tx store.Txn, t dsv.TxID) (*staged, error) {
-	row, err := tx.Get(stagedKey(t))
-	if errors.Is(err, store.ErrNotFound) {
-		return nil, nil
-	}
-	if err != nil {
+	row, err := valueOf(tx, stagedKey(t))
+	if err != nil || row == nil {
 		return nil, err
 	}
 	return decodeStaged(row)

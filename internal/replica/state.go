@@ -308,14 +308,13 @@ var generationKey = []byte{'r', 'g'}
 
 // ReadGeneration returns what SetGeneration has stored.
 func ReadGeneration(tx store.Txn) (Generation, error) {
-	row, err := tx.Get(generationKey)
-	if errors.Is(err, store.ErrNotFound) {
-		return Generation{Whole: true}, nil
-	}
-	if err != nil {
+	row, err := valueOf(tx, generationKey)
+	switch {
+	case err != nil:
 		return Generation{}, err
-	}
-	if len(row) != 5 {
+	case row == nil:
+		return Generation{Whole: true}, nil
+	case len(row) != 5:
 		return Generation{}, errRow
 	}
 	return Generation{Number: int(binary.BigEndian.Uint32(row)), Whole: row[4] == 'w', Restored: row[4] == 'r'}, nil

@@ -27,14 +27,13 @@ func tagOf(s dsv.ShareSet) uint64 { return binary.BigEndian.Uint64(s.Tx.Nonce[:]
 // read: a younger shard may belong to a version that was committed since.
 func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Duration, known []uint64, e int64) error {
 	slices.Sort(known)
-	prefix := binary.BigEndian.AppendUint16([]byte{'r', 's'}, uint16(p))
 	var after []byte
 	for more := true; more && ctx.Err() == nil; {
 		began := time.Now()
 		var found, old, again []dsv.ShareSet
 		err := r.View(func(tx store.Txn) (err error) {
 			var rows []store.Row
-			if rows, more, err = tx.Scan(prefix, store.Page{After: after, Limit: straysAtOnce}); err != nil {
+			if rows, more, err = tx.Scan(partKey('s', p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
 				return err
 			}
 			for _, row := range rows {

@@ -39,8 +39,8 @@ func (r *Replica) verify() error {
 	}
 	again := false
 	err = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		noted, err := tx.Get(settingsDigestKey)
-		if err != nil && !errors.Is(err, store.ErrNotFound) {
+		noted, err := valueOf(tx, settingsDigestKey)
+		if err != nil {
 			return err
 		}
 		if found, err := sumOfSettings(tx); err == nil && bytes.Equal(found[:], noted) {

@@ -89,15 +89,6 @@ func (r *Replica) compareKeys(tx store.Txn) error {
 	return tx.Put(memberKey, own)
 }
 
-func (r *Replica) loadFilled(tx store.Txn) error {
-	_, err := tx.Get(filledKey)
-	if errors.Is(err, store.ErrNotFound) {
-		return nil
-	}
-	r.filled.Store(err == nil)
-	return err
-}
-
 // due is when a shard that did not come with its COMMIT is made again. While this node reads what
 // it missed, none is on its way.
 func (r *Replica) due(p dsv.Partition) time.Time {
