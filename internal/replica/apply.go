@@ -84,10 +84,8 @@ func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 		if tries%logEvery == 0 {
 			r.cfg.Logger.Error("the log is not applied for now; this node tries again every second", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

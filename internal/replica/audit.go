@@ -23,21 +23,12 @@ const auditAgain = 10 * time.Second
 // unclean close, and else once in auditEvery, with rests.
 func (r *Replica) auditLoop(ctx context.Context) {
 	for !r.cfg.Clean && !(r.audit(ctx, 0) && r.noteChecked(ctx)) && ctx.Err() == nil { // till then nobody knows what is lost
-		select {
-		case <-ctx.Done():
-		case <-time.After(auditAgain):
-		}
+		sleep(ctx, auditAgain)
 	}
 	close(r.audits)
-	wait := rand.N(auditEvery) // so that a node that often starts anew has its turn, too
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	// The first wait is random, so that a node that often starts anew has its turn, too.
+	for wait := rand.N(auditEvery); sleep(ctx, wait); wait = auditEvery {
 		r.audit(ctx, 10)
-		wait = auditEvery
 	}
 }
 
@@ -60,27 +51,16 @@ func (r *Replica) noteChecked(ctx context.Context) bool {
 // the end.
 func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	for _, p := range r.parts {
-		if !r.untilJoined(ctx, p) {
-			return false
+		for !r.joined(p.id) {
+			if !sleep(ctx, joinEvery) {
+				return false
+			}
 		}
 		if err := r.auditPartition(ctx, p.id, rest); err != nil {
 			if ctx.Err() == nil {
 				r.cfg.Logger.Error("the shards of a partition could not be checked", "partition", p.id, "err", err)
 			}
 			return false
-		}
-	}
-	return true
-}
-
-func (r *Replica) untilJoined(ctx context.Context, p *part) bool {
-	t := time.NewTicker(joinEvery)
-	defer t.Stop()
-	for !r.joined(p.id) {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-t.C:
 		}
 	}
 	return true
@@ -131,10 +111,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 		if err != nil || next == nil && rest == 0 { // a check at full speed skips the search for strays
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(rest * time.Since(began)):
-		}
+		sleep(ctx, rest*time.Since(began))
 		if next == nil {
 			return r.dropStrays(ctx, p, rest, known, e)
 		}

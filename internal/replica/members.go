@@ -111,15 +111,8 @@ const membersEvery = 200 * time.Millisecond
 // membersLoop looks for the shards that this node lacks in partitions where it got a rank, and
 // completes a change of CONFIG that an operator's tool has only begun.
 func (r *Replica) membersLoop(ctx context.Context) {
-	t := time.NewTicker(membersEvery)
-	defer t.Stop()
 	late := map[*part]int{} // how often a partition had an older CONFIG than the control topic
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	for sleep(ctx, membersEvery) {
 		for _, p := range r.parts {
 			err := r.walkNew(ctx, p)
 			if now, conf := r.control.conf.Load(), p.conf.Load(); err == nil && p.complete.Load() && now != nil && conf != nil && conf.Epoch < now.Epoch {

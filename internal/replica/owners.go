@@ -43,12 +43,7 @@ func (r *Replica) ownersUnknown() bool {
 func (r *Replica) awaitOwners(ctx context.Context, p *part) error {
 	newest := p.headNow().OwnersChangedAt
 	for end := time.Now().Add(ownersWait); newest > p.ownersConfirmedAt.Load(); {
-		select {
-		case <-time.After(5 * time.Millisecond):
-		case <-ctx.Done():
-			return ErrOwners
-		}
-		if time.Now().After(end) {
+		if !sleep(ctx, 5*time.Millisecond) || time.Now().After(end) {
 			return ErrOwners
 		}
 	}

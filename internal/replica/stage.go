@@ -96,25 +96,13 @@ const maxRecordsWait = 500 * time.Millisecond
 // awaitRecords waits for the records that the coordinator took T0 and the epoch from, while
 // this node is behind. After a quiet time the request can arrive before they are applied here.
 func (r *Replica) awaitRecords(ctx context.Context, p *part, behind func() bool) {
-	if !behind() {
-		return
-	}
-	limit := time.NewTimer(maxRecordsWait)
-	defer limit.Stop()
-	for behind() {
-		c := p.until(p.headNow().Offset + 1)
-		if c == nil {
-			continue
+	for end := time.Now().Add(maxRecordsWait); behind(); {
+		wait, cancel := context.WithDeadline(ctx, end)
+		err := r.await(wait, p, p.headNow().Offset+1)
+		cancel()
+		if err != nil {
+			return
 		}
-		select {
-		case <-c:
-			continue
-		case <-limit.C:
-		case <-ctx.Done():
-		case <-r.done:
-		}
-		p.forget(c)
-		return
 	}
 }
 

@@ -67,10 +67,7 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 		if err != nil {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(rest * time.Since(began)):
-		}
+		sleep(ctx, rest*time.Since(began))
 	}
 	return ctx.Err()
 }

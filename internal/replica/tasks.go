@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // Tasks runs goroutines that have to end before their owner is closed. Create it
@@ -38,4 +39,14 @@ func (t *Tasks) Close() {
 	t.cancel()
 	t.mu.Unlock()
 	t.wg.Wait()
+}
+
+// sleep waits for d, and returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

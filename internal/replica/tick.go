@@ -26,14 +26,7 @@ const (
 // no records it appends a TICK every quietFor while something is staged: without records the
 // log clock stands still, and the transaction would never expire.
 func (r *Replica) settleLoop(ctx context.Context) {
-	t := time.NewTicker(settleEvery)
-	defer t.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-t.C:
-		}
+	for sleep(ctx, settleEvery) {
 		if err := r.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
 			r.cfg.Logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}

@@ -101,14 +101,17 @@ var ErrStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, D
 // WaitApplied waits until the record at pos is applied here. While this node applies no
 // records, it does not wait and returns the error of Stuck.
 func (r *Replica) WaitApplied(ctx context.Context, pos dsv.Position) error {
-	p := r.part(pos.Partition)
-	c := p.until(pos.Offset)
+	if err := r.Stuck(); err != nil && r.Applied(pos.Partition) < pos.Offset {
+		return err
+	}
+	return r.await(ctx, r.part(pos.Partition), pos.Offset)
+}
+
+// await waits until an offset is applied, also while this node applies no records.
+func (r *Replica) await(ctx context.Context, p *part, offset int64) error {
+	c := p.until(offset)
 	if c == nil {
 		return nil
-	}
-	if err := r.Stuck(); err != nil {
-		p.forget(c)
-		return err
 	}
 	select {
 	case <-c:
