@@ -73,11 +73,11 @@ func DigestOf(tx store.Txn, p dsv.Partition) ([32]byte, error) {
 	}
 	sum := headDigest(p, m.head)
 	head := string(headKey(p))
-	err = scan(tx, Prefix(p), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+	err = Scan(tx, Prefix(p), func(it store.Row) error {
 		if string(it.Key) != head {
 			sum.add(hashRow(it.Key, it.Value))
 		}
-		return true, nil
+		return nil
 	})
 	return sum.bytes(), err
 }

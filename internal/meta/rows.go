@@ -37,6 +37,11 @@ func get(tx store.Txn, key []byte, msg proto.Message) ([]byte, error) {
 	return value, unmarshal(store.Row{Key: key, Value: value}, msg)
 }
 
+// Scan calls visit with every row under prefix, until it returns an error.
+func Scan(tx store.Txn, prefix []byte, visit func(store.Row) error) error {
+	return scan(tx, prefix, store.Page{Limit: scanPage}, func(it store.Row) (bool, error) { return true, visit(it) })
+}
+
 // scan walks the rows under prefix, page by page, until visit returns false.
 func scan(tx store.Txn, prefix []byte, page store.Page, visit func(store.Row) (bool, error)) error {
 	for {

@@ -72,18 +72,18 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 	if theft = slices.Max(t); theft == clean {
 		return nil, theft, nil
 	}
-	err = scan(tx, rowKey(p, kindSecret, 0), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+	err = Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
 		row := new(metapb.SecretRow)
 		if err := unmarshal(it, row); err != nil {
-			return false, err
+			return err
 		}
 		path, ok := pathOf(it.Key[prefixLen:])
 		if !ok {
-			return false, corrupt(it.Key, "not a secret")
+			return corrupt(it.Key, "not a secret")
 		}
 		n, err := t.of(tx, p, path, row)
 		if err != nil || n < k-1 {
-			return true, err
+			return err
 		}
 		if len(out) == 0 || out[len(out)-1].NS != path.NS {
 			out = append(out, Exposed{NS: path.NS})
@@ -93,7 +93,7 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 		} else {
 			last.Read++
 		}
-		return true, nil
+		return nil
 	})
 	return out, theft, err
 }

@@ -129,7 +129,7 @@ func (r *Replica) applyLatched(ctx context.Context, records []entry) error {
 			latched = append(latched, rec.commit.Tx)
 		}
 	}
-	defer r.latch.lockAll(latched)()
+	defer r.latch.lock(latched...)()
 	out, err := r.applyTxn(ctx, records)
 	if err != nil {
 		return err
@@ -147,13 +147,7 @@ type entry struct {
 
 func (r *Replica) decode(rec commitlog.Record) entry {
 	e := entry{Record: rec}
-	if rec.Body == nil {
-		return e
-	}
-	var err error
-	if e.m, err = meta.Decode(rec.Body); err != nil {
-		return e
-	}
+	e.m, _ = meta.Decode(rec.Body) // a record that cannot be read is void
 	if c := e.m.GetCommit(); c != nil {
 		e.commit = meta.ReadCommit(c, r.roots.signed)
 	}

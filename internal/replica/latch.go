@@ -17,11 +17,8 @@ type latches struct {
 
 func newLatches() *latches { return &latches{last: map[dsv.TxID]chan struct{}{}} }
 
-// lock takes the latch of one transaction.
-func (l *latches) lock(t dsv.TxID) (unlock func()) { return l.lockAll([]dsv.TxID{t}) }
-
-// lockAll locks all transactions, which are distinct.
-func (l *latches) lockAll(ts []dsv.TxID) (unlock func()) {
+// lock takes the latches of transactions, which are distinct.
+func (l *latches) lock(ts ...dsv.TxID) (unlock func()) {
 	done := make(chan struct{})
 	var before []chan struct{}
 	l.mu.Lock()

@@ -28,7 +28,7 @@ func TestLatchesStarveNobody(t *testing.T) {
 			})
 		}
 		time.Sleep(time.Second)
-		unlock := l.lockAll(ts)
+		unlock := l.lock(ts...)
 		if took := time.Since(began); took > 2*time.Second || inside[0].Load()+inside[1].Load() > 0 {
 			t.Errorf("after %v it has the latches, and so have %d and %d others", took, inside[0].Load(), inside[1].Load())
 		}

@@ -78,6 +78,7 @@ type asked struct {
 	newest int64
 	owners []dsv.NodeID
 	stores map[dsv.NodeID]meta.Store
+	said   map[dsv.NodeID]*wire.Owners // the answers so far
 }
 
 // learnOwners asks all members once, and judges as the answers come.
@@ -90,7 +91,7 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 		if conf := p.conf.Load(); conf != nil {
 			about[i].owners = conf.Owners[p.id]
 		}
-		about[i].stores = *p.stores.Load()
+		about[i].stores, about[i].said = *p.stores.Load(), map[dsv.NodeID]*wire.Owners{}
 	}
 	type answer struct {
 		node   dsv.NodeID
@@ -111,15 +112,16 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 			answers <- answer{m, info.GetOwners()}
 		})
 	}
-	said := map[dsv.NodeID][]*wire.Owners{}
 	for range members {
 		select {
 		case a := <-answers:
-			said[a.node] = a.owners
+			for i, o := range a.owners {
+				about[i].said[a.node] = o
+			}
 		case <-ctx.Done():
 			return nil
 		}
-		if err := r.judgeOwners(ctx, about, said); err != nil || !r.ownersUnknown() {
+		if err := r.judgeOwners(ctx, about); err != nil || !r.ownersUnknown() {
 			return err
 		}
 	}
@@ -140,15 +142,10 @@ func (r *Replica) Owners() (out []*wire.Owners) {
 }
 
 // judgeOwners stores up to which place all changes of owners are known.
-func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.NodeID][]*wire.Owners) error {
+func (r *Replica) judgeOwners(ctx context.Context, about []asked) error {
 	news := map[*part]int64{}
 	for i, p := range r.parts {
-		if at := r.knownOwners(p, about[i], func(m dsv.NodeID) *wire.Owners {
-			if list := said[m]; list != nil {
-				return list[i]
-			}
-			return nil
-		}); at > p.ownersConfirmedAt.Load() {
+		if at := r.knownOwners(p, about[i]); at > p.ownersConfirmedAt.Load() {
 			news[p] = at
 		}
 	}
@@ -182,10 +179,10 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked, said map[dsv.N
 //
 // The change is known if the two counts add up to less than k. It is also known if no owner is
 // behind, or replacing k stores at once would block writes for ever.
-func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.Owners) int64 {
+func (r *Replica) knownOwners(p *part, about asked) int64 {
 	known := p.ownersConfirmedAt.Load()
 	for _, m := range r.Members() {
-		known = max(known, said(m).GetKnown())
+		known = max(known, about.said[m].GetKnown())
 	}
 	if known >= about.newest { // no more than this node has applied: a lying member could name any place
 		return about.newest
@@ -201,7 +198,7 @@ func (r *Replica) knownOwners(p *part, about asked, said func(dsv.NodeID) *wire.
 		if !slices.Contains(about.owners, m) { // readers ask only owners, not even heirs
 			continue
 		}
-		o := said(m)
+		o := about.said[m]
 		applied := o != nil && o.Applied >= about.newest
 		switch {
 		case applied && o.Since <= known:

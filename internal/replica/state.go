@@ -152,46 +152,27 @@ func EachOfState(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb
 	})
 }
 
+// eachPiece cuts the rows under prefixes into pieces, and calls each with them. There is one at least.
 func eachPiece(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
-	for after := []byte(nil); ; {
-		piece, err := page(tx, prefixes, after)
-		last := piece.GetLast()
-		if err == nil {
-			err = each(piece)
-		}
-		if err != nil || last {
+	piece, size := new(metapb.State), 0
+	for _, prefix := range prefixes {
+		err := meta.Scan(tx, prefix, func(r store.Row) error {
+			if size > 0 && size+len(r.Key)+len(r.Value) > stateBytes {
+				if err := each(piece); err != nil {
+					return err
+				}
+				piece, size = new(metapb.State), 0
+			}
+			size += len(r.Key) + len(r.Value) + 16
+			piece.Rows = append(piece.Rows, &metapb.Row{Key: r.Key, Value: r.Value})
+			return nil
+		})
+		if err != nil {
 			return err
 		}
-		after = piece.Rows[len(piece.Rows)-1].GetKey()
 	}
-}
-
-// page returns one piece. after is the last key of the piece before, nil for the first.
-func page(tx store.Txn, prefixes [][]byte, after []byte) (*metapb.State, error) {
-	out, size := new(metapb.State), 0
-	for _, prefix := range prefixes {
-		if bytes.Compare(after, prefix) > 0 && !bytes.HasPrefix(after, prefix) {
-			continue
-		}
-		for more := true; more; {
-			var rows []store.Row
-			var err error
-			if rows, more, err = tx.Scan(prefix, store.Page{After: after, Limit: 256}); err != nil {
-				return nil, err
-			}
-			for _, r := range rows {
-				if size > 0 && size+len(r.Key)+len(r.Value) > stateBytes {
-					return out, nil
-				}
-				size += len(r.Key) + len(r.Value) + 16
-				out.Rows = append(out.Rows, &metapb.Row{Key: r.Key, Value: r.Value})
-				after = r.Key
-			}
-		}
-		after = nil
-	}
-	out.Last = true
-	return out, nil
+	piece.Last = true
+	return each(piece)
 }
 
 // GoOn is the callback of StateSums for reading a state without a pause.

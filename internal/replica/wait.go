@@ -21,9 +21,8 @@ type Event struct {
 
 // waiters passes events to the coordinators that follow a transaction.
 type waiters struct {
-	mu     sync.Mutex
-	tx     map[dsv.TxID][]chan Event
-	closed bool
+	mu sync.Mutex
+	tx map[dsv.TxID][]chan Event // nil once the replica has stopped
 }
 
 func newWaiters() *waiters { return &waiters{tx: map[dsv.TxID][]chan Event{}} }
@@ -39,7 +38,7 @@ func (r *Replica) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	w := r.wait
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
+	if w.tx == nil {
 		close(c)
 		return c, func() {}
 	}
@@ -60,9 +59,6 @@ func (w *waiters) drop(t dsv.TxID, c chan Event) {
 func (w *waiters) publish(events []Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
-		return
-	}
 	for _, e := range events {
 		for _, c := range w.tx[e.Tx] {
 			select {
@@ -83,10 +79,6 @@ func (w *waiters) publish(events []Event) {
 func (w *waiters) closeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.closed {
-		return
-	}
-	w.closed = true
 	for _, list := range w.tx {
 		for _, c := range list {
 			close(c)
