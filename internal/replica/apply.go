@@ -239,16 +239,14 @@ func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
 	err := r.View(func(tx store.Txn) error {
 		for _, p := range r.all() {
-			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At}
-			row, err := tx.Get(epochKey(p.id))
-			switch {
-			case err == nil && len(row) == 20:
+			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At, Epoch: -1}
+			row, err := valueOf(tx, epochKey(p.id))
+			if err != nil {
+				return err
+			}
+			if len(row) == 20 { // else the state came from a checkpoint
 				c.Epoch = int32(binary.BigEndian.Uint32(row))
 				copy(c.TopicID[:], row[4:])
-			case err != nil && !errors.Is(err, store.ErrNotFound):
-				return err
-			default: // the state came from a checkpoint
-				c.Epoch = -1
 			}
 			from[p.id] = c
 		}

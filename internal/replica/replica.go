@@ -166,9 +166,13 @@ func (r *Replica) load(tx store.Txn) error {
 			return err
 		}
 	}
-	filled, err := valueOf(tx, filledKey)
+	filled, err1 := valueOf(tx, filledKey)
+	shards, err2 := tx.Count([]byte("rs"))
+	holes, err3 := Lacks(tx)
 	r.filled.Store(filled != nil)
-	return errors.Join(err, r.loadSettings(tx), r.loadCounters(tx))
+	r.stats.shards.Store(int64(shards))
+	r.stats.holes.Store(int64(holes))
+	return errors.Join(err1, err2, err3, r.loadSettings(tx), eachStaged(tx, r.loadStaged))
 }
 
 // loadPart reads the head and the stores of a partition, and this node's notes on it.
@@ -186,28 +190,17 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	return errors.Join(err1, err2, err3, r.loadStores(tx, p.id))
 }
 
-func (r *Replica) loadCounters(tx store.Txn) error {
-	shards, err1 := tx.Count([]byte("rs"))
-	holes, err2 := Lacks(tx)
-	rows, _, err3 := tx.Scan([]byte("rx"), store.Page{})
-	r.stats.shards.Store(int64(shards))
-	r.stats.holes.Store(int64(holes))
-	r.stats.staged.Store(int64(len(rows)))
-	for _, it := range rows {
-		s, err := decodeStaged(it.Value)
-		if err != nil {
-			return err
-		}
-		t, err := dsv.TxIDFromBytes(it.Key[2:])
-		if err != nil || int(t.Partition) >= len(r.parts) {
-			return errRow
-		}
-		r.stats.stagedBytes.give(s.coordinator, -int64(s.bytes))
-		index := r.parts[t.Partition].index
-		index.begin(t, s.ns, s.ops)
-		index.written(t, true)
+// loadStaged counts a staged transaction, and adds it to the index.
+func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
+	if int(t.Partition) >= len(r.parts) {
+		return errRow
 	}
-	return errors.Join(err1, err2, err3)
+	r.stats.staged.Add(1)
+	r.stats.stagedBytes.give(s.coordinator, -int64(s.bytes))
+	index := r.parts[t.Partition].index
+	index.begin(t, s.ns, s.ops)
+	index.written(t, true)
+	return nil
 }
 
 // Start begins to read the log. It returns at once; Ready reports when the node may

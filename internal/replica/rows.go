@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
@@ -156,4 +157,16 @@ func readStaged(tx store.Txn, t dsv.TxID) (*staged, error) {
 		return nil, err
 	}
 	return decodeStaged(row)
+}
+
+// eachStaged calls visit with every row 'x'.
+func eachStaged(tx store.Txn, visit func(dsv.TxID, *staged) error) error {
+	return meta.Scan(tx, []byte("rx"), func(row store.Row) error {
+		t, err1 := dsv.TxIDFromBytes(row.Key[2:])
+		s, err2 := decodeStaged(row.Value)
+		if err1 != nil || err2 != nil {
+			return errRow
+		}
+		return visit(t, s)
+	})
 }

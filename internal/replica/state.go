@@ -91,26 +91,16 @@ func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) 
 // Undecided returns the secrets that staged transactions would change here. Nobody but the log
 // knows what became of them.
 func Undecided(tx store.Txn) (out []dsv.Path, err error) {
-	rows, _, err := tx.Scan([]byte("rx"), store.Page{})
-	for _, row := range rows {
-		s, err := decodeStaged(row.Value)
-		if err != nil {
-			return nil, err
-		}
-		t, err := dsv.TxIDFromBytes(row.Key[2:])
-		if err != nil {
-			return nil, errRow
-		}
+	err = eachStaged(tx, func(t dsv.TxID, s *staged) error {
 		status, err := meta.LookupTx(tx, t)
-		if err != nil {
-			return nil, err
+		if err != nil || s.revoked || status.State.Final() {
+			return err
 		}
 		for _, o := range s.ops {
-			if !s.revoked && !status.State.Final() {
-				out = append(out, dsv.Path{NS: s.ns, Key: o.key})
-			}
+			out = append(out, dsv.Path{NS: s.ns, Key: o.key})
 		}
-	}
+		return nil
+	})
 	return out, err
 }
 
