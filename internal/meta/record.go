@@ -64,7 +64,7 @@ func Encode(rec *metapb.Record) ([]byte, error) {
 }
 
 // unknown reports whether a message, or one inside it, has fields that this version does not know. They
-// would reach rows, and nodes of a later version could decide otherwise.
+// would reach rows, and nodes of a later version could decide otherwise. The messages have no maps.
 func unknown(msg proto.Message) bool {
 	m := msg.ProtoReflect()
 	fields := m.Descriptor().Fields()
