@@ -58,6 +58,9 @@ func ParseNamespace(s string) (Namespace, error) {
 
 func (n Namespace) String() string { return n.s }
 
+// MarshalText is String.
+func (n Namespace) MarshalText() ([]byte, error) { return []byte(n.s), nil }
+
 // IsZero reports whether n is the zero value.
 func (n Namespace) IsZero() bool { return n.s == "" }
 
@@ -109,6 +112,9 @@ func ParsePath(ns, key string) (Path, error) {
 }
 
 func (p Path) String() string { return p.NS.s + ":" + p.Key.s }
+
+// MarshalText is String, so a line of a log names both halves.
+func (p Path) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
 func alphabet(s string) bool {
 	for i := range len(s) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"log/slog"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -53,5 +54,15 @@ func TestReadSecret(t *testing.T) {
 	r := &spy{size: 100_000, err: broken}
 	if s, err := dsv.ReadSecret(r, 1<<40); !errors.Is(err, broken) || s.Len() != 0 || r.left() != 0 {
 		t.Errorf("after an error: %v, %d bytes returned, %d left", err, s.Len(), r.left())
+	}
+}
+
+// A line of a log names a secret as people write it.
+func TestNamesInALog(t *testing.T) {
+	p, err := dsv.ParsePath("team/app", "K")
+	var out bytes.Buffer
+	slog.New(slog.NewJSONHandler(&out, nil)).Info("", "path", p, "ns", p.NS)
+	if err != nil || !bytes.Contains(out.Bytes(), []byte(`"path":"team/app:K","ns":"team/app"`)) {
+		t.Errorf("%s, %v", &out, err)
 	}
 }
