@@ -57,6 +57,9 @@ func (m *machine) join(j *metapb.Join) error {
 	if err != nil {
 		return err
 	}
+	if c.Level >= 2 && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // it stands for no store, and anybody can sign for it
+		return m.void(VoidMalformed)
+	}
 	member := slices.Index(c.Members, dsv.NodeID(j.GetNode()))
 	if member < 0 {
 		return m.void(VoidMember)

@@ -41,6 +41,7 @@ func TestJoin(t *testing.T) {
 	}
 	for _, cut := range []func(*metapb.Join){
 		func(j *metapb.Join) { j.StoreId = j.StoreId[1:] }, func(j *metapb.Join) { j.MaskKey = nil },
+		func(j *metapb.Join) { j.StoreId = make([]byte, len(j.StoreId)) }, // it would pass for no store
 	} {
 		j := w.join("n1", 3, 102)
 		cut(j)

@@ -178,7 +178,7 @@ func (r *Replica) joinOne(p *part, before meta.Store) {
 		return
 	}
 	own := before.ID == r.keys.ID || r.wasOwn(before.ID)
-	if !own && before.ID != (dsv.StoreID{}) && !before.Ended && !r.Filling() && !r.displaced.Swap(true) {
+	if !own && before.Number > 0 && !before.Ended && !r.Filling() && !r.displaced.Swap(true) {
 		r.cfg.Logger.Error("this node " + displaced)
 	}
 	join := meta.NewJoin(r.cfg.ClusterID, p.id, r.cfg.Node, before.Number+1, r.keys, r.member)
