@@ -109,7 +109,7 @@ func (m *machine) mark(r *metapb.Mark) error {
 }
 
 // confirm applies a CONFIRM. At least k owners of the partition must agree, so that one is honest,
-// and at least n-k+1, so that any k owners include one with the state on its disk.
+// and at least n-k+1, so that any k owners include one with the state on its disk. For a stopgap k are enough.
 func (m *machine) confirm(r *metapb.Confirm) error {
 	row, old, err := m.checkpoint()
 	if err != nil {
@@ -125,7 +125,7 @@ func (m *machine) confirm(r *metapb.Confirm) error {
 		return m.void(VoidNumber)
 	case !c.Confirmed(m.p, r):
 		return m.void(VoidSignature)
-	case len(row.GetWant()) > 0 || row.GetWhole() == row.GetMark():
+	case len(row.GetWant()) > 0 || row.GetWholeEnd() > row.GetMark():
 		return nil // it comes late
 	case !slices.Contains(c.Owners[m.p], dsv.NodeID(r.GetNode())):
 		return nil // not an owner: it counts only for a node that starts from this state
@@ -138,11 +138,15 @@ func (m *machine) confirm(r *metapb.Confirm) error {
 			agree++
 		}
 	}
-	if agree >= max(c.Q.K, c.Q.N-c.Q.K+1) {
+	if agree >= c.Q.K && (agree > c.Q.N-c.Q.K || c.stopgap(row)) {
 		row.Want, row.Confirmed = r.GetSum(), nil
 	}
 	return m.put(checkpointKey(m.p), old, row)
 }
+
+// stopgap reports whether a checkpoint is made only because the members have changed. New members may need it
+// to begin, while no more than k owners are left. It lets nobody delete more records than the one before it.
+func (c Config) stopgap(row *metapb.CheckpointRow) bool { return c.Level >= 2 && row.GetDue() }
 
 // state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
 // pieces at the start of a log made anew have none here.
@@ -157,7 +161,16 @@ func (m *machine) state(piece *metapb.State) error {
 	}
 	row.Want, row.Moved = rest, m.in.Offset
 	if len(rest) == 0 {
-		row.Whole, row.WholeEnd, row.Due = row.GetMark(), m.in.Offset, false
+		c, err := m.config()
+		if err != nil {
+			return err
+		}
+		if c.stopgap(row) {
+			row.Moved = 0 // so that the next checkpoint does not wait for this one
+		} else {
+			row.Whole = row.GetMark()
+		}
+		row.WholeEnd, row.Due = m.in.Offset, false
 	}
 	return m.put(checkpointKey(m.p), old, row)
 }

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"errors"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -110,5 +111,48 @@ func TestOwnersConfirm(t *testing.T) {
 	}
 	if !confirmed("n3") {
 		t.Error("three owners are not enough")
+	}
+}
+
+// After a change of members k owners can give the new ones a state to begin with. No more records go for it.
+func TestStopgapAfterAChangeOfMembers(t *testing.T) {
+	for _, k := range []int{2, 3} {
+		for level, want := range map[uint32]bool{1: k == 3, 2: true} {
+			w := newWorld(t)
+			c := w.cfg
+			c.Level, c.Q.K = level, k
+			owners := c.Owners[w.p]
+			row := func() (row *metapb.CheckpointRow) {
+				w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
+				return row
+			}
+			with := func(f func(*machine) error) { // under c, which no chain of CONFIGs leads to
+				w.do(&metapb.Tick{}) // takes the place
+				tx := must(w.st.Begin(t.Context(), store.ReadWrite))(t)
+				if err := errors.Join(f(&machine{tx: tx, p: w.p, conf: &c, in: Input{Offset: w.off}}), tx.Commit()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			write := func(after int64, confirmers int) (mark int64, written bool) {
+				w.do(w.mark(after))
+				mark, a := w.off, piece("a")
+				for _, n := range owners[:confirmers] {
+					with(func(m *machine) error {
+						return m.confirm(NewConfirm(c.ClusterID, w.p, n, mark, chainOf(a), keyOf(string(n))))
+					})
+				}
+				with(func(m *machine) error { return m.state(a) })
+				return mark, row().WholeEnd == w.off
+			}
+			first, _ := write(-1, len(owners))
+			with((*machine).renewCheckpoint)
+			second, written := write(first, k)
+			if written != want || row().Due == want || level == 2 && row().Whole != first {
+				t.Errorf("k %d, level %d: %v", k, level, row())
+			}
+			if _, written := write(second, k); written != (k == 3) {
+				t.Errorf("k %d, level %d, the next one: %v", k, level, row())
+			}
+		}
 	}
 }

@@ -124,7 +124,8 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 			if next[p] != nil {
 				return fmt.Errorf("partition %d of the log begins at place %d, and the state that %d members have confirmed is not whole yet", p, begin, conf.Q.K)
 			}
-			return fmt.Errorf("partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed", p, begin, conf.Q.K)
+			return fmt.Errorf("partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
+				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", p, begin, conf.Q.K)
 		}
 	}
 	return err

@@ -1952,7 +1952,7 @@ type CheckpointRow struct {
 	Confirmed     []*Confirmation        `protobuf:"bytes,4,rep,name=confirmed,proto3" json:"confirmed,omitempty"`                // by members, of that state; none once enough agree
 	Want          []byte                 `protobuf:"bytes,5,opt,name=want,proto3" json:"want,omitempty"`                          // sum of the piece of that state that comes next; none before enough agree, and when it is whole
 	Whole         int64                  `protobuf:"varint,6,opt,name=whole,proto3" json:"whole,omitempty"`                       // place of the newest MARK whose state is whole in the log, -1 if there is none: nobody needs what stands before it
-	WholeEnd      int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state
+	WholeEnd      int64                  `protobuf:"varint,8,opt,name=whole_end,json=wholeEnd,proto3" json:"whole_end,omitempty"` // place of the last piece of that state, or of a stopgap after it
 	Due           bool                   `protobuf:"varint,9,opt,name=due,proto3" json:"due,omitempty"`                           // members or their keys have changed since, so too few of those that have confirmed it may count
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
