@@ -30,7 +30,6 @@ type Backup struct {
 // copies reads whose the backups are, and takes the cluster's id from them.
 func (r *run) copies() error {
 	r.backups = map[dsv.NodeID]string{}
-	var times []time.Time
 	for _, b := range r.Restore {
 		path, h := b.File, b.Header
 		if id := r.Topology.Cluster.ID; id != "" && id != h.ClusterID {
@@ -47,19 +46,26 @@ func (r *run) copies() error {
 			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: give backups from one side of that only", first.File, path))
 		}
 		if gap := h.Gap(); gap != "" {
-			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost, also from before the time named below", path, h.Node, gap)
+			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost", path, h.Node, gap)
 		}
-		r.backups[h.Node], times = path, append(times, h.Time)
+		r.backups[h.Node] = path
 	}
 	if err := r.sameConfigs(); err != nil {
 		return err
 	}
-	k := enough(&r.Topology)
-	if len(times) < k {
-		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of %d nodes: it takes those of %d to have the secrets", len(times), k))
+	conf, _ := r.Restore[0].Config() // all have the same members, and so the same owners
+	if have := conf.Fewest(slices.Collect(maps.Keys(r.backups))); have < conf.Q.K {
+		return dsv.Invalid("BACKUP", fmt.Sprintf("names backups of only %d owners of some secrets, and it takes %d. A node that was added, or whose dsvctl member replace had not ended, owns none", have, conf.Q.K))
 	}
-	slices.SortFunc(times, time.Time.Compare)
-	r.asOf = times[len(times)-k]
+	var whole []dsv.NodeID
+	for _, b := range slices.SortedFunc(slices.Values(r.Restore), func(a, b Backup) int { return b.Time.Compare(a.Time) }) {
+		if b.Gap() == "" && conf.Fewest(whole) < conf.Q.K {
+			whole, r.asOf = append(whole, b.Node), b.Time
+		}
+	}
+	if conf.Fewest(whole) < conf.Q.K {
+		r.asOf = time.Time{}
+	}
 	return nil
 }
 
@@ -80,10 +86,6 @@ func (r *run) sameConfigs() error {
 	}
 	return nil
 }
-
-// enough is of how many nodes backups have every secret: among any so many are k of the n that have
-// its shards.
-func enough(t *Topology) int { return len(t.Nodes) - t.Quorum.N + t.Quorum.K }
 
 // sameShape refuses a topology under which the nodes would refuse each other, or look for shards in
 // other places.
@@ -120,7 +122,12 @@ func (r *run) newMembers() error {
 // people's keys that is every secret.
 func (r *run) tellRestore() error {
 	r.tellMachines()
-	r.say("\nEnough backups have what was written until %s: the rest is lost.\n\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:", r.asOf.Format("2006-01-02 15:04:05 MST"))
+	if r.asOf.IsZero() {
+		r.say("\nWARNING: too few backups have all their shards, so versions of any age may be lost. Add backups of other nodes if there are some.")
+	} else {
+		r.say("\nEnough backups have what was written until %s: count the rest as lost.", r.asOf.Format("2006-01-02 15:04:05 MST"))
+	}
+	r.say("\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:")
 	var with []byte
 	for _, n := range r.t.Nodes {
 		if from := r.backups[n.ID]; from != "" {

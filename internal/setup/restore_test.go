@@ -2,14 +2,17 @@ package setup
 
 import (
 	"encoding/base64"
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/rescue"
 )
@@ -89,6 +92,40 @@ func TestOneBackupKeepsNoToken(t *testing.T) {
 		rows := map[dsv.NodeID]map[string]string{"n1": {"a": "key"}, "n2": others, "n3": others}
 		if err := sameTokens(rows, "n1", 3); (err == nil) != (name == "same") {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+// Only owners count, whatever other members there are. The time that restore names is one that k whole backups reach.
+func TestRestoreBesideAnHeir(t *testing.T) {
+	top, first, sign := signedConfigs(t)
+	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", public(identity.NewKey())).Appoint("n2", "n6") })
+	top.Nodes = append(top.Nodes, Node{ID: "n6", Host: "127.0.0.6"})
+	of := func(id dsv.NodeID, at int64, lacks int) Backup {
+		return Backup{"file", rescue.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
+	}
+	for name, c := range map[string]struct {
+		files []Backup
+		asOf  time.Time
+		state int64 // 0: refused
+	}{
+		"three owners":       {[]Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0)}, time.Unix(1, 0), 1},
+		"two and the heir":   {[]Backup{of("n1", 3, 0), of("n3", 2, 0), of("n6", 1, 0)}, time.Time{}, 0},
+		"three and the heir": {[]Backup{of("n1", 3, 0), of("n3", 2, 0), of("n4", 1, 0), of("n6", 4, 0)}, time.Unix(1, 0), 1},
+		"one has gaps":       {[]Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0)}, time.Time{}, 1},
+		"and one more":       {[]Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0), of("n5", 4, 0)}, time.Unix(1, 0), 2},
+	} {
+		r := &run{out: io.Discard, t: top, Options: Options{Topology: top, Restore: c.files}}
+		if err := r.copies(); (err == nil) != (c.state > 0) || !r.asOf.Equal(c.asOf) {
+			t.Errorf("%s: as of %v, %v", name, r.asOf, err)
+		}
+		var nodes []*reported
+		for _, b := range c.files {
+			places := slices.Repeat([]meta.Place{{Next: b.Time.Unix()}}, top.Log.Partitions+1)
+			nodes = append(nodes, &reported{Node: rescue.Node{ID: b.Node}, Report: rescue.Report{Configs: b.Configs, Places: places}})
+		}
+		if places, _, err := r.commonStates(nodes); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
+			t.Errorf("%s: the state is %v, %v", name, places, err)
 		}
 	}
 }

@@ -107,7 +107,7 @@ type run struct {
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
 	backups   map[dsv.NodeID]string // files of Options.Restore
-	asOf      time.Time             // what was written later is not in enough of them
+	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
 }
 
 func (r *run) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }

@@ -274,16 +274,21 @@ func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
 	return most, nil
 }
 
-// commonStates returns, for nodes that were made from backups, the newest state whose secrets enough
-// of them have shards of: the others are older.
+// commonStates returns, for nodes that were made from backups, the newest state whose secrets k
+// owners have shards of: the others are older.
 func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
-	k := enough(&r.t)
-	if len(nodes) < k {
-		return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d nodes with a backup have told their state, and it takes %d: start them, and unseal them, then run this again", len(nodes), k))
+	_, now, err := newestChain(nodes, r.t.Cluster.ID)
+	if err != nil {
+		return nil, nil, err
 	}
+	k := r.t.Quorum.K
 	for p := range r.t.Log.Partitions + 1 {
-		slices.SortFunc(nodes, func(a, b *reported) int { return cmp.Compare(b.Places[p].Next, a.Places[p].Next) })
-		at := nodes[k-1].Places[p].Next
+		own := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return owners([]*reported{n}, now, p) == 0 })
+		if len(own) < k {
+			return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d owners of some secrets have told the state of their backup, and it takes %d: start them, and unseal them, then run this again", len(own), k))
+		}
+		slices.SortFunc(own, func(a, b *reported) int { return cmp.Compare(b.Places[p].Next, a.Places[p].Next) })
+		at := own[k-1].Places[p].Next
 		same := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return n.Places[p].Next != at }), p, 1)
 		places, from = append(places, same[0].Places[p]), append(from, same)
 		if p < r.t.Log.Partitions {
