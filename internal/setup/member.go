@@ -96,7 +96,10 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 	case ch.Gone && way < 0:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl member list shows no holes. "+
 			"Until then keep the disk of %s", way+next.Q.K, next.Q.K, ch.Old))
-	case ch.Dry:
+	case ch.Gone: // first, so that the new node may have its address
+		r.without(ch.Old)
+	}
+	if ch.Dry {
 		return r.withNode(ch.New)
 	}
 	if err := r.addMember(&next, ch.New); err != nil {
@@ -165,7 +168,11 @@ func (r *run) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, 
 	case ch.Dry:
 		return nil
 	}
+	r.without(ch.Old)
 	if err := errors.Join(r.addMember(&l.found.config, ch.New), l.spread(ctx)); err != nil {
+		return err
+	}
+	if err := r.writeTopology(); err != nil {
 		return err
 	}
 	nodes, err := r.trusted(key, ch)
@@ -201,9 +208,15 @@ func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.Nod
 // withNode puts a node, if it has an ID, into the topology in memory, and checks that.
 func (r *run) withNode(n Node) error {
 	if n.ID != "" {
-		r.t.Nodes = append(slices.DeleteFunc(r.t.Nodes, func(m Node) bool { return m.ID == n.ID }), n)
+		r.without(n.ID)
+		r.t.Nodes = append(r.t.Nodes, n)
 	}
 	return r.t.Check()
+}
+
+// without takes a node out of the topology in memory.
+func (r *run) without(id dsv.NodeID) {
+	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == id })
 }
 
 // addMember makes the files of a new member, and puts its key and addresses into CONFIG.
@@ -227,7 +240,11 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 		was = c.Addresses[at]
 	}
 	if was != addr {
-		return conflict(string(n.ID), fmt.Sprintf("is a member at %s already. If that is wrong, run dsvctl member remove %s, and give the new node another name", was.API, n.ID))
+		undo := "remove " + string(n.ID)
+		if owns, _ := c.Work(n.ID); owns > 0 {
+			undo = "replace " + string(n.ID) + " NEW=HOST --gone"
+		}
+		return conflict(string(n.ID), fmt.Sprintf("is a member at %s already: give the new node another name. Only if that address was a mistake, and %s never ran there, run dsvctl member %s", was.API, n.ID, undo))
 	}
 	if path := r.lay.MemberKey(n.ID); c.MemberKeys[i] != nil && !exists(path) {
 		return conflict(path, "is missing, and the cluster counts that key: bring back a copy of the node's folder, or run dsvctl nodes new-key, and run this again")
@@ -259,7 +276,7 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 
 // dropMember takes a removed node out of the topology.
 func (r *run) dropMember(old dsv.NodeID) error {
-	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == old })
+	r.without(old)
 	if err := r.writeTopology(); err != nil {
 		return err
 	}
@@ -319,7 +336,7 @@ func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, 
 		}
 		select {
 		case <-ctx.Done():
-			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all shards are there yet. Run this again: it goes on")
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all shards are there yet. Run this again: it goes on. If a new node runs and stays sealed, its log says what it needs")
 		case <-time.After(time.Second):
 		}
 	}
