@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path"
 	"path/filepath"
 	"regexp"
@@ -176,6 +177,9 @@ func Verify(ctx context.Context, file string) (b setup.Backup, err error) {
 
 // Get puts a backup into the data directory of a new node, as one whole file.
 func Get(ctx context.Context, file, dir string) error {
+	if has, _ := os.ReadDir(filepath.Join(dir, "store")); len(has) > 0 { // that node would refuse to start
+		return dsv.E(dsv.KindConflict, dsv.CodeExists, dir+" has the store of a node, and a backup is for an empty directory. If this node is to begin again with it, stop the node and move that directory away")
+	}
 	return read(ctx, file, func(r *rescue.Reader) error {
 		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error { return r.Copy(w, nil) })
 	})

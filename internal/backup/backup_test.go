@@ -127,6 +127,10 @@ func (s *site) gives(file string, want []byte) {
 	if got, err := os.ReadFile(filepath.Join(dir, rescue.RestoreFile)); err != nil || !bytes.Equal(got, want) {
 		s.Errorf("%s is not what the node has sent: %v", file, err)
 	}
+	s.must(os.MkdirAll(filepath.Join(dir, "store", "data"), 0o700))
+	if Get(s.Context(), file, dir) == nil {
+		s.Error("a backup is put beside the store of a node")
+	}
 }
 
 func (s *site) has(want ...string) {
