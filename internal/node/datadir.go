@@ -42,7 +42,6 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badg
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from
 // then on.
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
-	o.backupKey = o.root.Derive("backup")
 	s := rescue.Source{NextBrokers: n.nextBrokers, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
 		Shares: func() ([]byte, error) { return people.ReadFile(n.sharesFile()) }}}
 	if _, err := os.Stat(n.backupFile()); err == nil && !n.world.Memory {

@@ -49,6 +49,7 @@ type Node struct {
 	gossip  *gossip.Gossip
 	keepers *keeper.Client
 	gate    *people.Gate
+	root    *keeper.Root // nil before it is collected; Close wipes it, when nothing uses it any more
 
 	roster      roster
 	inForce     atomic.Pointer[[]Member]      // the members as CONFIG has them; nil before one is known
@@ -230,6 +231,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 	if err != nil {
 		return err
 	}
+	n.root = root
 	n.wg.Go(func() { n.keepers.Run(ctx) })   // from now on: the vault may open much later
 	err = n.givePeople(ctx, opt.Known, root) // first: a node that remembers a key never makes another one
 	if err == nil && !n.world.Memory {
@@ -237,7 +239,6 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 		err = n.remember(ctx, opt.Known, root.Check())
 	}
 	if err != nil {
-		root.Wipe()
 		return err
 	}
 	n.log.Info("root key collected", "generation", root.Check().Generation, "fresh", fresh)
@@ -247,7 +248,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 // open opens the store and the replica, waits until the replica has read the log or cannot
 // for now, and then serves requests.
 func (n *Node) open(ctx context.Context, root *keeper.Root) error {
-	o := &opened{root: root, rowKey: root.Derive("shard rows")}
+	o := &opened{rowKey: root.Derive("shard rows"), backupKey: root.Derive("backup")}
 	defer func() {
 		if n.opened.Load() == nil {
 			o.close(n.log)
@@ -370,6 +371,9 @@ func (n *Node) Close() error {
 		n.keepers.Close()
 		if o := n.opened.Load(); o != nil {
 			errs = append(errs, o.close(n.log))
+		}
+		if n.root != nil {
+			n.root.Wipe()
 		}
 	})
 	return errors.Join(errs...)

@@ -7,7 +7,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -16,16 +15,14 @@ import (
 
 // opened has the parts of a node that need its root key.
 type opened struct {
-	root   *keeper.Root
-	rowKey dsv.Secret
-	store  *store.Badger
+	rowKey, backupKey dsv.Secret
 
-	backupKey dsv.Secret
-	log       *commitlog.Log
-	rep       *replica.Replica
-	runner    *txn.Runner
-	repair    *repair.Repairer
-	coord     *coordinator.Coordinator
+	store  *store.Badger
+	log    *commitlog.Log
+	rep    *replica.Replica
+	runner *txn.Runner
+	repair *repair.Repairer
+	coord  *coordinator.Coordinator
 }
 
 // Coordinator returns the part that serves requests, nil before Ready; for tests.
@@ -61,7 +58,6 @@ func (o *opened) close(log *slog.Logger) error {
 	if o.store != nil {
 		errs = append(errs, o.store.Close())
 	}
-	o.root.Wipe()
 	o.rowKey.Wipe()
 	o.backupKey.Wipe()
 	err := errors.Join(errs...)

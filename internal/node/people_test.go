@@ -66,6 +66,10 @@ func TestLostCheckFile(t *testing.T) {
 			err = n.unseal(ctx, opt)
 			cancel()
 			n.wg.Wait()
+			if n.root != nil { // a node that cannot open its store may go on, and renew the people's shares
+				n.keepPeople(n.root)
+				n.root.Derive("it panics if the key is wiped").Wipe()
+			}
 			n.keepers.Close()
 			return err
 		}
