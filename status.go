@@ -8,7 +8,7 @@ const (
 	Degraded    = "degraded"    // it serves everything, but can lose less than it should
 	ReadOnly    = "read-only"   // some secrets have fewer than w holders that answer, or the log does not answer
 	KeyAtRisk   = "key-at-risk" // no keeper of a node's root key is spare: after one restart, only people can open that node
-	Unavailable = "unavailable" // some secrets have fewer than k holders that answer
+	Unavailable = "unavailable" // some secrets have fewer than k holders that answer, or that have their shards
 )
 
 // Nobody is MemberStatus.People of a node that no people can open.
@@ -60,6 +60,7 @@ type MemberStatus struct {
 	Keepers      string `json:"keepers"`       // in force, like "2 of k1=a:8410,k2=b:8410,k3=c:8410"; "" if it has not told
 	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
 	KeeperAlarm  bool   `json:"-"`             // Why tells
+	Unreadable   int64  `json:"-"`             // holes that all other holders together could not fill; Alarms tell
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 

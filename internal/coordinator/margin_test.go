@@ -172,3 +172,17 @@ func TestStatusNamesOtherVersions(t *testing.T) {
 		}
 	})
 }
+
+// Shards that cannot be made again are an alarm. One other node alone cannot make the cluster unavailable with it.
+func TestStatusOfUnreadableVersions(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for i, want := range []string{dsv.Degraded, dsv.Unavailable} {
+			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Unreadable = 7 }
+			s, err := firstOfFive(n).Status(ctx, n.Session())
+			if err != nil || s.State != want || len(s.Alarms) != 1 || !strings.Contains(s.Alarms[0], "7 on n2") || strings.Contains(s.Alarms[0], "destroy") {
+				t.Errorf("%d nodes say so: %s, %q, %v", i+1, s.State, s.Alarms, err)
+			}
+		}
+	})
+}

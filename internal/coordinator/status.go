@@ -142,6 +142,9 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 			st.Reachable++
 		}
 		m.Owns, m.Inherits = conf.Work(m.Node)
+		if m.Inherits > 0 {
+			st.Warnings = append(st.Warnings, fmt.Sprintf("%s is to take over from another member, and counts for no read and no backup until then: if dsvctl member replace or remove was interrupted, run it again", m.Node))
+		}
 	}
 	// A positive margin counts only members that are known to have all their shards. It turns negative
 	// only for members that do not answer or lack most of their shards.

@@ -86,6 +86,30 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, a := range st.Alarms {
 		why(dsv.Degraded, "%s", a)
 	}
+	if alarm, state := unreadable(st); alarm != "" {
+		st.Alarms = append(st.Alarms, alarm)
+		why(state, "%s", alarm)
+	}
+}
+
+// unreadable returns the alarm for shards that cannot be made again, and the state that follows. A version that nobody
+// can read lacks two shards or more, so the word of one other node alone does not make the cluster unavailable.
+func unreadable(st *dsv.Status) (alarm, state string) {
+	var list []string
+	for _, m := range st.Members {
+		if m.Unreadable > 0 {
+			list = append(list, fmt.Sprintf("%d on %s", m.Unreadable, m.Node))
+		}
+	}
+	alarm, state = "some versions cannot be read", dsv.Unavailable
+	switch {
+	case len(list) == 0:
+		return "", ""
+	case len(list) == 1 && st.Members[0].Unreadable <= 0: // the first is this node
+		alarm, state = "one node says that "+alarm, dsv.Degraded
+	}
+	return fmt.Sprintf("%s: too few holders have good shards to make the lost ones again (%s). The log of such a node names them, after \"cannot be made again\", and dsvctl shards shows what is left of each. "+
+		"Keep all disks and backups. If one comes back, restart these nodes: they try again then", alarm, strings.Join(list, ", ")), state
 }
 
 // groups returns a text like "n1 n2: x" for each value x that members have told.

@@ -89,6 +89,9 @@ func (n *Node) describe(i *wire.Info) {
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.People, _ = n.people.Load().(string)
 	i.Keepers, i.KeeperAlarm = n.keepersText(), len(n.keepers.Alarms()) > 0
+	if o := n.opened.Load(); o != nil {
+		i.Unreadable = o.repair.Unreadable()
+	}
 	if n.id != nil {
 		i.Trusts = n.id.Trusts()
 	}

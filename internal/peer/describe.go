@@ -11,7 +11,7 @@ import (
 func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
-	m.KeeperAlarm = i.KeeperAlarm
+	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
 	if i.Stopping {
 		m.State = "stopping"
 	}

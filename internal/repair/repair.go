@@ -35,7 +35,8 @@ type Repairer struct {
 
 	slow atomic.Int32 // how often the size of a question is halved: see pace
 
-	stats struct{ done, failed atomic.Int64 }
+	stats  struct{ done, failed atomic.Int64 }
+	putOff []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
 }
 
 const (
@@ -52,6 +53,7 @@ func New(cfg Config) *Repairer {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
+	r.putOff = make([]atomic.Int64, r.rep.Partitions())
 	cfg.Peers.Remake = r.remakeFirst
 	return r
 }
@@ -68,6 +70,14 @@ type Stats struct{ Done, Failed int64 }
 // Stats returns counters.
 func (r *Repairer) Stats() Stats {
 	return Stats{Done: r.stats.done.Load(), Failed: r.stats.failed.Load()}
+}
+
+// Unreadable counts the holes that all other holders together could not fill: nobody can read these versions.
+func (r *Repairer) Unreadable() (n int64) {
+	for p := range r.putOff {
+		n += r.putOff[p].Load()
+	}
+	return n
 }
 
 // Observe is told what holders said of their shards of the newest version, by rank, when a

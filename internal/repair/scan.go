@@ -33,7 +33,7 @@ func (r *Repairer) loop() {
 		case <-t.C:
 		}
 		began, made := time.Now(), 0
-		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling()) {
+		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling() || r.Unreadable() > 0) {
 			found := 0
 			found, made = r.scanAll()
 			st := r.rep.Stats()
@@ -78,6 +78,7 @@ func (r *Repairer) scanAll() (found, made int) {
 // their turn.
 func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
+	var putOff int64
 	for {
 		began := time.Now()
 		holes, next, err := r.rep.Holes(p, after, pageSize)
@@ -90,6 +91,8 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 			earlier := h.Due.Sub(began) > time.Minute && h.Due.Before(r.started.Add(unfixable)) // an earlier process has put it off
 			if wait := h.Due.Sub(began); earlier || wait <= 0 || wait > unfixable {             // more: the clock was set back
 				due = append(due, h)
+			} else if wait > time.Minute {
+				putOff++
 			}
 		}
 		found += len(due)
@@ -101,6 +104,7 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 			}
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
+			r.putOff[p].Store(putOff)
 			return found, made
 		}
 		after = next

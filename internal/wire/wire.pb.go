@@ -801,6 +801,7 @@ type Info struct {
 	Diskless        bool                   `protobuf:"varint,22,opt,name=diskless,proto3" json:"diskless,omitempty"`                                      // its store was deleted or moved while it runs
 	KeeperAlarm     bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`             // its own status says more
 	Displaced       string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                     // status shows it after the node's name
+	Unreadable      int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                  // see dsv.MemberStatus
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1001,6 +1002,13 @@ func (x *Info) GetDisplaced() string {
 		return x.Displaced
 	}
 	return ""
+}
+
+func (x *Info) GetUnreadable() int64 {
+	if x != nil {
+		return x.Unreadable
+	}
+	return 0
 }
 
 // Position is how far a node has applied a partition, and the digest of its
@@ -1754,7 +1762,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xe4\x05\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\x84\x06\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1781,7 +1789,10 @@ const file_wire_proto_rawDesc = "" +
 	"\bstopping\x18\x15 \x01(\bR\bstopping\x12\x1a\n" +
 	"\bdiskless\x18\x16 \x01(\bR\bdiskless\x12!\n" +
 	"\fkeeper_alarm\x18\x17 \x01(\bR\vkeeperAlarm\x12\x1c\n" +
-	"\tdisplaced\x18\x18 \x01(\tR\tdisplaced\"\xb2\x01\n" +
+	"\tdisplaced\x18\x18 \x01(\tR\tdisplaced\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x19 \x01(\x03R\n" +
+	"unreadable\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +

@@ -217,6 +217,9 @@ func TestWhatIsLostForGood(t *testing.T) {
 		if st := c.Nodes[0].Rep.Stats(); st.Holes != 1 {
 			t.Errorf("%d holes", st.Holes)
 		}
+		if n := c.Nodes[0].Repair.Unreadable(); n != 1 {
+			t.Errorf("%d versions count as unreadable", n)
+		}
 		asked := c.Asked.Load()
 		time.Sleep(10 * time.Minute)
 		if n := c.Asked.Load() - asked; n > 10 {
@@ -239,6 +242,10 @@ func TestWhatIsLostForGood(t *testing.T) {
 			}
 		}
 		all(t, c, 2)
+		time.Sleep(time.Minute)
+		if n := c.Nodes[0].Repair.Unreadable(); n != 0 {
+			t.Errorf("%d versions still count as unreadable", n)
+		}
 	})
 }
 
