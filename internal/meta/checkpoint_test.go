@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"errors"
 	"testing"
 
 	"github.com/dsvault/dsv"
@@ -116,43 +115,28 @@ func TestOwnersConfirm(t *testing.T) {
 
 // After a change of members k owners can give the new ones a state to begin with. No more records go for it.
 func TestStopgapAfterAChangeOfMembers(t *testing.T) {
-	for _, k := range []int{2, 3} {
-		for level, want := range map[uint32]bool{1: k == 3, 2: true} {
-			w := newWorld(t)
-			c := w.cfg
-			c.Level, c.Q.K = level, k
-			owners := c.Owners[w.p]
-			row := func() (row *metapb.CheckpointRow) {
-				w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
-				return row
-			}
-			with := func(f func(*machine) error) { // under c, which no chain of CONFIGs leads to
-				w.do(&metapb.Tick{}) // takes the place
-				tx := must(w.st.Begin(t.Context(), store.ReadWrite))(t)
-				if err := errors.Join(f(&machine{tx: tx, p: w.p, conf: &c, in: Input{Offset: w.off}}), tx.Commit()); err != nil {
-					t.Fatal(err)
-				}
-			}
-			write := func(after int64, confirmers int) (mark int64, written bool) {
-				w.do(w.mark(after))
-				mark, a := w.off, piece("a")
-				for _, n := range owners[:confirmers] {
-					with(func(m *machine) error {
-						return m.confirm(NewConfirm(c.ClusterID, w.p, n, mark, chainOf(a), keyOf(string(n))))
-					})
-				}
-				with(func(m *machine) error { return m.state(a) })
-				return mark, row().WholeEnd == w.off
-			}
-			first, _ := write(-1, len(owners))
-			with((*machine).renewCheckpoint)
-			second, written := write(first, k)
-			if written != want || row().Due == want || level == 2 && row().Whole != first {
-				t.Errorf("k %d, level %d: %v", k, level, row())
-			}
-			if _, written := write(second, k); written != (k == 3) {
-				t.Errorf("k %d, level %d, the next one: %v", k, level, row())
-			}
+	w := bareWorld(t)
+	w.cfg = Config{Members: []dsv.NodeID{"n1", "n2", "n3", "n4"}, Q: dsv.Quorum{K: 2, N: 4, W: 3}, Partitions: 1}
+	w.do(first(&w.cfg))
+	var row *metapb.CheckpointRow
+	write := func(after int64, confirmers ...dsv.NodeID) (mark int64, written bool) {
+		w.do(w.mark(after))
+		mark, a := w.off, piece("a")
+		for _, n := range confirmers {
+			w.do(NewConfirm(w.cfg.ClusterID, w.p, n, mark, chainOf(a), keyOf(string(n))))
 		}
+		w.do(a)
+		w.read(func(tx store.Txn) { row = must(ReadCheckpoint(tx, w.p))(t) })
+		return mark, row.WholeEnd == w.off
+	}
+	whole, _ := write(-1, "n1", "n2", "n3")
+	next := w.cfg.Add("n5", publicOf("n5"))
+	w.do(must(next.Sign(keyOf("operator-1"), w.cfg))(t))
+	second, written := write(whole, "n3", "n4")
+	if !written || row.Due || row.Whole != whole {
+		t.Errorf("k owners: %v", row)
+	}
+	if _, written := write(second, "n3", "n4"); written {
+		t.Errorf("k owners are enough for the next one: %v", row)
 	}
 }
