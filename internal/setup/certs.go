@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -50,12 +51,11 @@ func Certificates(dir string) ([]Certificate, error) {
 	}
 	err = add(r.lay.CACert())
 	for _, o := range r.owners() {
-		path := Identity(o.dir).Cert
-		if !exists(path) {
+		if path := Identity(o.dir).Cert; exists(path) {
+			err = errors.Join(err, add(path))
+		} else {
 			list = append(list, Certificate{Who: string(o.role) + " " + o.name, Path: path, State: "missing"})
-			continue
 		}
-		err = errors.Join(err, add(path))
 	}
 	return list, err
 }
@@ -229,7 +229,7 @@ func (r *run) keystore() error {
 		return local(r.lay.Broker(), err)
 	}
 	defer clear(key)
-	store := append(append(make([]byte, 0, len(key)+len(cert)), key...), cert...)
+	store := slices.Concat(key, cert)
 	defer clear(store)
 	return r.write(filepath.Join(r.lay.Broker(), keystoreFile), store, 0o600)
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
@@ -56,7 +57,7 @@ func (r *run) tell() error {
 // there.
 func (r *run) ca() (*identity.CA, error) {
 	dir := r.lay.CA()
-	if _, err := os.Stat(dir); err == nil {
+	if exists(dir) {
 		return r.authority()
 	}
 	for _, o := range r.owners() {
@@ -103,29 +104,30 @@ func (r *run) takeBack(path string) error {
 	return conflict(path, "is missing, and the nodes do not know a new one: copy "+filepath.Base(path)+" of a node here, which has it beside its "+configFile)
 }
 
+// key makes sure that a key which all nodes share is there.
 func (r *run) key(path string) error {
 	if err := r.takeBack(path); err != nil {
 		return err
 	}
-	if _, err := os.Stat(path); err == nil {
-		key, err := identity.ReadKeyFile(path)
-		key.Wipe()
-		return err
-	}
-	return r.newKey(path)
+	key, err := r.ownKey(path)
+	key.Wipe()
+	return err
 }
 
-func (r *run) newKey(path string) error {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return local(path, err)
+// ownKey reads a key, and makes it first if it is missing.
+func (r *run) ownKey(path string) (dsv.Secret, error) {
+	if !exists(path) {
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return dsv.Secret{}, local(path, err)
+		}
+		key := identity.NewKey()
+		defer key.Wipe()
+		if err := identity.WriteKeyFile(path, key); err != nil {
+			return dsv.Secret{}, err
+		}
+		r.note(path)
 	}
-	key := identity.NewKey()
-	defer key.Wipe()
-	if err := identity.WriteKeyFile(path, key); err != nil {
-		return err
-	}
-	r.note(path)
-	return nil
+	return identity.ReadKeyFile(path)
 }
 
 func (r *run) node(n Node) error {
@@ -142,7 +144,7 @@ func (r *run) node(n Node) error {
 		return err
 	}
 	path := r.lay.NodeConfig(n.ID)
-	if _, err := os.Stat(path); err == nil {
+	if exists(path) {
 		return nil // the operator may have changed it
 	}
 	var c node.Config // without defaults, so that the file has only what the topology says
@@ -186,12 +188,10 @@ func (r *run) copyKey(from, to string) error {
 // identity makes the certificate and the key of an owner, if they are missing or it has a new address.
 func (r *run) identity(ca *identity.CA, o owner) error {
 	f := Identity(o.dir)
-	_, noCert := os.Stat(f.Cert)
-	_, noKey := os.Stat(f.Key)
 	switch {
-	case noCert != nil:
+	case !exists(f.Cert):
 		return r.issue(ca, o)
-	case noKey != nil:
+	case !exists(f.Key):
 		return conflict(o.dir, "has "+certFile+" without "+keyFile+": delete it to have a new pair")
 	}
 	if _, err := identity.Load(f); err != nil {

@@ -20,11 +20,7 @@ const (
 	gossipKeyFile = "gossip.key"
 	configFile    = "dsv.yaml"
 	keystoreFile  = "keystore.pem"
-	adminFile     = "admin.token"
 	tokenFile     = "token"
-	progressFile  = "log.progress"
-	knownFile     = "log.config"
-	usedFile      = "log.number"
 	peopleFile    = "people.pub"
 	memberKeyFile = "member.key"
 )
@@ -43,13 +39,14 @@ func (l Layout) GossipKey() string { return filepath.Join(l.Dir, keysDir, gossip
 func (l Layout) OperatorKey(i int) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
 }
-func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, adminFile) }
+func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, "admin.token") }
 func (l Layout) Token() string         { return filepath.Join(l.Dir, tokenFile) }
 func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
-func (l Layout) known() string         { return filepath.Join(l.Dir, knownFile) }
-func (l Layout) used() string          { return filepath.Join(l.Dir, usedFile) }
-func (l Layout) progress() string      { return filepath.Join(l.Dir, progressFile) }
+func (l Layout) known() string         { return filepath.Join(l.Dir, "log.config") }
+func (l Layout) used() string          { return filepath.Join(l.Dir, "log.number") }
+func (l Layout) restored() string      { return filepath.Join(l.Dir, "restored") } // the nodes that dsvctl restore was given backups of
+func (l Layout) progress() string      { return filepath.Join(l.Dir, "log.progress") }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a
 // person's private key.
@@ -65,6 +62,3 @@ func (l Layout) PersonKey(name string) string    { return filepath.Join(l.Dir, "
 func Identity(dir string) identity.Files {
 	return identity.Files{CA: filepath.Join(dir, caFile), Cert: filepath.Join(dir, certFile), Key: filepath.Join(dir, keyFile)}
 }
-
-// restored names the nodes that dsvctl restore was given backups of.
-func (l Layout) restored() string { return filepath.Join(l.Dir, "restored") }

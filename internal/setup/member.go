@@ -76,13 +76,9 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 		return err
 	}
 	whole := wholeOf(r.look(ctx, nodes, l.found.config.Epoch))
-	left := next
-	if ch.Old != "" {
-		left = next.Retire(ch.Old)
-	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
 	if ch.Gone {
-		way = left.FewestOf(l.found.config, whole) - next.Q.K
+		way = next.Retire(ch.Old).FewestOf(l.found.config, whole) - next.Q.K
 	}
 	for _, h := range slices.Sorted(maps.Keys(heirs)) {
 		r.say("%s takes over %d of %d partitions from %s", h, heirs[h], next.Partitions, ch.Old)

@@ -109,16 +109,6 @@ func (r *run) found() error {
 	return r.writeTopology()
 }
 
-// ownKey reads a key that nobody else has, and makes it first if it is missing.
-func (r *run) ownKey(path string) (dsv.Secret, error) {
-	if !exists(path) {
-		if err := r.newKey(path); err != nil {
-			return dsv.Secret{}, err
-		}
-	}
-	return identity.ReadKeyFile(path)
-}
-
 // tellOperators says where the operator's keys belong that still lie here.
 func (r *run) tellOperators() {
 	var here []string
@@ -161,67 +151,50 @@ func asOperator(dir, with string, out io.Writer, command func(*run, ed25519.Priv
 // ReplaceOperator makes a new key in place of one of the operator's two. with is the file of
 // the other one, which signs. After an error it can be run again and goes on.
 func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error {
-	r, path, err := replaceKey(ctx, "dsvctl operator replace", dir, with, out, func(r *run, c *meta.Config, mine int) (string, *[][]byte, int, error) {
-		return r.lay.OperatorKey(2 - mine), &c.Operators, 1 - mine, nil
-	})
-	if err == nil {
-		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.", path)
-	}
-	return err
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.replaceKey(ctx, key, with, "") })
 }
 
 // ReplaceMember makes a new key for a node, whose old one somebody has seen. with is the file of a
 // key of the operator. After an error it can be run again and goes on.
 func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string, out io.Writer) error {
-	r, path, err := replaceKey(ctx, "dsvctl nodes new-key "+string(node), dir, with, out, func(r *run, c *meta.Config, _ int) (string, *[][]byte, int, error) {
-		i := slices.Index(c.Members, node)
-		if i < 0 {
-			return "", nil, 0, dsv.Invalid("ID", fmt.Sprintf("%q is no member of the cluster", node))
-		}
-		return r.lay.MemberKey(node), &c.MemberKeys, i, nil
-	})
-	if err == nil {
-		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
+	if node == "" {
+		return dsv.Invalid("ID", "is empty")
 	}
-	return err
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.replaceKey(ctx, key, with, node) })
 }
 
-// replaceKey makes a new key and puts it in force in place of the one that pick names: its file, and
-// where it stands in CONFIG. mine is the place of the operator's key that signs.
-func replaceKey(ctx context.Context, command, dir, with string, out io.Writer, pick func(r *run, c *meta.Config, mine int) (path string, keys *[][]byte, i int, err error)) (r *run, path string, err error) {
-	if r, err = existing(dir, out); err != nil {
-		return r, "", err
+// replaceKey makes a new key for a node, and puts it in force. Without a node it does so for the operator's other key.
+func (r *run) replaceKey(ctx context.Context, key ed25519.PrivateKey, with string, node dsv.NodeID) error {
+	command := "dsvctl operator replace"
+	if node != "" {
+		command = "dsvctl nodes new-key " + string(node)
 	}
-	defer r.unlock()
-	seed, err := identity.ReadKeyFile(with)
-	if err != nil {
-		return r, "", dsv.Invalid("--with", err.Error())
-	}
-	defer seed.Wipe()
 	l, err := r.openLog(ctx, command)
 	if err != nil {
-		return r, "", err
+		return err
 	}
 	defer l.close()
-	now := l.found.config
-	mine := slices.IndexFunc(now.Operators, func(key []byte) bool { return bytes.Equal(key, public(seed)) })
-	if mine < 0 || len(now.Operators) != 2 {
-		return r, "", dsv.Invalid("--with", with+" is not one of the two keys of the operator that are in force")
+	next := l.found.config
+	mine := slices.IndexFunc(next.Operators, func(o []byte) bool { return bytes.Equal(o, key.Public().(ed25519.PublicKey)) })
+	if mine < 0 || len(next.Operators) != 2 {
+		return dsv.Invalid("--with", with+" is not one of the two keys of the operator that are in force")
 	}
-	next := now
-	path, keys, i, err := pick(r, &next, mine)
-	if err != nil {
-		return r, "", err
+	path, keys, i := r.lay.OperatorKey(2-mine), &next.Operators, 1-mine
+	if node != "" {
+		path, keys, i = r.lay.MemberKey(node), &next.MemberKeys, slices.Index(next.Members, node)
+	}
+	if i < 0 {
+		return dsv.Invalid("ID", fmt.Sprintf("%q is no member of the cluster", node))
 	}
 	fresh, err := r.ownKey(path + ".new")
 	if err != nil {
-		return r, "", err
+		return err
 	}
 	defer fresh.Wipe()
 	if !bytes.Equal((*keys)[i], public(fresh)) { // else an earlier run came so far
 		*keys = slices.Clone(*keys)
 		(*keys)[i] = public(fresh)
-		err = l.enforce(ctx, next, signer(seed))
+		err = l.enforce(ctx, next, key)
 	} else {
 		err = l.spread(ctx)
 	}
@@ -229,10 +202,15 @@ func replaceKey(ctx context.Context, command, dir, with string, out io.Writer, p
 		err = l.agree(ctx)
 	}
 	if err != nil {
-		return r, "", err
+		return err
 	}
 	if err := os.Rename(path+".new", path); err != nil {
-		return r, "", local(path, err)
+		return local(path, err)
 	}
-	return r, path, nil
+	if node == "" {
+		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.", path)
+	} else {
+		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
+	}
+	return nil
 }

@@ -101,10 +101,7 @@ func SetPeople(dir, asked string, out io.Writer) error {
 // readPeople returns the people of a cluster, the zero Group if it has none yet.
 func readPeople(l Layout) (people.Group, error) {
 	g, err := people.ReadGroup(l.People())
-	if errors.Is(err, fs.ErrNotExist) {
-		return people.Group{}, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return g, conflict(l.People(), err.Error())
 	}
 	return g, nil
@@ -217,10 +214,8 @@ func (r *run) copyPeople(id dsv.NodeID) error {
 		return local(r.lay.People(), err)
 	}
 	path := filepath.Join(r.lay.Node(id), peopleFile)
-	if old, err := os.ReadFile(path); err == nil && string(old) == string(text) {
-		return nil
-	}
-	if err := r.write(path, text, 0o600); err != nil {
+	made := r.made
+	if err := r.write(path, text, 0o600); err != nil || r.made == made { // it had them already
 		return err
 	}
 	config := r.lay.NodeConfig(id)

@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -59,12 +58,13 @@ func (r *run) copies() error {
 	}
 	var whole []dsv.NodeID
 	for _, b := range slices.SortedFunc(slices.Values(r.Restore), func(a, b Backup) int { return b.Time.Compare(a.Time) }) {
-		if b.Gap() == "" && conf.Fewest(whole) < conf.Q.K {
-			whole, r.asOf = append(whole, b.Node), b.Time
+		if b.Gap() == "" {
+			whole = append(whole, b.Node)
 		}
-	}
-	if conf.Fewest(whole) < conf.Q.K {
-		r.asOf = time.Time{}
+		if conf.Fewest(whole) >= conf.Q.K {
+			r.asOf = b.Time
+			break
+		}
 	}
 	return nil
 }

@@ -277,10 +277,7 @@ func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k
 // owners have shards of: the others are older.
 func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
-	_, now, err := newestChain(nodes, r.t.Cluster.ID)
-	if err != nil {
-		return nil, nil, err
-	}
+	_, now, _ := newestChain(nodes, r.t.Cluster.ID) // rebuild has judged it
 	k := r.t.Quorum.K
 	for p := range r.t.Log.Partitions + 1 {
 		own := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return owners([]*reported{n}, now, p) == 0 })

@@ -135,11 +135,7 @@ func readToken(path string) (auth.Token, error) {
 		return auth.Token{}, local(path, err)
 	}
 	defer clear(b)
-	n := len(b)
-	if n > 0 && b[n-1] == '\n' {
-		n--
-	}
-	t, err := auth.ParseToken(b[:n])
+	t, err := auth.ParseToken(bytes.TrimSuffix(b, []byte("\n")))
 	if err != nil {
 		return auth.Token{}, conflict(path, "does not hold a token")
 	}

@@ -80,10 +80,7 @@ func LoadTopology(path string) (Topology, error) {
 			*p = filepath.Join(dir, *p)
 		}
 	}
-	if err := f.Err("topology", path); err != nil {
-		return Topology{}, err
-	}
-	return t, nil
+	return t, f.Err("topology", path)
 }
 
 // Check fills in the defaults. The error lists every fault.
@@ -125,9 +122,7 @@ func (t *Topology) checkAsConfig(f *node.Faults) {
 	}
 	for _, x := range dsv.AsError(err).Faults {
 		at := inTopology(x.Name)
-		switch block, _, _ := strings.Cut(at, "."); {
-		case f.Has(block + ".host"), block == "api", block == "peer", block == "gossip": // the fault follows from one that is there
-		default:
+		if block, _, _ := strings.Cut(at, "."); !f.Has(block+".host") && !slices.Contains([]string{"api", "peer", "gossip"}, block) { // else it follows from a fault that is there
 			f.Add(at, "%s", inTopology(x.Detail))
 		}
 	}
