@@ -78,7 +78,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if rs.Damaged > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("%d damaged shard rows were read on this node since its start", rs.Damaged))
 	}
-	c.addLog(&st)
+	ls := c.rep.Log().Stats()
+	st.Log.Available, st.Log.Good, st.Log.OldestWait = !c.rep.Log().Down(), ls.Good, dsv.MillisOf(ls.Oldest)
+	st.Log.Brokers = append(st.Log.Brokers, ls.Brokers...)
 	self.Whole, self.Stalled = c.rep.Whole() && self.State == "alive", c.rep.Stalled()
 	c.addMembers(ctx, &st, self)
 	c.setState(&st)
@@ -112,12 +114,6 @@ func (c *Coordinator) logEnds(ctx context.Context) map[dsv.Partition]int64 {
 		ends[p] = end
 	}
 	return ends
-}
-
-func (c *Coordinator) addLog(st *dsv.Status) {
-	ls := c.rep.Log().Stats()
-	st.Log.Available, st.Log.Good, st.Log.OldestWait = !c.rep.Log().Down(), ls.Good, dsv.MillisOf(ls.Oldest)
-	st.Log.Brokers = append(st.Log.Brokers, ls.Brokers...)
 }
 
 // addMembers adds what Probe knows.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -122,15 +123,13 @@ func checkID(f *Faults, path string, id dsv.NodeID, seen map[dsv.NodeID]string) 
 // CheckQuorum records under quorum.n, quorum.k and quorum.w what is wrong with
 // q in a cluster of so many members.
 func CheckQuorum(f *Faults, q QuorumConfig, members int) {
-	for _, x := range []struct {
-		path string
-		v    int
-	}{{"quorum.n", q.N}, {"quorum.k", q.K}, {"quorum.w", q.W}} {
-		if x.v == 0 {
-			f.Add(x.path, "is missing: there is no default quorum; n: 5, k: 3, w: 4 suits five nodes")
+	paths := []string{"quorum.n", "quorum.k", "quorum.w"}
+	for i, v := range []int{q.N, q.K, q.W} {
+		if v == 0 {
+			f.Add(paths[i], "is missing: there is no default quorum; n: 5, k: 3, w: 4 suits five nodes")
 		}
 	}
-	if f.Has("quorum.n") || f.Has("quorum.k") || f.Has("quorum.w") {
+	if slices.ContainsFunc(paths, f.Has) {
 		return
 	}
 	switch {

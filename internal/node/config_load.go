@@ -44,16 +44,12 @@ func LoadConfig(path string, env Env) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	dir := disk.Abs(filepath.Dir(path))
 	f := &Faults{}
-	c := f.node(text, dir, env)
+	c := f.node(text, disk.Abs(filepath.Dir(path)), env)
 	if !f.Unread() {
 		c.checkOnDisk(f)
 	}
-	if err := f.Err("config", path); err != nil {
-		return Config{}, err
-	}
-	return c, nil
+	return c, f.Err("config", path)
 }
 
 // ParseConfig is LoadConfig of a text, without looking at the files it names.
@@ -61,10 +57,7 @@ func LoadConfig(path string, env Env) (Config, error) {
 func ParseConfig(text []byte, dir string, env Env) (Config, error) {
 	f := &Faults{}
 	c := f.node(text, dir, env)
-	if err := f.Err("config", ""); err != nil {
-		return Config{}, err
-	}
-	return c, nil
+	return c, f.Err("config", "")
 }
 
 func (f *Faults) node(text []byte, dir string, env Env) Config {

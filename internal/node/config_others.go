@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"os"
 
 	"github.com/dsvault/dsv/internal/disk"
@@ -20,7 +21,7 @@ func ownFiles() identity.Files {
 		return workloadAPI
 	}
 	here := identity.Files{CA: "ca.crt", Cert: "tls.crt", Key: "tls.key"}
-	if _, err := os.Stat(here.Cert); err == nil {
+	if exists(here.Cert) {
 		return here
 	}
 	return etcFiles
@@ -96,9 +97,7 @@ func DefaultBrokerConfig() BrokerConfig {
 func (c *BrokerConfig) Check() error {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
-	if c.Advertise == "" {
-		c.Advertise = c.Listen
-	}
+	c.Advertise = cmp.Or(c.Advertise, c.Listen)
 	if !f.Has("listen") {
 		checkDial(f, "advertise", c.Advertise, nil)
 	}

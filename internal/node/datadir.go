@@ -24,6 +24,11 @@ func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "ro
 // backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
 func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, rescue.RestoreFile) }
 
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
 // openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
 func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badger, err error) {
 	if n.world.Memory {
@@ -44,7 +49,7 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badg
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 	s := rescue.Source{NextBrokers: n.nextBrokers, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
 		Shares: func() ([]byte, error) { return people.ReadFile(n.sharesFile()) }}}
-	if _, err := os.Stat(n.backupFile()); err == nil && !n.world.Memory {
+	if !n.world.Memory && exists(n.backupFile()) {
 		n.seal("reading the backup that it begins with")
 		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
 			return s, err
@@ -60,7 +65,7 @@ func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 // takeShares takes the people's shares of the root key from the backup that a new node begins with:
 // the store will be under that key. If the disk is full, it waits for room.
 func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error {
-	if _, err := os.Stat(n.checkFile()); err == nil || n.world.Memory {
+	if n.world.Memory || exists(n.checkFile()) {
 		return nil // it has them, or began without the backup: those that it has open its store
 	}
 	f, err := os.Open(n.backupFile())
@@ -87,8 +92,7 @@ func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error 
 }
 
 // obtainOptions returns what the data directory says of the root key.
-func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
-	var opt keeper.ObtainOptions
+func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
 	if n.world.Memory {
 		return keeper.ObtainOptions{NewDirectory: true}, nil
 	}
@@ -103,10 +107,7 @@ func (n *Node) obtainOptions() (keeper.ObtainOptions, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
-	opt.NewDirectory = len(entries) == 0
-	if _, err := os.Stat(n.backupFile()); err == nil {
-		opt.NewDirectory = false
-	}
+	opt.NewDirectory = len(entries) == 0 && !exists(n.backupFile())
 	if opt.Known == nil && !opt.NewDirectory {
 		// Else the keepers could give it another key, and the people would get shares of that
 		// one in place of the only ones that open the store.

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -18,9 +17,8 @@ import (
 
 func (n *Node) startGossip(ctx context.Context) error {
 	self, _ := n.cfg.Self()
-	gc := gossip.Config{Self: self.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: self.Gossip,
-		Sealed: n.isSealed, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log}
-	g := gossip.New(gc)
+	g := gossip.New(gossip.Config{Self: self.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: self.Gossip,
+		Sealed: n.isSealed, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log})
 	g.SetMembers(addresses(n.members(), func(m Member) string { return m.Gossip }))
 	if err := g.Start(ctx); err != nil {
 		return fmt.Errorf("gossip: %w", err)
@@ -88,35 +86,28 @@ func (n *Node) compareDigests(rep *replica.Replica) {
 }
 
 // alarms are the problems that there are now, by their causes. Those are a few fixed words.
-type alarms struct {
-	mu sync.Mutex
-	of map[string]string
-}
+type alarms struct{ of sync.Map }
 
 // set says what is wrong with a cause, "" if nothing is.
 func (a *alarms) set(cause, alarm string) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
 	if alarm == "" {
-		delete(a.of, cause)
-		return
+		a.of.Delete(cause)
+	} else {
+		a.of.Store(cause, alarm)
 	}
-	if a.of == nil {
-		a.of = map[string]string{}
-	}
-	a.of[cause] = alarm
 }
 
 func (a *alarms) has(cause string) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.of[cause] != ""
+	_, ok := a.of.Load(cause)
+	return ok
 }
 
-func (a *alarms) all() []string {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return slices.Sorted(maps.Values(a.of))
+func (a *alarms) all() (list []string) {
+	for _, alarm := range a.of.Range {
+		list = append(list, alarm.(string))
+	}
+	slices.Sort(list)
+	return list
 }
 
 // said returns what another node told last of its copy, or nil.
@@ -185,8 +176,7 @@ func (p probe) Self() dsv.MemberStatus {
 	return m
 }
 
-func (p probe) Members() []dsv.MemberStatus {
-	var out []dsv.MemberStatus
+func (p probe) Members() (out []dsv.MemberStatus) {
 	for _, c := range p.n.members() {
 		if c.ID != p.n.cfg.Node.ID {
 			out = append(out, p.member(c))

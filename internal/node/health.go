@@ -39,10 +39,8 @@ func (n *Node) checks(context.Context) []api.Check {
 		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
 	}
 	cert := api.Check{Name: "certificate", OK: true}
-	for _, id := range []*identity.Identity{n.id, n.apiID} {
-		if id != nil && id.Ended() {
-			cert.OK, cert.Reason = false, "it has ended: renew it"
-		}
+	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {
+		cert.OK, cert.Reason = false, "it has ended: renew it"
 	}
 	return []api.Check{check, shards, cert}
 }
@@ -151,6 +149,14 @@ func (n *Node) gauges() []api.Gauge {
 			return 0
 		}
 	}
+	open := func(f func(*opened) int64) func() float64 { // 0 before the store is open
+		return func() float64 {
+			if o := n.opened.Load(); o != nil {
+				return float64(f(o))
+			}
+			return 0
+		}
+	}
 	return []api.Gauge{
 		{Name: "dsv_root_key_at_risk", Help: "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
 			Value: is(n.keyAtRisk)},
@@ -159,27 +165,17 @@ func (n *Node) gauges() []api.Gauge {
 			o := n.opened.Load()
 			return o != nil && !o.log.Down()
 		})},
-		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: func() float64 {
-			if o := n.opened.Load(); o != nil {
-				return float64(o.rep.Stats().Holes)
-			}
-			return 0
-		}},
-		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: func() float64 {
-			if o := n.opened.Load(); o != nil {
-				s := o.repair.Stats()
-				return float64(s.Done + s.Failed)
-			}
-			return 0
-		}},
-		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: func() (sum float64) {
-			if o := n.opened.Load(); o != nil {
-				for _, p := range o.rep.Stats().Partitions {
-					sum += float64(max(p.Head.Offset+1-p.Begin, 0))
-				}
+		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
+		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
+			s := o.repair.Stats()
+			return s.Done + s.Failed
+		})},
+		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: open(func(o *opened) (sum int64) {
+			for _, p := range o.rep.Stats().Partitions {
+				sum += max(p.Head.Offset+1-p.Begin, 0)
 			}
 			return sum
-		}},
+		})},
 		{Name: "dsv_disk_free_bytes", Help: "Free space where the store lies; -1 if it cannot be read.", Value: func() float64 { free, _ := n.disk(); return float64(free) }},
 		{Name: "dsv_disk_floor_bytes", Help: "Free space below which the node takes no new writes.", Value: func() float64 { _, floor := n.disk(); return float64(floor) }},
 		{Name: "dsv_certificate_end_timestamp_seconds", Help: "When the first of the certificates ends that this node shows and sees, in Unix time.",

@@ -50,10 +50,7 @@ func (n *Node) staleKeepers() bool {
 }
 
 // reshared reports whether the next start finds its keepers in keepersFile, and not in the configuration.
-func (n *Node) reshared() bool {
-	_, err := os.Stat(n.keepersFile())
-	return err == nil || n.world.Memory
-}
+func (n *Node) reshared() bool { return n.world.Memory || exists(n.keepersFile()) }
 
 // keepersText is dsv.MemberStatus.Keepers of this node.
 func (n *Node) keepersText() string {

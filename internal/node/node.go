@@ -247,7 +247,7 @@ func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
 
 // open opens the store and the replica, waits until the replica has read the log or cannot
 // for now, and then serves requests.
-func (n *Node) open(ctx context.Context, root *keeper.Root) error {
+func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	o := &opened{rowKey: root.Derive("shard rows"), backupKey: root.Derive("backup")}
 	defer func() {
 		if n.opened.Load() == nil {
@@ -255,7 +255,6 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) error {
 		}
 	}()
 	n.seal("opening the store")
-	var err error
 	if o.store, err = n.openStore(ctx, root); err != nil {
 		return n.damaged(fmt.Errorf("open the store in %s: %w", n.storeDir(), err))
 	}

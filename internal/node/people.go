@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -40,10 +41,7 @@ func readPeople(path string) (people.Group, error) {
 		return people.Group{}, nil
 	}
 	g, err := people.ReadGroup(path)
-	if err == nil {
-		err = g.Check()
-	}
-	return g, err
+	return g, cmp.Or(err, g.Check())
 }
 
 // givePeople gives the people their shares of the root key before the node serves. A node that remembers

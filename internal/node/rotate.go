@@ -34,7 +34,7 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 		return refuse("only a node of `dsvnode serve` can change it")
 	}
 	// From here on, others count this node as not whole. If two nodes are asked at once, one sees the other.
-	if _, err := os.Stat(n.retiredDir()); err == nil || n.rotating.Swap(true) {
+	if exists(n.retiredDir()) || n.rotating.Swap(true) {
 		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
 	defer func() { n.rotating.Store(err == nil) }()
@@ -67,7 +67,7 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 
 // retire moves the old store away if rotate has asked for that.
 func (n *Node) retire() error {
-	if _, err := os.Stat(n.movingDir()); err != nil {
+	if !exists(n.movingDir()) {
 		return nil
 	}
 	for _, path := range []string{n.storeDir(), n.sharesFile(), n.checkFile()} {
@@ -80,7 +80,7 @@ func (n *Node) retire() error {
 
 // dropRetired deletes the old store, if there is one, once the new one has all its shards.
 func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
-	if _, err := os.Stat(n.retiredDir()); err != nil || n.world.Memory {
+	if n.world.Memory || !exists(n.retiredDir()) {
 		return
 	}
 	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk

@@ -110,11 +110,9 @@ func given(id *identity.Identity, f identity.Files) (*identity.Identity, error) 
 func RunKeeper(ctx context.Context, cfg KeeperConfig, hangups <-chan os.Signal) error {
 	log := NewLogger(cfg.Telemetry, os.Stderr)
 	err := cfg.Check()
-	switch {
-	case err != nil:
-	case cfg.Identity == workloadAPI:
+	if err == nil && cfg.Identity == workloadAPI {
 		cfg.Given, err = identity.FromWorkloadAPI(ctx, identity.RoleKeeper, log)
-	default:
+	} else if err == nil {
 		cfg.Given, err = given(cfg.Given, cfg.Identity)
 	}
 	if err != nil {

@@ -58,9 +58,7 @@ func (w World) withDefaults(c Config) World {
 // NewLogger returns the logger for a telemetry section.
 func NewLogger(t TelemetryConfig, out io.Writer) *slog.Logger {
 	var level slog.Level
-	if err := level.UnmarshalText([]byte(t.LogLevel)); err != nil {
-		level = slog.LevelInfo
-	}
+	_ = level.UnmarshalText([]byte(t.LogLevel)) // an unknown word leaves it at info
 	opts := &slog.HandlerOptions{Level: level}
 	if t.LogFormat == "text" {
 		return slog.New(slog.NewTextHandler(out, opts))

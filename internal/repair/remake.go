@@ -3,7 +3,6 @@ package repair
 import (
 	"context"
 	"errors"
-	"iter"
 	"slices"
 	"sync"
 	"time"
@@ -124,13 +123,11 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for _, j := range jobs {
 		if !j.later {
 			lost = append(lost, j.hole)
+			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day, and at its next start. "+
+				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.hole.Path, "version", j.hole.Version)
 		}
 	}
 	if len(lost) > 0 {
-		for _, h := range lost {
-			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", h.Path, "version", h.Version)
-		}
 		if err := r.rep.PutOff(ctx, unfixable, lost...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
@@ -156,31 +153,20 @@ func (j *job) helpers(others []int, k int) []int {
 			return choice
 		}
 	}
-	for choice := range choices(others, k) {
-		if untried(choice) {
+	return firstChoice(nil, others, k, untried)
+}
+
+// firstChoice goes through every way to fill chosen up to k with ranks of rest, and returns the first that is good.
+func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
+	if len(chosen) == k && good(chosen) {
+		return chosen
+	}
+	for i := 0; len(chosen) < k && i+k-len(chosen) <= len(rest); i++ {
+		if choice := firstChoice(append(chosen, rest[i]), rest[i+1:], k, good); choice != nil {
 			return choice
 		}
 	}
 	return nil
-}
-
-// choices yields every way to choose k of the ranks.
-func choices(ranks []int, k int) iter.Seq[[]int] {
-	return func(yield func([]int) bool) {
-		var pick func(chosen, rest []int) bool
-		pick = func(chosen, rest []int) bool {
-			if len(chosen) == k {
-				return yield(slices.Clone(chosen))
-			}
-			for i := 0; i+k-len(chosen) <= len(rest); i++ {
-				if !pick(append(chosen, rest[i]), rest[i+1:]) {
-					return false
-				}
-			}
-			return true
-		}
-		pick(make([]int, 0, k), ranks)
-	}
 }
 
 // try makes shards again with one choice of helpers, and returns what is left.

@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -49,9 +50,7 @@ const (
 
 // New makes a repairer; Start begins the loop, Close ends everything.
 func New(cfg Config) *Repairer {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
 	r.putOff = make([]atomic.Int64, r.rep.Partitions())
 	cfg.Peers.Remake = r.remakeFirst
