@@ -16,10 +16,6 @@ import (
 const twoTokens = "It takes two tokens: an ordinary one that may observe, to find the nodes, and an administrator's, which signs and is never sent."
 
 func keepersCommand(a *app) *cobra.Command {
-	return group("keepers", "Change the keepers of the nodes' root keys", keepersReshare(a))
-}
-
-func keepersReshare(a *app) *cobra.Command {
 	var list string
 	var k dsv.KeeperSet
 	cmd := a.remote(&cobra.Command{
@@ -50,7 +46,7 @@ func keepersReshare(a *app) *cobra.Command {
 	cmd.Flags().IntVar(&k.Threshold, "threshold", 0, "keepers that are needed to open a node: at least 2 and more than half")
 	_ = cmd.MarkFlagRequired("keepers")
 	_ = cmd.MarkFlagRequired("threshold")
-	return cmd
+	return group("keepers", "Change the keepers of the nodes' root keys", cmd)
 }
 
 // reshareAll changes the keepers of one member after the other, and goes on after one that

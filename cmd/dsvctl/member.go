@@ -23,7 +23,7 @@ func memberCommand(a *app) *cobra.Command {
 				"key of the operator. It can be stopped and run again.",
 			Example: "  dsvctl member replace n2 n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(2, 2),
-		}, true, func(list []string) (dsv.NodeID, string) { return dsv.NodeID(list[0]), list[1] }),
+		}, true),
 		memberChange(a, &cobra.Command{
 			Use:   "add NEW=HOST[:PORT] --dir DIR --with FILE",
 			Short: "Add a node, which takes the place of the next one that is removed",
@@ -31,7 +31,7 @@ func memberCommand(a *app) *cobra.Command {
 				"node is removed: then it takes that one's place, or a part of it.",
 			Example: "  dsvctl member add n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
-		}, false, func(list []string) (dsv.NodeID, string) { return "", list[0] }),
+		}, false),
 		memberChange(a, &cobra.Command{
 			Use:   "remove OLD --dir DIR --with FILE",
 			Short: "Remove a node, whose place others take",
@@ -39,18 +39,18 @@ func memberCommand(a *app) *cobra.Command {
 				"more nodes than a secret has shards, add one first, or use dsvctl member replace.",
 			Example: "  dsvctl member remove n2 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
-		}, true, func(list []string) (dsv.NodeID, string) { return dsv.NodeID(list[0]), "" }))
+		}, true))
 }
 
-// memberChange is a command that changes the members. who tells from its arguments who leaves and who
-// comes.
-func memberChange(a *app, c *cobra.Command, leaves bool, who func([]string) (old dsv.NodeID, fresh string)) *cobra.Command {
+// memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
+func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 	var ch setup.MemberChange
 	signed(c, "a key of the operator", func(ctx context.Context, dir, with string, list []string) error {
-		old, fresh := who(list)
-		ch.Old = old
-		if fresh != "" {
-			nodes, err := setup.ParseNodes(fresh)
+		if leaves {
+			ch.Old, list = dsv.NodeID(list[0]), list[1:]
+		}
+		if len(list) > 0 {
+			nodes, err := setup.ParseNodes(list[0])
 			if err != nil || len(nodes) != 1 {
 				return usage("the new node must be ID=HOST or ID=HOST:PORT, like n6=10.0.0.6")
 			}

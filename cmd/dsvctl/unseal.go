@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -75,13 +76,8 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	}); err != nil {
 		return err
 	}
-	bad := 0
-	for _, l := range found {
-		if !l.Good || l.Problem != "" {
-			bad++
-		}
-	}
-	switch bad {
+	bad := slices.DeleteFunc(slices.Clone(found), func(l people.Look) bool { return l.Good && l.Problem == "" })
+	switch len(bad) {
 	case 0:
 		return nil
 	case len(found):
