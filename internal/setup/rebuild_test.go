@@ -139,8 +139,8 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		return n
 	}
 	follows := func(r *rescue.Report) { r.Follows, r.Places = true, nil }
-	restored := func(r *rescue.Report) { r.Restored = true }
 	top, first, sign := signedConfigs(t)
+	restored := func(r *rescue.Report) { r.Restored, r.Configs = true, [][]byte{first} }
 	last := sign(func(c *meta.Config) { c.Closed = true })
 	ended := func(r *rescue.Report) { r.Ended, r.Configs = true, [][]byte{first, last} }
 	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
@@ -177,7 +177,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
 		r.restoring = strings.HasPrefix(name, "from ")
 		for i, n := range c.nodes {
-			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil {
+			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil || r.restoring && i == 0 {
 				n.ID += "-spare"
 			}
 		}
