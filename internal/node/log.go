@@ -58,6 +58,9 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 		if g, err = rescue.Follow(ctx, st, n.logClient, n.log); err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
 			return g, err
 		}
+		if has && g.Whole && errors.Is(err, rescue.ErrNoState) { // it serves what it has, and looks again later
+			return g, nil
+		}
 		if err.Error() != told {
 			told = err.Error()
 			n.log.Warn("this node waits for a log that it can follow (dsvctl log rebuild makes one)", "err", err)
@@ -107,15 +110,20 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		looked = time.Now()
 		lc, _ := n.nextLog() // a SIGHUP logs the faults of the file
 		lc.Generation = now.Number
-		attempt, cancel := context.WithTimeout(ctx, connectFor)
-		newest, err := rescue.Newer(attempt, lc, o.rep.Config())
-		cancel()
+		newest, err := rescue.Newer(ctx, lc, o.rep.Config())
 		other := newest > now.Number
-		if err == nil && !other && o.rep.Sound() != nil {
+		if other { // it leaves its log only for one that it can follow
+			lc.Generation = newest
+			_, err = rescue.Behind(ctx, o.store, lc)
+		} else if err == nil && o.rep.Sound() != nil {
 			other, err = rescue.Behind(ctx, o.store, n.logConfig(now))
 		}
 		switch {
-		case err != nil || !other:
+		case other && errors.Is(err, rescue.ErrNoState):
+			n.alarms.set("new log", "the log was made anew, and this node cannot follow it ("+err.Error()+"): run dsvctl log rebuild again")
+		case err != nil:
+		case !other:
+			n.alarms.set("new log", "")
 		case n.lacksKeepers() > 0:
 			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
 		default:

@@ -35,6 +35,9 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 	for _, g := range later {
 		next.Generation = g
 		c, err := readControl(ctx, next, meta.Config{})
+		if lacksTopic(err) {
+			continue
+		}
 		if err != nil {
 			return nil, 0, err
 		}

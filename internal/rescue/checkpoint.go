@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -52,7 +53,11 @@ const (
 	searchFor  = time.Minute      // and the search for a state from its last progress on; members may be writing one
 )
 
-// Behind reports whether the log has a state in the place of records that a store lacks.
+// ErrNoState means that records of the log were deleted, and nothing stands in their place.
+var ErrNoState = errors.New("a state is missing")
+
+// Behind reports whether the log has a state in the place of records that a store lacks. It fails with
+// ErrNoState if the store cannot follow that log.
 func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
 	lacks, err := lacking(ctx, st, cfg)
 	if err != nil || len(lacks) == 0 {
@@ -91,7 +96,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	}
 	agree := map[string]map[string]bool{} // members, by what they confirm
 	next := map[dsv.Partition][]byte{}    // sum of the next piece of the state that is read
-	err = read(ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < ends[p] {
 			idle.Reset(searchFor)
@@ -122,10 +127,10 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	if ctx.Err() != nil && t.ctx.Err() == nil {
 		for p, begin := range lacks {
 			if next[p] != nil {
-				return fmt.Errorf("partition %d of the log begins at place %d, and the state that %d members have confirmed is not whole yet", p, begin, conf.Q.K)
+				return fmt.Errorf("%w: partition %d of the log begins at place %d, and the state that %d members have confirmed is not whole yet", ErrNoState, p, begin, conf.Q.K)
 			}
-			return fmt.Errorf("partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
-				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", p, begin, conf.Q.K)
+			return fmt.Errorf("%w: partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
+				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", ErrNoState, p, begin, conf.Q.K)
 		}
 	}
 	return err

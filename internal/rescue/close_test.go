@@ -3,6 +3,7 @@ package rescue_test
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -12,16 +13,20 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/core"
 )
 
 // closeLog has a node append the last record.
-func closeLog(c *core.Cluster, n *core.Node) error {
+func closeLog(c *core.Cluster, n *core.Node, changes ...func(*meta.Config)) error {
 	now := c.Config()
 	last := now
 	last.Closed = true
+	for _, change := range changes {
+		change(&last)
+	}
 	pb, err := last.Sign(c.Operator, now)
 	c.Must(err)
 	b, err := proto.Marshal(pb)
@@ -69,7 +74,7 @@ func TestClosedLog(t *testing.T) {
 			if i == 0 {
 				first = r
 			}
-			if !r.Ended || !slices.Equal(r.Places, first.Places) {
+			if len(r.Ended) != 2 || !slices.Equal(r.Places, first.Places) {
 				t.Errorf("%s has %+v, and another one %+v", n.ID, r, first)
 			}
 		}
@@ -162,5 +167,40 @@ func TestWritesWithNewKeys(t *testing.T) {
 			n.Ready()
 		}
 		write(c, "K", "new", c.Nodes[:3]...)
+	})
+}
+
+// A key of the operator alone, without the log key, closes the log and changes nothing else.
+func TestCloseOnlyCloses(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		other := func(c *meta.Config) { c.Operators = [][]byte{c.Operators[0], make([]byte, 32)} }
+		open := func(c *meta.Config) { c.Closed = false }
+		if closeLog(c, c.Nodes[0], other) == nil || closeLog(c, c.Nodes[0], open) == nil {
+			t.Error("a node appends another CONFIG")
+		}
+	})
+}
+
+// Somebody deletes the first record of a new log. A node keeps what it has, and follows the next log.
+func TestNewLogWithoutItsBeginning(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		a := c.Nodes[0]
+		write(c, "K", "v", c.Nodes...)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		was, m := state(c, a.Store, 0), begin(c, 0)
+		m.fill(c, a.Store)
+		c.Must(m.Trim(ctx, 0, m.First()+1))
+		g, err := rescue.Follow(ctx, a.Store, logConfig(c), slog.New(slog.DiscardHandler))
+		if !errors.Is(err, rescue.ErrNoState) || !g.Whole || g.Number != 0 || state(c, a.Store, 0) != was {
+			t.Errorf("it follows %+v: %v", g, err)
+		}
+		m = begin(c, 1)
+		m.fill(c, a.Store)
+		follow(c, a)
+		newest(c, 2)
+		c.Must(m.Trim(ctx, commitlog.Control, m.First()+1))
+		newest(c, 1)
 	})
 }

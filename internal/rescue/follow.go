@@ -5,8 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strconv"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -19,8 +22,11 @@ import (
 
 // Newer returns the newest complete generation of the log after cfg.Generation, or cfg.Generation if there is
 // none. It ignores a generation that does not continue from own, the newest CONFIG that the caller knows.
+// It takes as long as the control topics need, and fails when Kafka stops to answer.
 func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, error) {
-	later, err := commitlog.Generations(ctx, cfg)
+	asking, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	later, err := commitlog.Generations(asking, cfg)
 	if err != nil {
 		return cfg.Generation, err
 	}
@@ -38,10 +44,16 @@ func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, err
 func complete(ctx context.Context, cfg commitlog.Config, generation int, own meta.Config) (bool, error) {
 	cfg.Generation = generation
 	c, err := readControl(ctx, cfg, own)
-	if errors.Is(err, errForeign) {
+	if errors.Is(err, errForeign) || lacksTopic(err) {
 		return false, nil
 	}
 	return c.whole && c.now.Epoch >= own.Epoch, err // else it may end before a key was replaced
+}
+
+// lacksTopic reports whether err is of a generation that has only one of its topics. Nobody can follow that.
+func lacksTopic(err error) bool {
+	wrong, ok := errors.AsType[*commitlog.SettingsError](err)
+	return ok && wrong.Missing() != ""
 }
 
 var errForeign = errors.New("the new log is signed by keys of the operator that do not count here")
@@ -65,27 +77,30 @@ func (c *control) begun(operators [][]byte, cluster string) int {
 	return len(by)
 }
 
-// readControl reads the control topic, which is never trimmed. It is not whole if a second tool of
-// the operator gave it up before it had its state. It ignores the marks of anybody else. own is
+// readControl reads the control topic, which nodes never trim. It is not whole if somebody else has, or if a second
+// tool of the operator gave it up before it had its state. It ignores the marks of anybody else. own is
 // the CONFIG that must be there, if it has an epoch.
 func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c control, err error) {
-	l, err := commitlog.Open(ctx, cfg)
+	asking, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	l, err := commitlog.Open(asking, cfg)
 	if err != nil {
 		return c, err
 	}
 	defer func() { _ = l.Close() }()
-	end, err := l.EndOffset(ctx, commitlog.Control)
-	if err != nil || end == l.First() {
+	begin, err1 := l.Begin(asking, commitlog.Control)
+	end, err2 := l.EndOffset(asking, commitlog.Control)
+	if err := errors.Join(err1, err2); err != nil || end == begin {
 		return c, err
 	}
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation}
 	var want []byte
 	filled := false // the operator has said so
-	err = read(ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
 		}
-		if s := m.GetSetting(); !c.whole && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) {
+		if s := m.GetSetting(); !c.whole && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark {
 			c.marks = append(c.marks, s)
 		}
 		if pb := m.GetConfig(); pb != nil {
@@ -105,7 +120,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				if c.begun(c.made.Operators, cfg.ClusterID) > 1 {
 					return true, nil
 				}
-				c.whole = true
+				c.whole = begin == l.First()
 			}
 		}
 		return rec.Offset+1 >= end, nil
@@ -116,15 +131,20 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	return c, err
 }
 
-// goneAfter is how often read looks whether the topics that it reads are still there.
-const goneAfter = 5 * time.Second
+const (
+	answerTime = 10 * time.Second // for each answer of Kafka
+	goneAfter  = 5 * time.Second  // how often read looks whether the topics that it reads are still there
+	maxMark    = 256              // bytes; marks come before the CONFIGs that tell whose they are
+)
 
-// read calls each with every record that is in the log, until that returns true.
-func read(ctx context.Context, l *commitlog.Log, each func(commitlog.Record, *metapb.Record) (bool, error)) error {
+var errStalled = errors.New("no more records come from the log")
+
+// read calls each with every record that is in the log, until that returns true, or none has come for patience.
+func read(ctx context.Context, l *commitlog.Log, patience time.Duration, each func(commitlog.Record, *metapb.Record) (bool, error)) error {
 	if err := l.Start(l.FromOldest()); err != nil {
 		return err
 	}
-	for {
+	for last := time.Now(); time.Since(last) < patience; {
 		wait, cancel := context.WithTimeout(ctx, goneAfter)
 		b, err := l.Poll(wait)
 		cancel()
@@ -148,8 +168,10 @@ func read(ctx context.Context, l *commitlog.Log, each func(commitlog.Record, *me
 			if done, err := each(rec, m); done || err != nil {
 				return err
 			}
+			last = time.Now()
 		}
 	}
+	return errStalled
 }
 
 // Follow has a store follow the newest complete generation of the log, and returns it. Where the log
@@ -184,6 +206,11 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	cfg.Generation = newest
 	if err := t.plan(cfg); err != nil {
 		return *now, err
+	}
+	if now.Whole && own.Epoch > 0 { // it drops no state before it has seen the whole new one
+		if err := t.pieces(cfg, func(dsv.Partition, *metapb.State) error { return nil }); err != nil {
+			return *now, err
+		}
 	}
 	if len(t.drop) > 0 {
 		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
@@ -274,7 +301,13 @@ func (t *taking) take(cfg commitlog.Config) error {
 			return err
 		}
 	}
-	if len(t.want) == 0 {
+	return t.pieces(cfg, func(p dsv.Partition, piece *metapb.State) error { return replica.AddState(t.ctx, t.st, p, piece) })
+}
+
+// pieces calls each with every piece of the states that are wanted.
+func (t *taking) pieces(cfg commitlog.Config, each func(dsv.Partition, *metapb.State) error) error {
+	want := maps.Clone(t.want)
+	if len(want) == 0 {
 		return nil
 	}
 	l, err := commitlog.Open(t.ctx, cfg)
@@ -282,22 +315,25 @@ func (t *taking) take(cfg commitlog.Config) error {
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	return read(t.ctx, l, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = read(t.ctx, l, searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
-		rest, ok := meta.NextPiece(m.GetState(), t.want[p])
-		if ok {
-			if err := replica.AddState(t.ctx, t.st, p, m.GetState()); err != nil {
+		if rest, ok := meta.NextPiece(m.GetState(), want[p]); ok {
+			if err := each(p, m.GetState()); err != nil {
 				return false, err
 			}
-			if t.want[p] = rest; len(rest) == 0 {
-				delete(t.want, p)
+			if want[p] = rest; len(rest) == 0 {
+				delete(want, p)
 			}
 		}
-		if end := t.ends[p]; end > 0 && rec.Offset >= end && t.want[p] != nil {
-			return false, fmt.Errorf("the state of partition %d was deleted in the log meanwhile", p)
+		if end := t.ends[p]; end > 0 && rec.Offset >= end && want[p] != nil {
+			return false, fmt.Errorf("%w: that of partition %d was deleted meanwhile", ErrNoState, p)
 		}
-		return len(t.want) == 0, nil
+		return len(want) == 0, nil
 	})
+	if errors.Is(err, errStalled) {
+		return fmt.Errorf("%w: %w", ErrNoState, err)
+	}
+	return err
 }
 
 func view(ctx context.Context, st store.Store, f func(store.Txn) error) error {

@@ -35,7 +35,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 	c.Must(err)
 	defer l.Close()
 	backup := func() error {
-		s := &rescue.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, JudgeAdmin: n.Rep.JudgeAdmin,
+		s := &rescue.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, JudgeAdmin: n.Rep.JudgeAdmin, Backups: make(chan struct{}, 2),
 			Backup: rescue.Backup{Cluster: "test", Node: n.ID, Key: dsv.SecretOf(make([]byte, 32)), Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		go func() {
 			if conn, err := l.Accept(); err == nil {

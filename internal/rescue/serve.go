@@ -65,6 +65,7 @@ type Source struct {
 	Append     func(dsv.Partition, *metapb.Record, func(int64, error)) error
 	Whole      func() bool // it has all its shards; nil before it reads the log
 	Backup     Backup
+	Backups    chan struct{} // has room for as many as may be sent at a time: each holds on to a snapshot of the store
 
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
@@ -82,7 +83,7 @@ type Report struct {
 	Whole      bool         `json:"whole"`      // it has all its shards
 	Lacks      int          `json:"lacks"`      // shards that it knows to be missing
 	Restored   bool         `json:"restored"`   // it was made from a backup and waits for a log
-	Ended      bool         `json:"ended"`      // it has read all partitions to the end of a closed log
+	Ended      []int        `json:"ends"`       // indexes of Places: it has read them to the end of a closed log
 	Places     []meta.Place `json:"places"`     // of each partition, and after them of the control topic; nil if it reads the log
 	Undecided  []string     `json:"undecided"`  // secrets with a change that it has staged and whose outcome it does not know
 	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
@@ -91,6 +92,14 @@ type Report struct {
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
 	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
+}
+
+// PartitionAt returns the partition at an index of Report.Places.
+func PartitionAt(i, partitions int) dsv.Partition {
+	if i == partitions {
+		return commitlog.Control
+	}
+	return dsv.Partition(i)
 }
 
 // ErrNotOpen is the answer of a node that starts, or is sealed.
@@ -131,7 +140,13 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	case wantState:
 		err = from.sendState(steady{conn}, q.Partition)
 	case wantBackup:
-		err = from.sendBackup(steady{conn})
+		select {
+		case from.Backups <- struct{}{}:
+			err = from.sendBackup(judged{steady{conn}, func() error { return from.judge(conn, q) }})
+			<-from.Backups
+		default:
+			err = answer(conn, Report{}, errors.New("this node gives other backups just now: try again later"))
+		}
 	case wantClose:
 		err = answer(conn, Report{}, from.close(conn))
 	}
@@ -151,6 +166,19 @@ func (s steady) Read(b []byte) (int, error) {
 func (s steady) Write(b []byte) (int, error) {
 	_ = s.SetDeadline(time.Now().Add(talkTime))
 	return s.Conn.Write(b)
+}
+
+// judged writes only as long as the receiver's key counts.
+type judged struct {
+	to    io.Writer
+	judge func() error
+}
+
+func (j judged) Write(b []byte) (int, error) {
+	if err := j.judge(); err != nil {
+		return 0, err
+	}
+	return j.to.Write(b)
 }
 
 func (s *Source) judge(conn *tls.Conn, q *question) error {
@@ -224,17 +252,15 @@ func (s *Source) Report() (r Report, err error) {
 		for _, p := range paths {
 			r.Undecided = append(r.Undecided, p.String())
 		}
-		r.Ended = true
 		for p := range s.Partitions + 1 {
-			id := dsv.Partition(p)
-			if p == s.Partitions {
-				id = commitlog.Control
-			}
+			id := PartitionAt(p, s.Partitions)
 			conf, _, err := meta.ReadConfig(tx, id)
 			if err != nil {
 				return err
 			}
-			r.Ended = r.Ended && conf.Closed && conf.Generation == r.Generation
+			if conf.Closed && conf.Generation == r.Generation {
+				r.Ended = append(r.Ended, p)
+			}
 			at, err := replica.Place(tx, id)
 			if err != nil {
 				return err
