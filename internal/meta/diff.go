@@ -3,8 +3,10 @@ package meta
 import (
 	"bytes"
 	"crypto/sha256"
-	"errors"
+	"fmt"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -15,44 +17,71 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
 }
 
-// Diff finds the secrets that differ between a base state of a partition and other states. Give it
-// all pieces of the base first. The zero Diff is ready.
+// Diff finds the secrets with a change that one state of a partition has, and a base state lacks. A state that
+// is merely behind the base has none. Give it all pieces of the base first. The zero Diff is ready.
 type Diff struct {
-	base  map[[sha256.Size]byte]bool
-	paths []string
-}
-
-// maxDiff is how many secrets a Diff remembers: a node can make up any number.
-const maxDiff = 100_000
-
-func rowSum(r *metapb.Row) [sha256.Size]byte {
-	return [sha256.Size]byte(RowsSum(&metapb.State{Rows: []*metapb.Row{r}}))
+	base      map[[sha256.Size]byte]bool // its facts
+	destroyed map[dsv.Path]uint64        // Secret.DestroyedTo there
 }
 
 // Base takes a piece of the base.
-func (d *Diff) Base(piece *metapb.State) error {
+func (d *Diff) Base(piece *metapb.State) {
 	if d.base == nil {
-		d.base = map[[sha256.Size]byte]bool{}
+		d.base, d.destroyed = map[[sha256.Size]byte]bool{}, map[dsv.Path]uint64{}
 	}
 	for _, r := range piece.GetRows() {
-		d.base[rowSum(r)] = true
-	}
-	return nil
-}
-
-// Other takes a piece of another state. Each change of a secret changes its own row.
-func (d *Diff) Other(piece *metapb.State) error {
-	for _, r := range piece.GetRows() {
-		name, secret := bytes.CutPrefix(r.GetKey()[min(prefixLen-1, len(r.GetKey())):], []byte{kindSecret})
-		if path, ok := pathOf(name); secret && ok && !d.base[rowSum(r)] {
-			d.paths = append(d.paths, path.String())
+		path, destroyedTo, all := facts(r)
+		if destroyedTo > 0 {
+			d.destroyed[path] = destroyedTo
+		}
+		for _, f := range all {
+			d.base[sha256.Sum256([]byte(f))] = true
 		}
 	}
-	if len(d.paths) > maxDiff {
-		return errors.New("too many secrets differ")
-	}
-	return nil
 }
 
-// Paths returns the secrets, sorted.
-func (d *Diff) Paths() []string { return slices.Compact(slices.Sorted(slices.Values(d.paths))) }
+// Lacks returns the secrets with a change in a piece of another state that the base lacks.
+func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
+	for _, r := range piece.GetRows() {
+		path, destroyedTo, all := facts(r)
+		if destroyedTo > d.destroyed[path] || slices.ContainsFunc(all, func(f string) bool { return !d.base[sha256.Sum256([]byte(f))] }) {
+			paths = append(paths, path.String())
+		}
+	}
+	return paths
+}
+
+// facts returns what a row tells of a secret and stays true after any later record: which versions were
+// written, when they began and ended to be current, and which are destroyed.
+func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
+	key, v := r.GetKey(), &metapb.VersionRow{Interval: new(metapb.Interval)}
+	var row proto.Message = v
+	switch {
+	case len(key) < prefixLen+3:
+		return path, 0, nil
+	case key[prefixLen-1] == kindSecret:
+		s := new(metapb.SecretRow)
+		if path, ok := pathOf(key[prefixLen:]); ok && proto.Unmarshal(r.GetValue(), s) == nil {
+			return path, s.GetDestroyedTo(), nil
+		}
+		return path, 0, nil
+	case key[prefixLen-1] == kindInterval:
+		key, row = key[:len(key)-4], v.Interval
+	case key[prefixLen-1] != kindVersion:
+		return path, 0, nil
+	}
+	path, n, ok := versionOfKey(key)
+	if !ok || proto.Unmarshal(r.GetValue(), row) != nil {
+		return path, 0, nil
+	}
+	note := func(holds bool, what string, detail any) {
+		if holds {
+			all = append(all, fmt.Sprintln(path, n, what, detail))
+		}
+	}
+	note(row == v, "written", v.GetShareSet())
+	note(true, "from", v.GetInterval().GetFromUs())
+	note(v.GetInterval().GetToUs() != 0, "to", v.GetInterval().GetToUs())
+	note(v.GetDestroyed(), "destroyed", nil)
+	return path, 0, all
+}

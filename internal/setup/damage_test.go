@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"io"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -82,21 +83,22 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		r, out := closeCore(c)
-		places, _, _, err := r.states(reportsOf(c), false)
+		_, _, _, err = r.states(t.Context(), reportsOf(c), false)
 		c.Must(err)
-		if text := out.String(); strings.Contains(text, "nothing is lost") || !strings.Contains(text, "may be lost") || len(aside(reportsOf(c), 0, places[0])) == 0 {
+		if text := out.String(); strings.Contains(text, "nothing is lost") || !strings.Contains(text, "may be lost") || !strings.Contains(text, "that n1, n2 has applied") {
 			t.Errorf("it says:\n%s", out)
 		}
 		out.Reset()
 		nodes := reportsOf(c)
 		nodes[0].err, nodes[1].err = rescue.ErrNotOpen, rescue.ErrNotOpen
-		if _, _, _, err := r.states(nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
+		if _, _, _, err := r.states(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
 			t.Errorf("with these two silent it says %v:\n%s", err, out)
 		}
 		var diff meta.Diff
-		eachPiece(c.Nodes[4], diff.Base)
-		eachPiece(c.Nodes[0], diff.Other)
-		if got := diff.Paths(); len(got) != 1 || got[0] != k.String() {
+		var got []string
+		eachPiece(c.Nodes[4], func(p *metapb.State) error { diff.Base(p); return nil })
+		eachPiece(c.Nodes[0], func(p *metapb.State) error { got = append(got, diff.Lacks(p)...); return nil })
+		if got = slices.Compact(got); len(got) != 1 || got[0] != k.String() {
 			t.Errorf("it names %q", got)
 		}
 	})
@@ -113,7 +115,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)
 		time.Sleep(5 * time.Second)
 		r, _ := closeCore(c)
-		if _, _, _, err := r.states(reportsOf(c), true); err != nil {
+		if _, _, _, err := r.states(t.Context(), reportsOf(c), true); err != nil {
 			t.Errorf("rebuild --close --newest: %v", err)
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
@@ -157,7 +159,7 @@ func TestOutvotedNodesDoNotWin(t *testing.T) {
 		_, err = c.Nodes[0].Coord.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
 		c.Must(err)
 		r, out := closeCore(c)
-		_, from, _, err := r.states(reportsOf(c), true)
+		_, from, _, err := r.states(t.Context(), reportsOf(c), true)
 		c.Must(err)
 		if _, ok := c.Newest(int(from[0][0].ID[1]-'1'), k); !ok {
 			t.Errorf("the state of %s is taken, without K; it says: %s", ids(from[0]), out)
@@ -180,7 +182,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 		_, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
 		c.Hear(10)
 		r, out := closeCore(c)
-		_, from, _, err2 := r.states(reportsOf(c), false)
+		_, from, _, err2 := r.states(t.Context(), reportsOf(c), false)
 		c.Must(err2)
 		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Book().Has(id) {
 			t.Errorf("the settings of %s are taken, with the token; it says: %s", ids(from[1]), out)
@@ -231,10 +233,10 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 	}
 	for _, late := range []error{rescue.ErrNotOpen, rescue.ErrNew} {
 		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: rescue.Node{ID: "n3"}, err: late}}
-		if _, _, _, err := r.states(nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
+		if _, _, _, err := r.states(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
 			t.Errorf("%v: %v", late, err)
 		}
-		if places, _, _, err := r.states(nodes, true); err != nil || places[0].Next != 5 {
+		if places, _, _, err := r.states(t.Context(), nodes, true); err != nil || places[0].Next != 5 {
 			t.Errorf("%v, with --newest: %v, %v", late, places, err)
 		}
 	}

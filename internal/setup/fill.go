@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -21,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // newLog is a log whose topics were made just now.
@@ -160,15 +160,47 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 	return nil
 }
 
-// warnOfBrokers names the nodes that will look for a new log on other brokers than this run makes it on. They may
-// only know them under other names.
-func (r *run) warnOfBrokers(ctx context.Context, nodes []*reported) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+// checkBrokers names the nodes that would not find a new log where this run makes it. If the old one is to be
+// closed, that is an error: writes wait until the nodes follow the new log.
+func (r *run) checkBrokers(ctx context.Context, nodes []*reported, closing bool) error {
+	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
-	for _, n := range nodes {
-		if has, err := n.NextBrokers(ctx); err == nil && !slices.ContainsFunc(has, func(b string) bool { return slices.Contains(r.t.Log.Brokers, b) }) {
-			r.say("WARNING: %s looks for the new log at %s, and it is made at %s: unless these are the same, write those into log.brokers of its %s",
-				n.ID, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","), configFile)
-		}
+	faults := make([]string, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() {
+			switch has, err := n.NextBrokers(ctx); {
+			case err != nil:
+				faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
+			case slices.ContainsFunc(has, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
+				faults[i] = fmt.Sprintf("\n  %s: its %s names %s, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
+					n.ID, configFile, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","))
+			}
+		})
 	}
+	wg.Wait()
+	if all := strings.Join(faults, ""); all != "" && closing {
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "nothing was done, since not all nodes could follow the log. Mend this, and run the command again:"+all)
+	} else if all != "" {
+		r.say("WARNING: not all nodes may find the new log:%s", all)
+	}
+	return nil
+}
+
+// spoiled reports whether somebody has deleted records of a complete log that no node follows yet, so that none
+// can. Then this directory forgets the CONFIG of that log.
+func (r *run) spoiled(ctx context.Context, cfg commitlog.Config, generation int) (bool, error) {
+	empty := store.OpenMemory()
+	defer func() { _ = empty.Close() }()
+	cfg.Generation = generation
+	_, why := rescue.Behind(ctx, empty, cfg)
+	if !errors.Is(why, rescue.ErrNoState) {
+		return false, why
+	}
+	r.say("log   no node can follow the log that was made last, so it is given up: %v", why)
+	all, last, err := r.known()
+	if err == nil && last.Generation == generation && last.Places != nil {
+		err = r.remember(all[:len(all)-1])
+	}
+	return true, err
 }

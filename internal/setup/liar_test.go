@@ -31,7 +31,7 @@ func TestLiarSaysRestored(t *testing.T) {
 	for _, lie := range []bool{false, true} {
 		out := new(strings.Builder)
 		r := &run{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
-		_, from, _, err := r.states([]*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
+		_, from, _, err := r.states(t.Context(), []*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
 		if err == nil {
 			t.Errorf("restored=%v, no --newest: secrets of %s, settings of %s\n%s", lie, ids(from[0]), ids(from[1]), out)
 		}
@@ -69,7 +69,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err})
 		}
 		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = rescue.ErrNotOpen, rescue.ErrNotOpen, true, true
-		places, from, _, err := r.states(nodes, false)
+		places, from, _, err := r.states(t.Context(), nodes, false)
 		c.Must(err)
 		// The steps of rebuild, without TLS.
 		var l newLog

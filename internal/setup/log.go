@@ -165,9 +165,6 @@ func (w *logWork) do(ctx context.Context) error {
 	return w.reached(complete)
 }
 
-// lookTime bounds the search for a log that was made anew.
-const lookTime = 5 * time.Second
-
 // open opens the log and looks what some partitions have, or all if it names none. The caller closes it.
 func (w *logWork) open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log, *surveyed, error) {
 	cfg, err := w.logConfig(ctx)
@@ -202,8 +199,6 @@ func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 		return cfg, err
 	}
 	cfg.Generation = w.known.Generation
-	ctx, cancel := context.WithTimeout(ctx, lookTime)
-	defer cancel()
 	if g, err := rescue.Newer(ctx, cfg, w.known); err == nil { // else the caller will find out why
 		cfg.Generation = g
 	}

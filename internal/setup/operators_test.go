@@ -279,7 +279,9 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	}
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
-	if err := r.closeLog(ctx, []*reported{stopped}, key); err != nil {
+	configs, _, err := r.closedChain([]*reported{stopped}, key)
+	noFault(t, err)
+	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}, rebuilding{}); err != nil {
 		t.Fatal(err)
 	}
 	before := len(readLog(t, l))

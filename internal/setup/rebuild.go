@@ -9,12 +9,9 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"sync"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -22,18 +19,14 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
-// openTime is how long RebuildLog waits for a node that starts.
-const openTime = 20 * time.Second
-
-// followTime is how long RebuildLog waits for the nodes to follow the new log.
-const followTime = 2 * time.Minute
-
 // RebuildLog makes the log anew from what the nodes have applied. with is the file of a key of the
 // operator. Where fewer than k nodes have the newest state of a partition, one of them could have
 // made it up: then newest says that it is to be taken. A log that nodes still read is closed first if
 // closing says so; else it is an error. Of the tokens in backups, only those with the ids in keep stay.
 func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, keep []string, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.rebuild(ctx, key, newest, closing, keep) })
+	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error {
+		return r.rebuild(ctx, key, rebuilding{newest: newest, closing: closing, keep: keep})
+	})
 }
 
 // MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
@@ -41,30 +34,21 @@ func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, kee
 func MoveLog(ctx context.Context, dir, with string, brokers []string, out io.Writer) error {
 	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error {
 		r.t.Log.Brokers = brokers
-		nodes, err := r.nodes(key)
-		if err = cmp.Or(r.t.Check(), err); err != nil {
+		if err := r.t.Check(); err != nil {
 			return err
 		}
-		var faults []string
-		for _, n := range nodes {
-			switch has, err := n.NextBrokers(ctx); {
-			case err != nil:
-				faults = append(faults, fmt.Sprintf("%s: %v", n.ID, err))
-			case !slices.Equal(slices.Sorted(slices.Values(has)), slices.Sorted(slices.Values(brokers))):
-				faults = append(faults, fmt.Sprintf("%s: its %s names %s. Write the new brokers into log.brokers there, and restart nothing", n.ID, configFile, strings.Join(has, ",")))
-			}
-		}
-		if len(faults) > 0 {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "nothing was done, since not all nodes could follow the log. Mend this, and run the command again:\n  "+strings.Join(faults, "\n  "))
-		}
-		if err := r.writeTopology(); err != nil {
-			return err
-		}
-		return r.rebuild(ctx, key, false, true, nil)
+		return r.rebuild(ctx, key, rebuilding{closing: true, moving: true})
 	})
 }
 
-func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closing bool, keep []string) error {
+// rebuilding is what the operator has asked for. See RebuildLog.
+type rebuilding struct {
+	newest, closing bool
+	moving          bool // the topology has new brokers, which its file does not have yet
+	keep            []string
+}
+
+func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuilding) error {
 	o, err := r.logOptions()
 	if err != nil {
 		return err
@@ -75,8 +59,15 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if err != nil {
 		return err
 	}
-	r.ask(ctx, nodes, !closing)
-	r.warnOfBrokers(ctx, r.answered(nodes))
+	r.ask(ctx, nodes, !how.closing)
+	var l newLog
+	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
+		return err
+	}
+	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
+	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving }), how.closing); err != nil {
+		return err
+	}
 	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err
@@ -84,28 +75,33 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if cfg.Generation, err = r.newestLog(nodes); err != nil {
 		return err
 	}
-	var l newLog
 	if l.used, err = r.used(); err != nil {
-		return err
-	}
-	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
 	}
 	if err := r.knowsMembers(l.now, ""); err != nil {
 		return err
 	}
-	if r.restoring = r.newKeysOnly(l.now); len(keep) > 0 && !r.restoring {
+	if r.restoring = r.newKeysOnly(l.now); len(how.keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
-	switch made, err := rescue.Newer(ctx, cfg, l.now); {
-	case err != nil:
+	made, err := rescue.Newer(ctx, cfg, l.now)
+	if err != nil {
 		return logError("topics", err)
-	case made > cfg.Generation && len(r.answered(nodes)) > 0:
-		r.say("log   it is made anew already")
-		if log, err := r.openLog(ctx, ""); err == nil { // so that this directory remembers it
-			log.close()
+	}
+	if made > cfg.Generation && len(r.answered(nodes)) > 0 {
+		if spoiled, err := r.spoiled(ctx, cfg, made); err != nil {
+			return logError("topics", err)
+		} else if !spoiled {
+			r.say("log   it is made anew already")
+			if log, err := r.openLog(ctx, ""); err == nil { // so that this directory remembers it
+				log.close()
+			}
+			return cmp.Or(r.moved(how), r.awaitNodes(ctx, nodes, made))
 		}
-		return r.awaitNodes(ctx, nodes, made)
+		if err := r.mayClose(nodes, how.newest); err != nil { // a silent node may follow it
+			return err
+		}
+		cfg.Generation = made
 	}
 	if err := r.sameLog(r.answered(nodes)); err != nil {
 		return err
@@ -115,23 +111,26 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 			_ = l.Close()
 		}
 	}()
-	if closing {
-		if err := r.mayClose(nodes, newest); err != nil {
+	if how.closing {
+		if err := r.mayClose(nodes, how.newest); err != nil {
 			return err
 		}
-		if err := l.begin(ctx, cfg, key); err != nil { // first: writes wait from the end of the old log on
-			return err
+		configs, _, err := r.closedChain(r.answered(nodes), key)
+		if err == nil {
+			err = l.begin(ctx, cfg, key) // first: writes wait from the end of the old log on
 		}
-		if err := r.closeLog(ctx, nodes, key); err != nil {
+		if err == nil {
+			err = r.closeLog(ctx, nodes, configs, cfg, how)
+		}
+		if err != nil {
 			return err
 		}
 		r.ask(ctx, nodes, true)
 	}
-	places, from, restored, err := r.states(nodes, newest)
+	places, from, restored, err := r.states(ctx, nodes, how.newest)
 	if err != nil {
 		return err
 	}
-	r.listLost(ctx, r.answered(nodes), places, from)
 	if l.Log == nil {
 		if err := l.begin(ctx, cfg, key); err != nil {
 			return err
@@ -149,11 +148,11 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 		if next.MemberKeys, err = r.memberKeys(); err != nil {
 			return err
 		}
-		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], keep); err != nil {
+		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.keep); err != nil {
 			return err
 		}
 		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
-		if err := l.revokeOld(ctx, from[len(from)-1][0], keep, key); err != nil {
+		if err := l.revokeOld(ctx, from[len(from)-1][0], how.keep, key); err != nil {
 			return err
 		}
 	}
@@ -173,11 +172,22 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, newest, closi
 	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.generation {
 		return logError("topics", cmp.Or(err, rescue.ErrOther))
 	}
+	if spoiled, err := r.spoiled(ctx, cfg, l.generation); spoiled || err != nil {
+		return logError("topics", cmp.Or(err, errors.New("somebody has deleted records of the new log: take that right from him")))
+	}
 	if err := r.remember(append(l.configs, pb)); err != nil {
 		return err
 	}
 	r.say("log   the new topics have all of it")
 	return r.awaitNodes(ctx, nodes, l.generation)
+}
+
+// moved writes the new brokers into the topology's file, if the log moves.
+func (r *run) moved(how rebuilding) error {
+	if !how.moving {
+		return nil
+	}
+	return r.writeTopology()
 }
 
 // newestLog returns the newest log that nodes follow.
@@ -189,61 +199,6 @@ func (r *run) newestLog(nodes []*reported) (newest int, err error) {
 		}
 	}
 	return newest, err
-}
-
-// reported is a node and what it has said.
-type reported struct {
-	rescue.Node
-	rescue.Report
-	err error
-}
-
-// nodes returns all nodes of the topology, for questions that key signs.
-func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
-	cluster, err := r.writePeopleCluster()
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range cluster.Nodes {
-		conf, err := cluster.TLS(n.ID, rescue.Protocol)
-		if err != nil {
-			return nil, err
-		}
-		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key}})
-	}
-	return out, nil
-}
-
-// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
-func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() {
-			for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
-				n.Report, n.err = n.Node.Report(ctx)
-				wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
-				if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
-					return
-				}
-			}
-		})
-	}
-	wg.Wait()
-	for _, n := range nodes {
-		if n.err != nil {
-			r.say("%s  %v", n.ID, n.err)
-		} else if !n.Follows {
-			r.say("%s  has its state ready", n.ID)
-		}
-		if n.err == nil && n.LacksKeepers > 0 {
-			r.say("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)", n.ID, n.LacksKeepers)
-		}
-	}
-}
-
-// following are the nodes that read the log, or may read it again.
-func (r *run) following(nodes []*reported) []*reported {
-	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
 }
 
 // mayClose refuses to close the log where the nodes' state would not be taken afterwards.
@@ -259,25 +214,39 @@ func (r *run) mayClose(nodes []*reported, newest bool) error {
 	return nil
 }
 
-// closeLog ends the log with a last record in each partition. Every node that reads the log appends it: one
+// closeLog ends the log with the last of configs in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
-func (r *run) closeLog(ctx context.Context, nodes []*reported, key ed25519.PrivateKey) error {
-	configs, _, err := r.closedChain(r.answered(nodes), key)
-	if err != nil || len(configs) == 0 {
-		return err
-	}
-	if err := r.remember(configs); err != nil { // it may reach only some partitions
-		return err
+func (r *run) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config, how rebuilding) error {
+	if len(configs) == 0 {
+		return nil
 	}
 	follow := r.following(nodes)
+	unread := len(follow) > 0 && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
+	var old *commitlog.Log
+	if unread { // nodes append no CONFIG that changes anything
+		_, now, _ := newestChain(follow, r.t.Cluster.ID)
+		cfg.Generation = now.Generation
+		var err error
+		if old, err = commitlog.Open(ctx, cfg); err != nil {
+			return logError("a change of keys that no node has read needs the old log: first run the command again that made it", err)
+		}
+		defer func() { _ = old.Close() }()
+	}
+	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions
+		return err
+	}
+	if unread {
+		for _, c := range configs {
+			if err := appendConfig(ctx, old, c, old.Partitions()...); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
 	errs := make([]error, len(follow))
 	var wg sync.WaitGroup
 	for i, n := range follow { // all at once: if this run broke off, one alone could have it and keep it for later
-		wg.Go(func() {
-			for _, c := range configs[min(len(n.Configs), len(configs)-1):] { // the last one counts only after those before it
-				errs[i] = n.Node.Close(ctx, c)
-			}
-		})
+		wg.Go(func() { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	}
 	wg.Wait()
 	for i, n := range follow {
@@ -346,26 +315,4 @@ func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now m
 		err = nil
 	}
 	return out, now, err
-}
-
-// awaitNodes returns when all nodes that have answered follow the new log.
-func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
-	ctx, cancel := context.WithTimeout(ctx, followTime)
-	defer cancel()
-	for _, n := range nodes {
-		for n.err == nil && n.Generation < generation {
-			select {
-			case <-ctx.Done():
-				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
-			case <-time.After(time.Second):
-			}
-			if now, err := n.Node.Report(ctx); err == nil {
-				n.Report = now
-			}
-		}
-		if n.err == nil {
-			r.say("%s  follows the new log", n.ID)
-		}
-	}
-	return nil
 }

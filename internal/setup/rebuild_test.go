@@ -26,10 +26,10 @@ func TestRebuildBesideALiar(t *testing.T) {
 	}
 	r := &run{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 4, K: 2, W: 3}}}
 	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
-	if _, _, _, err := r.states(nodes, false); err == nil {
+	if _, _, _, err := r.states(t.Context(), nodes, false); err == nil {
 		t.Error("nobody is told")
 	}
-	places, from, _, err := r.states(nodes, true)
+	places, from, _, err := r.states(t.Context(), nodes, true)
 	if err != nil || places[0].Sum != [32]byte{} || places[1].Next != 5 || slices.Contains(from[0], nodes[0]) || slices.Contains(from[1], nodes[0]) {
 		t.Errorf("%v, %v", places, err)
 	}
@@ -56,10 +56,10 @@ func TestRebuildTakesTheSettingsOfMost(t *testing.T) {
 		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, 5},
 	} {
 		r := &run{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
-		if _, _, _, err := r.states(c.nodes, false); err == nil {
+		if _, _, _, err := r.states(t.Context(), c.nodes, false); err == nil {
 			t.Errorf("%s: nobody is told", name)
 		}
-		places, _, _, err := r.states(c.nodes, true)
+		places, _, _, err := r.states(t.Context(), c.nodes, true)
 		if err == nil != (c.want > 0) || err == nil && places[1] != (meta.Place{Next: c.want}) {
 			t.Errorf("%s: %v, %v", name, places, err)
 		}
@@ -142,7 +142,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 	top, first, sign := signedConfigs(t)
 	restored := func(r *rescue.Report) { r.Restored, r.Configs = true, [][]byte{first} }
 	last := sign(func(c *meta.Config) { c.Closed = true })
-	ended := func(r *rescue.Report) { r.Ended, r.Configs = true, [][]byte{first, last} }
+	ended := func(r *rescue.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
 	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
 	cut := func(r *rescue.Report) { r.Damaged = []int{0} }
 	silent, empty := &reported{err: rescue.ErrNotOpen}, &reported{err: rescue.ErrNew}
@@ -182,7 +182,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 			}
 		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
-			places, _, _, err := r.states(c.nodes, newest)
+			places, _, _, err := r.states(t.Context(), c.nodes, newest)
 			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum != [32]byte{}) {
 				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, places, err, want)
 			}
@@ -194,7 +194,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 
 	// Nobody is told to close a log that is closed.
 	r := &run{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
-	if _, _, _, err := r.states([]*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "--close") {
+	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "--close") {
 		t.Errorf("a closed log that one reads: %v", err)
 	}
 }
@@ -212,11 +212,11 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 	} {
 		var out strings.Builder
 		r := &run{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
-		_, _, _, err := r.states(nodes, false)
+		_, _, _, err := r.states(t.Context(), nodes, false)
 		if err == nil || !strings.Contains(err.Error(), words) || !strings.Contains(err.Error(), "nothing else is lost") {
 			t.Errorf("%s: before: %v", words, err)
 		}
-		if _, _, _, err := r.states(nodes, true); err != nil || !strings.Contains(out.String(), "nothing else is lost") {
+		if _, _, _, err := r.states(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "nothing else is lost") {
 			t.Errorf("%s: after: %v\n%s", words, err, out.String())
 		}
 	}

@@ -7,10 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -25,23 +23,23 @@ func (r *run) answered(nodes []*reported) []*reported {
 
 // states returns what the new log begins with: the state of each partition, the control topic last,
 // and the nodes that have it. restored tells that it comes from backups.
-func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, restored bool, err error) {
+func (r *run) states(ctx context.Context, nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, restored bool, err error) {
 	have := r.answered(nodes)
 	if len(have) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
 	}
-	if end := r.ended(have); end != nil {
-		for _, n := range have {
-			if !slices.Contains(end, n) {
-				r.say("%s  has not read the closed log to its end, or tells something else of it: what it has does not count", n.ID)
-			}
-		}
-		places, from, err = r.newestStates(end, have, 0, newest)
+	_, now, _ := newestChain(have, r.t.Cluster.ID) // closedChain tells of a fault
+	closed := true
+	for p := range r.t.Log.Partitions + 1 {
+		closed = closed && r.ended(have, now, p) != nil
+	}
+	if closed {
+		places, from, err = r.newestStates(ctx, nodes, have, newest)
 		return places, from, false, err
 	}
 	if there := r.following(nodes); len(there) > 0 {
 		todo := "If it is to be made anew all the same, add --close"
-		if _, now, err := newestChain(have, r.t.Cluster.ID); err == nil && now.Closed {
+		if now.Closed {
 			todo = "It is closed already: run this again when they have read it to its end, or stop those that stay behind, and add --newest"
 		}
 		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. Nothing was done, because what they write there would be lost. %s", ids(there), todo))
@@ -62,109 +60,155 @@ func (r *run) states(nodes []*reported, newest bool) (places []meta.Place, from 
 			r.say("%s  has an empty disk. If it had one before, is that only not mounted? What is newer there would be lost", n.ID)
 		}
 	}
-	places, from, err = r.newestStates(own, own, len(nodes)-len(own), newest)
+	places, from, err = r.newestStates(ctx, nodes, own, newest)
 	return places, from, false, err
 }
 
-// ended returns the nodes that have read a closed log to its end and report the same state. It returns
-// nil if they are fewer than k, or if there is a later log. It also returns nil if k nodes have
-// records that the log has lost, because only then can others know more.
-func (r *run) ended(nodes []*reported) []*reported {
-	_, now, err := newestChain(nodes, r.t.Cluster.ID)
-	if err != nil || !now.Closed {
+// ended returns the nodes that have read a partition to the end of the closed log and report the same state. It
+// returns nil if they are fewer than k. It also returns nil if k owners have records that the log has lost,
+// because only then can others know more.
+func (r *run) ended(nodes []*reported, now meta.Config, p int) []*reported {
+	if owners(those(nodes, func(n *reported) bool { return slices.Contains(n.Damaged, p) }), now, p) >= r.t.Quorum.K {
 		return nil
 	}
-	for p := range r.t.Log.Partitions + 1 {
-		if know := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) }); owners(know, now, p) >= r.t.Quorum.K {
-			return nil
-		}
-	}
-	for _, n := range nodes {
-		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return !o.Ended || o.Restored || !slices.Equal(o.Places, n.Places) })
-		if len(same) >= r.t.Quorum.K {
-			return same
-		}
+	nodes = those(nodes, func(n *reported) bool {
+		return slices.Contains(n.Ended, p) && !n.Follows && !n.Restored && n.Generation == now.Generation
+	})
+	if same := newestOf(nodes, p, r.t.Quorum.K); len(same) >= r.t.Quorum.K {
+		return same
 	}
 	return nil
 }
 
+// choice is the state of a partition that the new log is to begin with.
+type choice struct {
+	same   []*reported // the nodes that have it
+	closed bool        // it is what k nodes have at the end of the closed log
+	newer  []*reported // they have newer settings, which do not count
+	losses
+}
+
+// stateOf finds the newest state of a partition, and what others have beyond it.
+func (r *run) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (c choice, err error) {
+	k, control := r.t.Quorum.K, p == r.t.Log.Partitions
+	own := those(have, func(n *reported) bool { return !n.Restored })
+	line := sameHistory(own, now, p, k)
+	c.same = r.ended(have, now, p)
+	if c.closed = c.same != nil; !c.closed {
+		c.same = newestOf(line, p, 1)
+	}
+	if first := c.same; control && len(first) < k { // with settings of its own, a node could make itself an administrator
+		if c.same, err = mostHave(own, p, k); err != nil {
+			return c, err
+		}
+		if !slices.Equal(c.same, first) {
+			c.newer = first
+		}
+	}
+	for {
+		// A node that restarts forgets that the log has lost records. So only the rows tell whether a
+		// higher offset is of the same history. If k owners have changes that it lacks, theirs counts.
+		c.losses = r.compare(ctx, c.same[0], have, p)
+		line = those(line, func(n *reported) bool { return slices.Contains(c.rivals, n) })
+		if c.closed || control || owners(c.same, now, p) >= k || owners(line, now, p) < k {
+			return c, nil
+		}
+		c.same = newestOf(line, p, 1)
+	}
+}
+
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
-// Only the states of nodes count; all also has the others that have answered. silent is how many more may have a newer one.
-func (r *run) newestStates(nodes, all []*reported, silent int, newest bool) (places []meta.Place, from [][]*reported, err error) {
+// It says what may be lost. have are those of nodes whose word counts.
+func (r *run) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
+	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	defer cancel()
 	q := r.t.Quorum.Quorum()
-	var few, open []string
-	nothing := "nothing is lost"
-	_, now, err := newestChain(nodes, r.t.Cluster.ID)
+	have = those(have, func(n *reported) bool { return !n.Follows })
+	_, now, _ := newestChain(have, r.t.Cluster.ID)
+	var doubts, unproven []string // why it takes --newest, and what is said with it
+	nothing, silent := "nothing is lost", 0
+	lost := func(format string, a ...any) {
+		nothing = "nothing else is lost"
+		r.say("may be lost: "+format, a...)
+	}
 	for p := range r.t.Log.Partitions + 1 {
-		same, name := newestOf(sameHistory(nodes, now, p, q.K), p, 1), replica.Name(r.partition(p))
-		if len(same) < q.K {
-			few = append(few, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(same), name))
-			if p == r.t.Log.Partitions { // with settings of its own, a node could make itself an administrator
-				most, err := mostHave(nodes, p, q.K)
-				if err != nil {
-					return nil, nil, err
-				}
-				if !slices.Equal(most, same) {
-					nothing = "nothing else is lost"
-					few = append(few, "so older settings will count, and a token that was revoked last may count again")
-					if newest {
-						r.say("the newest settings, which only %s has, do not count: look through dsvctl token list", ids(same))
-					}
-				}
-				same = most
+		c, err := r.stateOf(ctx, have, now, p)
+		if err != nil {
+			return nil, nil, err
+		}
+		places, from = append(places, c.same[0].Places[p]), append(from, c.same)
+		name := replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
+		if !c.closed {
+			silent = len(nodes) - len(have)
+		} else if others := those(have, func(n *reported) bool { return !slices.Contains(c.same, n) }); len(others) > 0 {
+			r.say("%s  has not read %s to the end of the closed log, or tells something else of it: what it has does not count", ids(others), name)
+		}
+		if len(c.same) < q.K {
+			doubts = append(doubts, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(c.same), name))
+			unproven = append(unproven, fmt.Sprintf("%s rests on the word of %s alone", name, ids(c.same)))
+		}
+		if c.newer != nil {
+			doubts = append(doubts, fmt.Sprintf("only %s has the newest settings, so older ones will count, and a token that was revoked last may count again", ids(c.newer)))
+			lost("the newest settings, which only %s has. Look through dsvctl token list", ids(c.newer))
+		}
+		if c.rivals != nil {
+			lost("changes in %s that %s has applied, and that the state of %s lacks", name, ids(c.rivals), ids(c.same))
+		}
+		if c.rivals != nil && (!c.closed || owners(c.rivals, now, p) >= q.K) {
+			doubts = append(doubts, fmt.Sprintf("%s has changes in %s that %s does not know: they will be lost", ids(c.rivals), name, ids(c.same)))
+		}
+		for _, what := range c.changes {
+			lost("%s", what)
+		}
+		if p == r.t.Log.Partitions && slices.Contains(c.same[0].Damaged, p) && len(c.same) < len(have) {
+			lost("tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
+		}
+		staged := c.same
+		if !c.closed && owners(c.same, now, p) <= q.N-q.W { // w others may have stored a write
+			staged = have
+		}
+		for _, path := range r.undecided(staged, p) {
+			if c.closed && c.changes == nil && c.rivals == nil { // these nodes have all that ever took effect
+				r.say("took no effect: a change of %s that was under way when the log was closed", path)
+			} else {
+				lost("a change of %s that was under way when the log ended", path)
 			}
 		}
-		if others := aside(all, p, same[0].Places[p]); len(others) > 0 {
-			nothing = "nothing else is lost"
-			r.say("may be lost: changes in %s that %s has applied, and that the log has lost", name, ids(others))
-		}
-		if others := aside(nodes, p, same[0].Places[p]); len(others) > 0 {
-			few = append(few, fmt.Sprintf("%s has changes in %s that the log has lost and the others do not know: they will be lost", ids(others), name))
-		}
-		if p == r.t.Log.Partitions && slices.Contains(same[0].Damaged, p) && len(same) < len(all) {
-			nothing = "nothing else is lost"
-			r.say("may be lost: tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
-		}
-		staged := same
-		if owners(same, now, p) <= q.N-q.W { // w others may have stored a write
-			staged = nodes
-		}
-		for _, n := range staged {
-			for _, path := range n.Undecided {
-				if ns, _, _ := strings.Cut(path, ":"); p < r.t.Log.Partitions && partitionOf(ns, r.t.Log.Partitions) == dsv.Partition(p) {
-					open = append(open, path)
-				}
-			}
-		}
-		places, from = append(places, same[0].Places[p]), append(from, same)
 	}
+	todo := "All nodes have answered, and it is like this when the log was lost under writes. If none of the nodes named here may be in foreign hands, add --newest: then " + nothing
 	if silent > 0 {
-		few = append(few, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(r.t.Nodes)))
+		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
+		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
-	if len(few) > 0 && !newest {
-		todo := "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
-		if silent == 0 {
-			todo = "All nodes have answered, and it is like this when the log was lost under writes. If none of the nodes named here may be in foreign hands, add --newest: then " + nothing
-		}
-		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(few, "\n  "), todo))
+	if len(doubts) > 0 && !newest {
+		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), todo))
 	}
-	whole := err == nil && now.Closed && !slices.ContainsFunc(all, func(n *reported) bool { return len(n.Damaged) > 0 }) // then these nodes have all that ever took effect
-	slices.Sort(open)
-	for _, path := range slices.Compact(open) {
-		if whole {
-			r.say("took no effect: a change of %s that was under way when the log was closed", path)
-		} else {
-			r.say("may be lost: a change of %s that was under way when the log ended", path)
-		}
+	if unproven != nil {
+		r.say("%s", strings.Join(unproven, "\n"))
+		nothing = "if that word is true, " + nothing
 	}
-	if silent > 0 {
+	switch unheard := those(nodes, func(n *reported) bool { return !slices.Contains(have, n) }); {
+	case silent > 0:
 		r.say("more may be lost: %d nodes have not told their state", silent)
-	} else if unheard := r.unheard(all); unheard != "" && now.Closed {
-		r.say("all that the log had is kept. Only if Kafka has lost records, %s may know more", unheard)
-	} else if len(open) == 0 || whole {
+	case len(unheard) > 0:
+		r.say("all that the log had is kept. Only if Kafka has lost records, %s may know more", ids(unheard))
+	default:
 		r.say("%s", nothing)
 	}
 	return places, from, nil
+}
+
+// undecided returns the secrets of a partition with a change that one of nodes has staged, and knows no more of.
+func (r *run) undecided(nodes []*reported, p int) (paths []string) {
+	for _, n := range nodes {
+		for _, path := range n.Undecided {
+			name, _, _ := strings.Cut(path, ":")
+			if ns, err := dsv.ParseNamespace(name); err == nil && int(meta.PartitionOf(ns, r.t.Log.Partitions)) == p {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(paths)))
 }
 
 // sameHistory returns the nodes that share one history of a partition. If the log has lost records, some nodes have
@@ -193,61 +237,6 @@ func owners(nodes []*reported, now meta.Config, p int) (count int) {
 		}
 	}
 	return count
-}
-
-// aside returns the nodes that have applied lost records of a partition which the state that is taken may lack.
-// If that state has the lost records, too, a node at an earlier place is merely behind.
-func aside(nodes []*reported, p int, taken meta.Place) []*reported {
-	damaged := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !slices.Contains(n.Damaged, p) || p >= len(n.Places) })
-	has := slices.ContainsFunc(damaged, func(n *reported) bool { return n.Places[p] == taken })
-	return slices.DeleteFunc(damaged, func(n *reported) bool { return n.Places[p] == taken || has && n.Places[p].Next < taken.Next })
-}
-
-// unheard names the nodes that have told no state.
-func (r *run) unheard(answered []*reported) string {
-	var names []string
-	for _, t := range r.t.Nodes {
-		if !slices.ContainsFunc(answered, func(n *reported) bool { return n.ID == t.ID && !n.Follows }) {
-			names = append(names, string(t.ID))
-		}
-	}
-	return strings.Join(names, ", ")
-}
-
-// partition is the one at an index of rescue.Report.Places.
-func (r *run) partition(i int) dsv.Partition {
-	if i == r.t.Log.Partitions {
-		return commitlog.Control
-	}
-	return dsv.Partition(i)
-}
-
-// listTime bounds the work of listLost: writes wait meanwhile.
-const listTime = time.Minute
-
-// listLost names the secrets that differ between the chosen states and the nodes that aside returns.
-func (r *run) listLost(ctx context.Context, nodes []*reported, places []meta.Place, from [][]*reported) {
-	ctx, cancel := context.WithTimeout(ctx, listTime)
-	defer cancel()
-	for p := range r.t.Log.Partitions {
-		others := aside(nodes, p, places[p])
-		if len(others) == 0 {
-			continue
-		}
-		var diff meta.Diff
-		err := from[p][0].state(ctx, dsv.Partition(p), diff.Base)
-		for _, n := range others {
-			if err == nil {
-				err = n.state(ctx, dsv.Partition(p), diff.Other)
-			}
-		}
-		for _, path := range diff.Paths() {
-			r.say("may be lost: a change of %s", path)
-		}
-		if err != nil {
-			r.say("the list for partition %d is not complete: %v", p, err)
-		}
-	}
 }
 
 // newestOf returns the nodes with the newest state of a partition that least nodes or more share. If there is no
@@ -297,12 +286,9 @@ func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*re
 	return places, from, nil
 }
 
-func partitionOf(ns string, partitions int) dsv.Partition {
-	n, err := dsv.ParseNamespace(ns)
-	if err != nil {
-		return commitlog.Control
-	}
-	return meta.PartitionOf(n, partitions)
+// those returns the nodes for which is holds.
+func those(nodes []*reported, is func(*reported) bool) []*reported {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !is(n) })
 }
 
 func ids(nodes []*reported) string {

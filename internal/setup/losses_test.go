@@ -1,0 +1,141 @@
+package setup
+
+import (
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net/http/httptest"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+func rowsOf(n *core.Node) (all []*metapb.State) {
+	n.View(func(tx store.Txn) error {
+		return replica.EachOfCopy(tx, func(p *metapb.State) error { all = append(all, p); return nil })
+	})
+	return all
+}
+
+// restarted is a node that has these rows, and knows of no damage.
+func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
+	st := store.OpenMemory()
+	for _, p := range rows {
+		noFault(t, replica.AddRows(t.Context(), st, p))
+	}
+	web := httptest.NewTLSServer(nil) // for its certificate
+	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
+	noFault(t, err)
+	s := &rescue.Source{Store: st, ClusterID: as.Cluster, Partitions: 1, Follows: func() bool { return false }}
+	done := make(chan bool)
+	go func() {
+		defer close(done)
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			rescue.Serve(conn.(*tls.Conn), func() {}, s, slog.New(slog.DiscardHandler))
+		}
+	}()
+	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
+	as.API, as.TLS = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}
+	r, err := s.Report()
+	return &reported{Node: as, Report: r, err: err}
+}
+
+// Kafka loses a write and a token, one node reads on far beyond their places, and all restart without a log.
+func TestRebuildComparesRows(t *testing.T) {
+	var as rescue.Node
+	var before, lost, far []*metapb.State
+	var token string
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		as = rescue.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
+		put := func(key string) {
+			c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(core.Path("app", key), time.Now().String()); return err })
+			time.Sleep(time.Second)
+		}
+		put("OLD")
+		put("SAFE")
+		before = rowsOf(c.Nodes[0])
+		c.Nodes[4].Stop()
+		c.CutShort(func() {
+			put("OLD")
+			_, token = c.Grant("x", auth.Read, "")
+			time.Sleep(time.Second)
+			lost = rowsOf(c.Nodes[0])
+			for _, n := range c.Nodes[:4] {
+				n.Stop()
+			}
+		})
+		c.Nodes[4].Start()
+		for range 40 {
+			c.Tick(0)
+		}
+		time.Sleep(10 * time.Second)
+		far = rowsOf(c.Nodes[4])
+	})
+	for name, c := range map[string]struct {
+		rows        [5][]*metapb.State
+		from, not   string
+		says        []string
+		needsNewest bool
+	}{
+		"k have the write":  {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
+		"one has the write": {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
+		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{"rests on the word of n1 alone", "if that word is true"}, true},
+	} {
+		out := new(strings.Builder)
+		r := &run{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r.t.Cluster.ID = as.Cluster
+		var nodes []*reported
+		for i, rows := range c.rows {
+			as.ID = dsv.NodeID("n" + string(rune('1'+i)))
+			nodes = append(nodes, restarted(t, as, rows))
+		}
+		if _, _, _, err := r.states(t.Context(), nodes, false); c.needsNewest && err == nil {
+			t.Errorf("%s: it goes on unasked", name)
+		}
+		_, from, _, err := r.states(t.Context(), nodes, true)
+		noFault(t, err)
+		for _, words := range c.says {
+			if text := out.String(); ids(from[0]) != c.from || !strings.Contains(text, words) || strings.Contains(text, c.not) {
+				t.Errorf("%s: it takes the state of %s, and says:\n%s", name, ids(from[0]), text)
+			}
+		}
+	}
+}
+
+// The control topic is damaged. Four nodes have read partition 0 to its end, and one claims a record more.
+func TestLiarBeyondAClosedPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		loseASetting(c)
+		r, out := closeCore(c)
+		nodes := reportsOf(c)
+		nodes[4].Places[0].Next++
+		_, from, _, err := r.states(t.Context(), nodes, true)
+		if err != nil || ids(from[0]) != "n1, n2, n3, n4" || !strings.Contains(out.String(), "n5  has not read") {
+			t.Errorf("%v; it says:\n%s", err, out)
+		}
+	})
+}
+
+// No node confirms the new brokers, so the directory keeps the old ones.
+func TestRefusedMoveKeepsTheTopology(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	err := MoveLog(t.Context(), l.Dir, l.OperatorKey(1), []string{"elsewhere:9094"}, io.Discard)
+	text, _ := os.ReadFile(l.Topology())
+	if dsv.KindOf(err) != dsv.KindConflict || strings.Contains(string(text), "elsewhere") {
+		t.Errorf("%v:\n%s", err, text)
+	}
+}

@@ -1,0 +1,98 @@
+package setup
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/rescue"
+)
+
+// openTime is how long RebuildLog waits for a node that starts.
+const openTime = 20 * time.Second
+
+// followTime is how long RebuildLog waits for the nodes to follow the new log.
+const followTime = 2 * time.Minute
+
+// reported is a node and what it has said.
+type reported struct {
+	rescue.Node
+	rescue.Report
+	err error
+}
+
+// nodes returns all nodes of the topology, for questions that key signs.
+func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
+	cluster, err := r.writePeopleCluster()
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range cluster.Nodes {
+		conf, err := cluster.TLS(n.ID, rescue.Protocol)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key}})
+	}
+	return out, nil
+}
+
+// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
+func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() {
+			for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
+				n.Report, n.err = n.Node.Report(ctx)
+				wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
+				if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+	for _, n := range nodes {
+		if n.err != nil {
+			r.say("%s  %v", n.ID, n.err)
+		} else if !n.Follows {
+			r.say("%s  has its state ready", n.ID)
+		}
+		if n.err == nil && n.LacksKeepers > 0 {
+			r.say("%s  restarts for the new log only when enough keepers hold its root key: start the keepers (%d more)", n.ID, n.LacksKeepers)
+		}
+	}
+}
+
+// following are the nodes that read the log, or may read it again.
+func (r *run) following(nodes []*reported) []*reported {
+	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
+}
+
+// awaitNodes returns when all nodes that have answered follow the new log.
+func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
+	ctx, cancel := context.WithTimeout(ctx, followTime)
+	defer cancel()
+	for _, n := range nodes {
+		for n.err == nil && n.Generation < generation {
+			select {
+			case <-ctx.Done():
+				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
+			case <-time.After(time.Second):
+			}
+			if now, err := n.Node.Report(ctx); err == nil {
+				n.Report = now
+			}
+		}
+		if n.err == nil {
+			r.say("%s  follows the new log", n.ID)
+		}
+	}
+	return nil
+}
