@@ -41,16 +41,18 @@ func (n *Node) NextBrokers(ctx context.Context) ([]string, error) {
 	return r.Brokers, err
 }
 
-func (n *Node) report(ctx context.Context, want string) (r Report, err error) {
+// report asks a question, sends what belongs to it, and reads the answer.
+func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Report, err error) {
 	conn, err := n.ask(ctx, question{Want: want})
 	if err != nil {
 		return r, err
 	}
 	defer conn.Close()
-	return readReport(conn)
-}
-
-func readReport(conn *tls.Conn) (r Report, err error) {
+	for _, b := range with {
+		if err := writeFrame(conn, b); err != nil {
+			return r, err
+		}
+	}
 	_ = conn.SetDeadline(time.Now().Add(reportTime))
 	b, err := readFrame(conn, 64<<20)
 	if err == nil {
@@ -71,18 +73,9 @@ func readReport(conn *tls.Conn) (r Report, err error) {
 // Close has a node that reads the log close it with a CONFIG.
 func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
 	b, err := proto.Marshal(last)
-	if err != nil {
-		return err
+	if err == nil {
+		_, err = n.report(ctx, wantClose, b)
 	}
-	conn, err := n.ask(ctx, question{Want: wantClose})
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	if err := writeFrame(conn, b); err != nil {
-		return err
-	}
-	_, err = readReport(conn)
 	return err
 }
 
@@ -98,7 +91,8 @@ func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.Sta
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		piece, err := readPiece(conn)
+		piece := new(metapb.State)
+		err := readMessage(conn, piece)
 		if err == nil {
 			err = each(piece)
 		}

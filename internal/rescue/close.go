@@ -7,8 +7,6 @@ import (
 	"io"
 	"reflect"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -19,12 +17,8 @@ import (
 // close appends the CONFIG that somebody sends to every partition, if it only closes the log. All nodes stop
 // there, so what they have then is all that was ever acknowledged.
 func (s *Source) close(conn io.Reader) error {
-	b, err := readFrame(conn, maxFrame)
 	last := new(metapb.Config)
-	if err == nil {
-		err = proto.Unmarshal(b, last)
-	}
-	if err != nil {
+	if err := readMessage(conn, last); err != nil {
 		return err
 	}
 	if s.Append == nil {

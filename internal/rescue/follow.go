@@ -30,24 +30,17 @@ func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, err
 	if err != nil {
 		return cfg.Generation, err
 	}
-	for _, g := range later {
-		if whole, err := complete(ctx, cfg, g, own); err != nil {
-			return cfg.Generation, fmt.Errorf("generation %d of the log: %w", g, err)
-		} else if whole {
-			return g, nil
+	next := cfg
+	for _, next.Generation = range later {
+		switch c, err := readControl(ctx, next, own); {
+		case errors.Is(err, errForeign) || lacksTopic(err):
+		case err != nil:
+			return cfg.Generation, fmt.Errorf("generation %d of the log: %w", next.Generation, err)
+		case c.whole && c.now.Epoch >= own.Epoch: // else it may end before a key was replaced
+			return next.Generation, nil
 		}
 	}
 	return cfg.Generation, nil
-}
-
-// complete reports whether a generation has its whole state.
-func complete(ctx context.Context, cfg commitlog.Config, generation int, own meta.Config) (bool, error) {
-	cfg.Generation = generation
-	c, err := readControl(ctx, cfg, own)
-	if errors.Is(err, errForeign) || lacksTopic(err) {
-		return false, nil
-	}
-	return c.whole && c.now.Epoch >= own.Epoch, err // else it may end before a key was replaced
 }
 
 // lacksTopic reports whether err is of a generation that has only one of its topics. Nobody can follow that.

@@ -325,11 +325,10 @@ func readFrame(r io.Reader, most uint32) ([]byte, error) {
 	return b, err
 }
 
-func readPiece(r io.Reader) (*metapb.State, error) {
+func readMessage(r io.Reader, m proto.Message) error {
 	b, err := readFrame(r, maxFrame)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	piece := new(metapb.State)
-	return piece, proto.Unmarshal(b, piece)
+	return proto.Unmarshal(b, m)
 }

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -57,20 +59,12 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 // fill writes the state of all partitions. The control topic comes last: with it the log is
 // complete, and nodes follow it.
 func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Setting, from [][]*reported) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var wg sync.WaitGroup
+	g, filling := errgroup.WithContext(ctx)
 	data := len(from) - 1
 	for i := range data {
-		wg.Go(func() {
-			p := dsv.Partition(i)
-			if err := l.fillOne(ctx, p, next, nil, from[i]); err != nil {
-				cancel(err)
-			}
-		})
+		g.Go(func() error { return l.fillOne(filling, dsv.Partition(i), next, nil, from[i]) })
 	}
-	wg.Wait()
-	if err := context.Cause(ctx); err != nil {
+	if err := g.Wait(); err != nil {
 		return err
 	}
 	return l.fillOne(ctx, commitlog.Control, next, filled, from[data])

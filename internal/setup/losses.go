@@ -42,7 +42,7 @@ func (r *run) compare(ctx context.Context, base *reported, nodes []*reported, i 
 	noBase := base.state(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil })
 	for len(nodes) > 0 {
 		same, err := newestOf(nodes, i, 1), noBase
-		nodes = those(nodes, func(n *reported) bool { return !slices.Contains(same, n) })
+		nodes = without(nodes, same)
 		var names []string
 		for _, n := range same {
 			if noBase == nil && (n == same[0] || err != nil) { // one that sends it whole is enough
@@ -63,7 +63,7 @@ func (r *run) compare(ctx context.Context, base *reported, nodes []*reported, i 
 		if names != nil {
 			l.rivals = append(l.rivals, same...)
 		} else if behind := slices.Contains(base.Damaged, i) && same[0].Places[i].Next < base.Places[i].Next; err != nil && !behind { // their word must do
-			l.rivals = append(l.rivals, those(same, func(n *reported) bool { return slices.Contains(n.Damaged, i) })...)
+			l.rivals = append(l.rivals, damagedIn(same, i)...)
 		}
 	}
 	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))

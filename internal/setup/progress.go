@@ -30,26 +30,20 @@ const (
 // "configured" is remembered: a directory that has the token and no log.progress
 // is of an older version, or lost that file, and its log had its first records.
 func (r *run) progress() (progress, error) {
-	p, err := readProgress(r.lay.progress())
-	if err != nil || p != begun || !exists(r.lay.AdminToken()) {
-		return p, err
-	}
-	return complete, identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600)
-}
-
-func readProgress(path string) (progress, error) {
+	path := r.lay.progress()
 	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
+	switch p := progress(strings.TrimSpace(string(b))); {
+	case errors.Is(err, fs.ErrNotExist) && exists(r.lay.AdminToken()):
+		return complete, identity.WriteWhole(path, []byte(complete+"\n"), 0o600)
+	case errors.Is(err, fs.ErrNotExist):
 		return begun, nil
-	}
-	if err != nil {
+	case err != nil:
 		return begun, local(path, err)
-	}
-	p := progress(strings.TrimSpace(string(b)))
-	if p != configured && p != complete {
+	case p != configured && p != complete:
 		return begun, conflict(path, "must say "+string(configured)+" or "+string(complete))
+	default:
+		return p, nil
 	}
-	return p, nil
 }
 
 // reached writes p to the progress file, if there is one and it does not say so already.

@@ -95,7 +95,7 @@ func TestStoppedRunIsCompleted(t *testing.T) {
 			if n := len(readLog(t, l)); n != 6 {
 				t.Errorf("%d records, want four CONFIGs and two tokens", n)
 			}
-			if p, err := readProgress(l.progress()); p != complete || err != nil {
+			if p, err := os.ReadFile(l.progress()); string(p) != string(complete)+"\n" || err != nil {
 				t.Errorf("the directory remembers %q, %v", p, err)
 			}
 		})

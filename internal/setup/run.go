@@ -160,8 +160,9 @@ func (r *run) begin() error {
 	}
 	if old != nil {
 		err = r.resume(*old)
-	} else {
-		err = r.beginNew()
+	} else if err = r.Topology.checkKafka(); err == nil {
+		r.t = r.Topology
+		err = r.writeTopology()
 	}
 	if err != nil {
 		_ = r.unlock()
@@ -188,14 +189,6 @@ func (r *run) resume(old Topology) error {
 		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: leave the topology out to continue with the one in the file, or use another directory")
 	}
 	return nil
-}
-
-func (r *run) beginNew() error {
-	if err := r.Topology.checkKafka(); err != nil {
-		return err
-	}
-	r.t = r.Topology
-	return r.writeTopology()
 }
 
 func (r *run) writeTopology() error {

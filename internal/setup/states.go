@@ -68,7 +68,7 @@ func (r *run) states(ctx context.Context, nodes []*reported, newest bool) (place
 // returns nil if they are fewer than k. It also returns nil if k owners have records that the log has lost,
 // because only then can others know more.
 func (r *run) ended(nodes []*reported, now meta.Config, p int) []*reported {
-	if owners(those(nodes, func(n *reported) bool { return slices.Contains(n.Damaged, p) }), now, p) >= r.t.Quorum.K {
+	if owners(damagedIn(nodes, p), now, p) >= r.t.Quorum.K {
 		return nil
 	}
 	nodes = those(nodes, func(n *reported) bool {
@@ -140,7 +140,7 @@ func (r *run) newestStates(ctx context.Context, nodes, have []*reported, newest 
 		name := replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
 		if !c.closed {
 			silent = len(nodes) - len(have)
-		} else if others := those(have, func(n *reported) bool { return !slices.Contains(c.same, n) }); len(others) > 0 {
+		} else if others := without(have, c.same); len(others) > 0 {
 			r.say("%s  has not read %s to the end of the closed log, or tells something else of it: what it has does not count", ids(others), name)
 		}
 		if len(c.same) < q.K {
@@ -187,7 +187,7 @@ func (r *run) newestStates(ctx context.Context, nodes, have []*reported, newest 
 		r.say("%s", strings.Join(unproven, "\n"))
 		nothing = "if that word is true, " + nothing
 	}
-	switch unheard := those(nodes, func(n *reported) bool { return !slices.Contains(have, n) }); {
+	switch unheard := without(nodes, have); {
 	case silent > 0:
 		r.say("more may be lost: %d nodes have not told their state", silent)
 	case len(unheard) > 0:
@@ -215,14 +215,8 @@ func (r *run) undecided(nodes []*reported, p int) (paths []string) {
 // applied the lost records and others the records written in their place, so their offsets cannot be compared. The
 // lost history counts if k owners (or all nodes) have it, for then no write was acknowledged in its place; otherwise the log's history counts.
 func sameHistory(nodes []*reported, now meta.Config, p, k int) (line []*reported) {
-	var damaged []*reported
-	for _, n := range nodes {
-		if slices.Contains(n.Damaged, p) {
-			damaged = append(damaged, n)
-		} else {
-			line = append(line, n)
-		}
-	}
+	damaged := damagedIn(nodes, p)
+	line = without(nodes, damaged)
 	if owners(damaged, now, p) >= k || len(line) == 0 {
 		return damaged
 	}
@@ -230,13 +224,8 @@ func sameHistory(nodes []*reported, now meta.Config, p, k int) (line []*reported
 }
 
 // owners counts the nodes that own a partition. All count for the control topic.
-func owners(nodes []*reported, now meta.Config, p int) (count int) {
-	for _, n := range nodes {
-		if p >= len(now.Owners) || slices.Contains(now.Owners[p], n.ID) {
-			count++
-		}
-	}
-	return count
+func owners(nodes []*reported, now meta.Config, p int) int {
+	return len(those(nodes, func(n *reported) bool { return p >= len(now.Owners) || slices.Contains(now.Owners[p], n.ID) }))
 }
 
 // newestOf returns the nodes with the newest state of a partition that least nodes or more share. If there is no
@@ -255,7 +244,7 @@ func newestOf(nodes []*reported, p, least int) (best []*reported) {
 // settings that most nodes share. A tie below k is an error.
 func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
 	most := newestOf(nodes, p, k)
-	rest := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return slices.Contains(most, n) }), p, k)
+	rest := newestOf(without(nodes, most), p, k)
 	if len(most) < k && len(rest) == len(most) {
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s has other settings than %s, and a node in foreign hands could make itself an administrator with them. "+
 			"Start more nodes, or stop those that you trust least, and run this again", ids(most), ids(rest)))
@@ -289,6 +278,15 @@ func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*re
 // those returns the nodes for which is holds.
 func those(nodes []*reported, is func(*reported) bool) []*reported {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !is(n) })
+}
+
+func without(nodes, some []*reported) []*reported {
+	return those(nodes, func(n *reported) bool { return !slices.Contains(some, n) })
+}
+
+// damagedIn returns the nodes that have applied records of a partition which the log has lost.
+func damagedIn(nodes []*reported, p int) []*reported {
+	return those(nodes, func(n *reported) bool { return slices.Contains(n.Damaged, p) })
 }
 
 func ids(nodes []*reported) string {
