@@ -18,7 +18,8 @@ func TimeOf(micros int64) Time {
 	if micros == 0 {
 		return Time{}
 	}
-	return Time{time.UnixMicro(micros).UTC()}
+	const last = 253402300799 * MicrosPerSecond // of the year 9999: RFC 3339 has no later one
+	return Time{time.UnixMicro(min(micros, last)).UTC()}
 }
 
 // MarshalJSON writes the time, null for zero.
@@ -51,8 +52,10 @@ func (t Time) String() string {
 // Interval is a time in which a version was current, without its end. A zero
 // To is open.
 type Interval struct {
-	From Time `json:"valid_from"`
-	To   Time `json:"valid_to"`
+	From        Time   `json:"valid_from"`
+	To          Time   `json:"valid_to"`
+	UndeletedBy string `json:"undeleted_by,omitempty"` // who began it by an undelete
+	DeletedBy   string `json:"deleted_by,omitempty"`   // who ended it by a delete or destroy
 }
 
 // Written is the answer of a write.
@@ -92,14 +95,17 @@ type Version struct {
 	RequestedAt Time       `json:"requested_at"`
 	Author      string     `json:"author"`
 	PaddedSize  int        `json:"padded_size"` // bytes; the value is not longer
+	DestroyedBy string     `json:"destroyed_by,omitempty"`
+	DestroyedAt Time       `json:"destroyed_at,omitzero"`
 }
 
 // History is every version of a secret, ascending.
 type History struct {
-	Namespace string    `json:"namespace"`
-	Key       string    `json:"key"`
-	Versions  []Version `json:"versions"`
-	Position  Position  `json:"-"`
+	Namespace string            `json:"namespace"`
+	Key       string            `json:"key"`
+	Versions  []Version         `json:"versions"`
+	Authors   map[string]string `json:"authors,omitempty"` // the names of their tokens, also of revoked ones
+	Position  Position          `json:"-"`
 }
 
 // Found is the answer of a read: one version, and the interval that answers
@@ -124,10 +130,11 @@ type Found struct {
 
 // Name is one secret of a list.
 type Name struct {
-	Key     string `json:"key"`
-	Version uint64 `json:"version"`
-	Deleted bool   `json:"deleted,omitempty"`
-	Stolen  bool   `json:"stolen,omitempty"` // thieves have at least k-1 shards of it: it needs a new value
+	Namespace string `json:"namespace,omitempty"` // set by dsvctl, in a list of several
+	Key       string `json:"key"`
+	Version   uint64 `json:"version"`
+	Deleted   bool   `json:"deleted,omitempty"`
+	Stolen    bool   `json:"stolen,omitempty"` // thieves have at least k-1 shards of it: it needs a new value
 }
 
 // Names is one page of a list, in byte order.
@@ -137,6 +144,46 @@ type Names struct {
 	Next      string        `json:"next,omitempty"` // ListOptions.After of the next page; "" = this is the last
 	Position  Position      `json:"-"`
 	Lag       time.Duration `json:"-"`
+}
+
+// Namespaces is one page of a list of namespaces, in byte order.
+type Namespaces struct {
+	Namespaces []string `json:"namespaces"`
+	Next       string   `json:"next,omitempty"` // as in Names
+}
+
+// Changes are the secrets of a namespace that have changed, each once and as it is now, in the
+// order of their newest changes.
+type Changes struct {
+	Changes  []Name   `json:"changes"`
+	Position Position `json:"-"` // from which to ask next
+}
+
+// States of a reference in a .env file. One with a fault has the fault's Code instead.
+const (
+	RefFound   = "ok"      // secret(): it exists, or the file stores it
+	RefDefault = "default" // secret(): it does not exist, and has a default
+	RefNew     = "new"     // enc(): it is created
+	RefSame    = "same"    // enc(): it has this value already
+	RefChanged = "changed" // enc(): it gets a new version
+)
+
+// Reference is one secret() or enc() of a .env file, and what became of it.
+type Reference struct {
+	Line      int    `json:"line"`
+	Reference string `json:"reference"`
+	State     string `json:"state"`               // RefFound, …
+	Version   uint64 `json:"version,omitempty"`   // that was read or stored
+	NotFinal  bool   `json:"not_final,omitempty"` // as in Found
+	Value     Secret `json:"-"`                   // with AnswerValues, in the first secret() that names it; before filters
+}
+
+// Env is the answer to a .env file.
+type Env struct {
+	Template   string      `json:"template"`             // only secret() is left in it
+	Rendered   string      `json:"rendered,omitempty"`   // with AnswerRendered
+	References []Reference `json:"references,omitempty"` // in the order of the text
+	Faults     []Fault     `json:"faults,omitempty"`     // of a dry run
 }
 
 // States of an operation.

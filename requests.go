@@ -22,8 +22,8 @@ const (
 
 // Op is one operation on one secret: a request of its own, or one of a batch.
 type Op struct {
-	Kind      OpKind   `json:"op"`
-	Key       Key      `json:"key"`
+	Kind      OpKind   `json:"op,omitempty"`
+	Key       Key      `json:"key,omitzero"`
 	Value     Secret   `json:"-"`                    // of a create, update or put; see AppendWithValue
 	Version   uint64   `json:"version,omitempty"`    // of a get; 0 = the newest
 	Versions  []uint64 `json:"versions,omitempty"`   // of a destroy: ascending and distinct
@@ -36,11 +36,11 @@ func (o Op) HasValue() bool {
 	return o.Kind == OpCreate || o.Kind == OpUpdate || o.Kind == OpPut
 }
 
-// AppendWithValue appends the JSON of v, an Op or a Found, with its value as
-// one more field, "value" in base64. Only the result holds the value: a buffer
+// AppendWithValue appends the JSON of v with its value as
+// one more field, "value" in base64, unless that is the zero Secret. Only the result holds the value: a buffer
 // that was too small is wiped, and the caller wipes the result after use. A few
 // more bytes always fit, such as the end of an array.
-func AppendWithValue[T Op | Found](b []byte, v T, value Secret) []byte {
+func AppendWithValue[T Op | Found | Reference](b []byte, v T, value Secret) []byte {
 	object, _ := json.Marshal(v) // plain fields always encode
 	const more = len(`{"value":"",`) + len("]}")
 	if size := len(b) + len(object) + base64.StdEncoding.EncodedLen(value.Len()) + more; size > cap(b) {
@@ -48,9 +48,14 @@ func AppendWithValue[T Op | Found](b []byte, v T, value Secret) []byte {
 		b = append(make([]byte, 0, size+len(small)), small...) // doubles the buffer of an array
 		clear(small)
 	}
+	if value.Reveal() == nil {
+		return append(b, object...)
+	}
 	b = append(b, `{"value":"`...)
 	b = base64.StdEncoding.AppendEncode(b, value.Reveal())
-	b = append(b, `",`...)
+	if b = append(b, '"'); len(object) > len("{}") {
+		b = append(b, ',')
+	}
 	return append(b, object[1:]...)
 }
 
@@ -81,12 +86,12 @@ func (o ReadOptions) Check() error {
 	return nil
 }
 
-// ListOptions say which names of a namespace to list.
+// ListOptions say which names of a namespace to list, or which namespaces.
 type ListOptions struct {
-	Prefix      string
+	Prefix      string // of keys; of namespaces: in whole segments
 	After       string // Names.Next of the page before
 	Limit       int    // 1 to MaxList; 0 = DefaultList
-	Deleted     bool   // also secrets that are not live
+	Deleted     bool   // also secrets that are not live; namespaces that have no others
 	Consistency Consistency
 	MinPosition *Position // as in ReadOptions
 }
@@ -96,6 +101,25 @@ const (
 	DefaultList = 100
 	MaxList     = 1000
 )
+
+// What the answer to a .env file has beside its template.
+const (
+	AnswerRendered = "rendered" // the file with its values
+	AnswerValues   = "values"   // the value of each reference
+	AnswerNothing  = "nothing"  // no value is read, except to compare it
+)
+
+// EnvRequest has the enc()s of a .env file stored and its secret()s read: all or none.
+type EnvRequest struct {
+	Text        []byte
+	Values      []Op      // plaintexts of enc(): Key, Value and IfVersion count
+	Update      bool      // an enc() may change a secret that exists
+	DryRun      bool      // nothing is stored, and faults of references are part of the answer
+	Answer      string    // "" = AnswerRendered
+	Dialect     string    // for that; "" = smart
+	At          time.Time // for each secret() that names no version or time; zero = now
+	Consistency Consistency
+}
 
 // Setting is a change of what holds for the whole cluster, such as a token. An administrator
 // signs it; whoever passes it on cannot change it.

@@ -168,14 +168,17 @@ func appendOps(ops []dsv.Op) []byte {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if o.HasValue() {
-			b = dsv.AppendWithValue(b, o, o.Value)
-			continue
-		}
-		one, _ := json.Marshal(o) // plain fields always encode
-		b = append(b, one...)
+		b = dsv.AppendWithValue(b, o, valueOf(o))
 	}
 	return append(b, "]}"...)
+}
+
+// valueOf is the value that an operation sends, which may be empty.
+func valueOf(o dsv.Op) dsv.Secret {
+	if o.HasValue() && o.Value.Len() == 0 {
+		return dsv.SecretOf([]byte{})
+	}
+	return o.Value
 }
 
 // foundWire is a dsv.Found with its value in the clear, as it travels.
@@ -229,29 +232,6 @@ func (c *Client) History(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (d
 	return h, err
 }
 
-// List is one page of the names of a namespace.
-func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (dsv.Names, error) {
-	if o == nil {
-		o = &dsv.ListOptions{}
-	}
-	q := reading("list", http.MethodGet, ns.String(), nsURL(ns)+"/secrets")
-	q.param("prefix", o.Prefix)
-	q.param("after", o.After)
-	if o.Limit != 0 {
-		q.param("limit", strconv.Itoa(o.Limit))
-	}
-	if o.Deleted {
-		q.param("deleted", "true")
-	}
-	q.freshness(o.Consistency, o.MinPosition)
-	var n dsv.Names
-	a, err := c.fetch(ctx, q, &n)
-	if err == nil {
-		n.Position, n.Lag = a.position(), a.lag()
-	}
-	return n, err
-}
-
 // read is a read of one secret.
 func read(op, method string, p dsv.Path, rest string, o *dsv.ReadOptions) *call {
 	q := reading(op, method, p.String(), secretURL(p)+rest)
@@ -283,6 +263,12 @@ func (q *call) param(name, value string) {
 		sep = "&"
 	}
 	q.url += sep + name + "=" + url.QueryEscape(value)
+}
+
+func (q *call) flag(name string, set bool) {
+	if set {
+		q.param(name, "true")
+	}
 }
 
 func nsURL(ns dsv.Namespace) string {

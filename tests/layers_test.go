@@ -115,14 +115,13 @@ var house = []row{
 
 // owners: one owner per outside library, and nobody else.
 var owners = map[string]string{
-	"github.com/hashicorp/vault":         "internal/shard",
-	"github.com/klauspost/reedsolomon":   "internal/shard",
-	"github.com/twmb/franz-go":           "internal/commitlog",
-	"github.com/dgraph-io/badger":        "internal/store",
-	"github.com/hashicorp/memberlist":    "internal/gossip",
-	"github.com/go-chi/chi":              "internal/api",
-	"github.com/go-json-experiment/json": "internal/api",
-	"github.com/minio/minio-go":          "internal/backup",
+	"github.com/hashicorp/vault":       "internal/shard",
+	"github.com/klauspost/reedsolomon": "internal/shard",
+	"github.com/twmb/franz-go":         "internal/commitlog",
+	"github.com/dgraph-io/badger":      "internal/store",
+	"github.com/hashicorp/memberlist":  "internal/gossip",
+	"github.com/go-chi/chi":            "internal/api",
+	"github.com/minio/minio-go":        "internal/backup",
 }
 
 // within names the only packages of an owned module that even its owner uses.

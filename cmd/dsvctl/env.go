@@ -7,6 +7,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,7 +19,7 @@ import (
 const maxEnvFile = 16 << 20
 
 func envCommand(a *app) *cobra.Command {
-	return group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a))
+	return group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a))
 }
 
 // envFile is a .env file that was read without a fault.
@@ -29,6 +30,9 @@ type envFile struct {
 	ns   dsv.Namespace // for references that name no namespace; zero if all name one
 	made bool          // dsvctl generated the file from the names in ns
 	only []string      // names to pass, if not all; file has those they need too
+
+	at    time.Time             // for which it is read; zero for now
+	known map[string]dsv.Secret // values that were read or are to be stored; see dotenv.Lookup
 }
 
 // readEnv reads FILE or - and refuses it with all its faults.
@@ -52,7 +56,7 @@ func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 	if err := file.CheckLimits(); err != nil {
 		return nil, err
 	}
-	e := &envFile{name: name, file: file}
+	e := &envFile{name: name, file: file, at: a.at.Time, known: map[string]dsv.Secret{}}
 	if slices.ContainsFunc(file.References(), func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
 		var err error
 		if e.ns, err = a.namespace(); err != nil {
@@ -62,42 +66,13 @@ func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 	return e, nil
 }
 
-// path is what a reference names.
-func (e *envFile) path(r dotenv.Ref) dsv.Path {
-	if r.NS.IsZero() {
-		return dsv.Path{NS: e.ns, Key: r.Key}
-	}
-	return dsv.Path{NS: r.NS, Key: r.Key}
-}
-
 // stores reports whether the file asks to store anything.
 func (e *envFile) stores() bool {
 	return slices.ContainsFunc(e.file.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret })
 }
 
-// faulty returns one error for all faults of a file, sorted by line. The gravest fault sets its kind:
-// first an invalid file, then missing rights, then a missing secret, then a secret that exists.
-func faulty(name string, faults []dsv.Fault) error {
-	slices.SortStableFunc(faults, func(a, b dsv.Fault) int { return a.Line - b.Line })
-	e := &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: faults}
-	e.Detail = name + ": " + some(len(faults), "fault") + "; nothing was stored or written"
-	for _, grave := range []struct {
-		kind  dsv.Kind
-		codes []dsv.Code
-	}{
-		{dsv.KindInvalid, []dsv.Code{dsv.CodeInvalid, dsv.CodeUnprocessable, dsv.CodeTooLarge}},
-		{dsv.KindDenied, []dsv.Code{dsv.CodeDenied}},
-		{dsv.KindNotFound, []dsv.Code{dsv.CodeNotFound, dsv.CodeDestroyed}},
-		{dsv.KindConflict, []dsv.Code{dsv.CodeExists}},
-	} {
-		i := slices.IndexFunc(faults, func(f dsv.Fault) bool { return slices.Contains(grave.codes, f.Code) })
-		if i >= 0 {
-			e.Kind, e.Code = grave.kind, faults[i].Code
-			break
-		}
-	}
-	return e
-}
+// faulty returns one error for all faults of a file.
+func faulty(name string, faults []dsv.Fault) error { return dotenv.Refusal(name, faults) }
 
 // targets are where the commands of env write.
 type targets struct {
@@ -204,11 +179,13 @@ func (t *targets) commit(a *app, file *target, template []byte) error {
 type sources struct {
 	values  []string // NAME=@FILE or NAME=-
 	fromEnv bool
-	literal bool            // a value is meant as it is written
-	how     dsv.Consistency // of the secrets that the file names
+	literal bool // a value is meant as it is written
 }
 
-func (s *sources) register(cmd *cobra.Command) {
+func (s *sources) register(a *app, cmd *cobra.Command) {
+	a.allowEmptyFlag(cmd)
+	a.exactFlag(cmd)
+	a.updateFlag(cmd)
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
 	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names, if the error offers this flag")
 	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take plaintexts that are found nowhere else from the environment")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -21,40 +22,38 @@ func envEncrypt(a *app) *cobra.Command {
 	var s sources
 	var names, except []string
 	var all bool
-	cmd := &cobra.Command{
+	cmd := a.remote(&cobra.Command{
 		Use: "encrypt FILE|-", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(1, 1),
 		Long: `Store the plaintext of every enc(NAME) as a new secret, all or none, and turn the
 file into its template: enc(NAME) becomes secret(NAME). The template goes where --in-place
 or --template-out say, else to standard output, if that is no terminal.
 One that is there with the same value is done: a run that was cut off can be repeated.
+One with another value is a fault, or gets a new version with --update. dsvctl env diff shows that first.
 With --all or --names, plain values NAME=value are taken for NAME=enc(NAME) first.
 Nothing is stored or changed if a name or pattern of --names finds no value, if programs
 read one of the values in two ways, or if a secret cannot stand where it is used. Each value that
 stays and has text of its own, beside secret() and variables like ${NAME}, is named in a
 warning, and so are comments: check that none of it is secret.`,
 		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
-		RunE: func(cmd *cobra.Command, list []string) error {
-			names, err := trimNames("--names", names)
-			if err != nil {
-				return err
-			}
-			if except, err = trimNames("--except", except); err != nil {
-				return err
-			}
-			e, values, err := a.marked(cmd.Context(), list[0], &s, all, names, except)
-			if err != nil {
-				return err
-			}
-			if e.stores() && !t.given() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
-				return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.name + ", or --template-out FILE")
-			}
-			return a.encrypt(cmd, e, &s, &t, values)
-		},
-	}
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		names, err := trimNames("--names", names)
+		if err != nil {
+			return err
+		}
+		if except, err = trimNames("--except", except); err != nil {
+			return err
+		}
+		e, values, err := a.marked(cmd.Context(), list[0], &s, all, names, except)
+		if err != nil {
+			return err
+		}
+		if e.stores() && !t.given() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
+			return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.name + ", or --template-out FILE")
+		}
+		return a.encrypt(cmd, c, e, &s, &t, values)
+	})
 	t.register(cmd)
-	s.register(cmd)
-	a.allowEmptyFlag(cmd)
-	a.exactFlag(cmd)
+	s.register(a, cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&names, "names", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
 	cmd.Flags().StringSliceVar(&except, "except", nil, "with --all or --names: the values of these names or patterns are no secrets, and stay readable")
@@ -97,6 +96,7 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 	for _, f := range m.Left {
 		a.note("left as it is: line %d: %s %s", f.Line, f.Name, f.Detail)
 	}
+	a.tellRequoted(m.Requoted)
 	for n, v := range m.Values {
 		if _, twice := values[n]; twice {
 			return nil, nil, usage("value of " + n + " is given and stands in the file too")
@@ -169,15 +169,14 @@ func (e *envFile) notStored(names, found []string, left []dsv.Fault) []dsv.Fault
 
 // unfit has a fault for each line that run would refuse with the values that are to be stored. every
 // is true with --all.
-func (e *envFile) unfit(template []byte, stored []dotenv.Store, every bool) []dsv.Fault {
+func (e *envFile) unfit(template []byte, every bool) []dsv.Fault {
 	file, faults := dotenv.Parse(template)
 	was, _ := dotenv.Parse(e.was)
 	if len(faults) > 0 || was == nil {
 		return faults
 	}
-	known := e.lookup(e.storedBy(stored))
 	full, all := file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
-		if v, ok := known(r); ok {
+		if v, ok := e.lookup(r); ok && !r.HasDefault {
 			return v, true
 		}
 		return dsv.SecretOf([]byte("x")), true
@@ -218,7 +217,7 @@ func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
 	}
 }
 
-func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, values map[string]dsv.Secret) error {
+func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *sources, t *targets, values map[string]dsv.Secret) error {
 	plan, err := a.plan(cmd.Context(), e, s, values)
 	if err != nil {
 		return err
@@ -233,21 +232,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	default:
 		a.note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --names", e.name)
 	}
-	c, err := a.client()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	stored := plan.Stores
-	list := e.wants(e.storedBy(stored))
-	if err := look(cmd.Context(), c, list); err != nil {
-		return err
-	}
-	taken, err := a.mayStore(cmd.Context(), c, e, &plan)
-	if err != nil {
-		return err
-	}
-	if faults := slices.Concat(e.faultsOf(list), taken, e.unfit(plan.Template, stored, cmd.Flags().Changed("all"))); len(faults) > 0 {
+	if faults := e.unfit(plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return faulty(e.name, faults)
 	}
 	file, err := t.prepare(cmd.Context(), e, plan.Template)
@@ -262,7 +247,7 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 	if file != nil {
 		name = file.name
 	}
-	a.tellRest(name, plan.Template, stored)
+	a.tellRest(name, plan.Template, plan.Stores)
 	if e.name != "-" && !sameFile(name, e.name) && !bytes.Equal(plan.Template, e.was) {
 		a.note("%s was not changed, and the values in it can still be read: --in-place changes it", e.name)
 	}
@@ -270,13 +255,4 @@ func (a *app) encrypt(cmd *cobra.Command, e *envFile, s *sources, t *targets, va
 		return a.data(plan.Template)
 	}
 	return t.commit(a, file, plan.Template)
-}
-
-// storedBy are the values that the file's own secret()s will find after these are stored.
-func (e *envFile) storedBy(stores []dotenv.Store) map[string]dsv.Secret {
-	out := map[string]dsv.Secret{}
-	for _, st := range stores {
-		out[wantID(dsv.Path{NS: e.ns, Key: st.Key}, dotenv.Ref{Key: st.Key})] = st.Value
-	}
-	return out
 }

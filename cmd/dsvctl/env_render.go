@@ -8,12 +8,14 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
 )
 
@@ -22,7 +24,7 @@ func envRender(a *app) *cobra.Command {
 	var s sources
 	var out outFlags
 	var dialect string
-	cmd := &cobra.Command{
+	cmd := a.remote(&cobra.Command{
 		Use: "render FILE|-", Short: "Fill the values of secret()s into a .env file", Args: args(1, 1),
 		Long: `Fill the values of all secret()s into a .env file and write it for a dialect: to
 standard output, or whole to --out FILE. What a dialect cannot
@@ -36,75 +38,56 @@ github (for $GITHUB_ENV).
 sh exports nothing by itself: read it with set -a; . FILE.
 For programs that fill in no variables, "${APP_NAME}" becomes its value.
 Beside other text a secret has only letters, digits and . _ - and begins with no . or -.
-In a URL, urlencode(NAME) takes any other, with %40 for @ and the like.
+In a URL, urlencode(NAME) takes any other, with %40 for @ and the like. That is the same as
+secret(NAME | urlencode). More filters: | b64, | json (a string with its quotes), and
+| default "text" for a secret that does not exist.
 A .env file is read again by the rules of that program and compared. PowerShell and
 GitHub are known by their documentation only. In a step of GitHub Actions the values are
 hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
-		RunE: func(cmd *cobra.Command, list []string) error {
-			to, err := dotenv.ParseDialect(dialect)
-			if err != nil {
-				return err
-			}
-			if a.flags.output != "" {
-				return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
-			}
-			if err := out.check(list[0], t.templateOut); err != nil {
-				return err
-			}
-			e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
-			if err != nil {
-				return err
-			}
-			if e.stores() && !t.given() {
-				return usage(e.name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
-			}
-			return a.render(cmd, e, &s, &t, values, to, &out)
-		},
-	}
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		to, err := dotenv.ParseDialect(dialect)
+		if err != nil {
+			return err
+		}
+		if a.flags.output != "" {
+			return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
+		}
+		if err := out.check(list[0], t.templateOut); err != nil {
+			return err
+		}
+		e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
+		if err != nil {
+			return err
+		}
+		if e.stores() && !t.given() {
+			return usage(e.name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
+		}
+		return a.render(cmd, c, e, &s, &t, values, to, &out)
+	})
 	t.register(cmd)
-	s.register(cmd)
-	a.allowEmptyFlag(cmd)
-	a.exactFlag(cmd)
+	s.register(a, cmd)
 	cmd.Flags().StringVar(&out.name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
-	consistencyFlag(cmd, &s.how)
+	a.consistencyFlag(cmd)
+	a.atFlag(cmd, "fill in the values of that time")
 	cmd.Flags().StringVar(&dialect, "dialect", "smart", strings.Join(dotenv.Dialects(), ", "))
+	completes(cmd, "dialect", dotenv.Dialects()...)
 	return cmd
 }
 
-func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {
+func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *sources, t *targets, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {
 	plan, err := a.plan(cmd.Context(), e, s, values)
 	if err != nil {
 		return err
 	}
 	defer plan.Wipe()
-	c, err := a.client()
-	if err != nil {
+	if _, err := a.resolve(cmd.Context(), c, e, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: e.stores()}); err != nil {
 		return err
 	}
-	defer c.Close()
-	stored := plan.Stores
-	known := e.storedBy(stored)
-	list := e.wants(known)
-	defer wipe(list)
-	if err := fetch(cmd.Context(), c, list, s.how); err != nil {
-		return err
-	}
-	taken, err := a.mayStore(cmd.Context(), c, e, &plan)
-	if err != nil {
-		return err
-	}
-	if faults := append(e.faultsOf(list), taken...); len(faults) > 0 {
+	rendered, faults := dotenv.RenderTemplate(plan.Template, e.lookup, to)
+	if len(faults) > 0 {
 		return faulty(e.name, faults)
-	}
-	known = maps.Clone(known)
-	for _, w := range list {
-		known[w.id()] = w.found.Value
-	}
-	rendered, err := renderTemplate(e, plan, known, to)
-	if err != nil {
-		return err
 	}
 	defer clear(rendered)
 	if err := t.losesNothing(out.name, rendered, plan.Template); err != nil {
@@ -120,16 +103,18 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		return err
 	}
 	defer file.drop()
-	if err := a.store(cmd.Context(), c, e, plan); err != nil {
-		return err
+	if e.stores() { // only now that all else is known to work
+		if err := a.store(cmd.Context(), c, e, plan); err != nil {
+			return err
+		}
 	}
 	if template != nil {
-		a.tellRest(template.name, plan.Template, stored)
+		a.tellRest(template.name, plan.Template, plan.Stores)
 		if err := t.commit(a, template, plan.Template); err != nil {
 			return err
 		}
 	}
-	full, _ := e.file.WithVariables(e.lookup(known), func(name string) (string, bool) {
+	full, _ := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
 		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
 			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.name)
 		}
@@ -148,7 +133,7 @@ func (a *app) render(cmd *cobra.Command, e *envFile, s *sources, t *targets, val
 		a.note("WARNING: line %d: %s %s", f.Line, f.Name, f.Detail)
 	}
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
-		a.mask(known)
+		a.mask(e)
 	}
 	a.warnOfOutput(file)
 	if file != nil {
@@ -201,8 +186,14 @@ func (a *app) tellGlued(f *dotenv.File) {
 
 // mask tells the runner of GitHub Actions to hide the values in its log, which else shows
 // the environment of every later step. It reads commands from standard error too.
-func (a *app) mask(known map[string]dsv.Secret) {
-	for _, v := range known {
+func (a *app) mask(e *envFile) {
+	values := slices.Collect(maps.Values(e.known))
+	for _, r := range e.file.References() { // after their filters
+		if v, _ := e.lookup(r); !slices.ContainsFunc(values, v.Equal) {
+			values = append(values, v)
+		}
+	}
+	for _, v := range values {
 		lines := strings.FieldsFunc(string(v.Reveal()), func(r rune) bool { return r == '\n' || r == '\r' })
 		for _, l := range lines {
 			if len(lines) == 1 || len(l) > 3 { // a bracket on a line of its own is no secret
@@ -249,30 +240,4 @@ func (o *outFlags) prepare(ctx context.Context, size int) (*target, error) {
 		}
 	}
 	return prepare(ctx, o.name, size, fs.FileMode(mode))
-}
-
-// renderTemplate renders what later runs will render, before anything is
-// stored. A byte order mark is left out: many programs take it for a part of the first name.
-func renderTemplate(e *envFile, plan dotenv.Plan, known map[string]dsv.Secret, to dotenv.Dialect) ([]byte, error) {
-	f, faults := dotenv.Parse(bytes.TrimPrefix(plan.Template, []byte("\ufeff")))
-	if len(faults) > 0 {
-		return nil, faulty(e.name, faults)
-	}
-	if full, _ := f.WithVariables(e.lookup(known), func(string) (string, bool) { return "", false }); to.Literal() && len(full.Unfilled()) > 0 {
-		return nil, faulty(e.name, full.Unfilled())
-	}
-	rendered, faults := dotenv.Render(f, e.lookup(known), to)
-	if len(faults) > 0 {
-		if bytes.Contains(plan.Template, []byte("\r\n")) {
-			faults[0].Detail += ". The cause may be the line ends of Windows: save the file with LF"
-		}
-		return nil, faulty(e.name, faults)
-	}
-	return rendered, nil
-}
-
-func wipe(list []*want) {
-	for _, w := range list {
-		w.found.Value.Wipe()
-	}
 }

@@ -66,8 +66,8 @@ func exitCode(err error) int {
 func (a *app) report(ctx context.Context, err error) int {
 	code := exitCode(err)
 	_, quiet := errors.AsType[exitError](err)
-	if err != nil && ctx.Err() != nil {
-		code, quiet = exitInterrupted, quiet || dsv.KindOf(err) != dsv.KindUnknownOutcome
+	if err != nil && ctx.Err() != nil && !quiet {
+		code, quiet = exitInterrupted, dsv.KindOf(err) != dsv.KindUnknownOutcome
 	}
 	if err == nil || quiet {
 		return code
@@ -109,8 +109,6 @@ func hint(e *dsv.Error) string {
 			return "to make it: dsvctl secret create -n " + ns + " " + key
 		}
 		return "what is there: dsvctl secret list -n " + ns + " --deleted; versions of a secret: dsvctl secret history"
-	case strings.HasPrefix(e.Detail, "unknown command "):
-		return "get, create, update and list are below dsvctl secret; all commands: dsvctl --help"
 	case len(e.Silent) > 0 && e.Kind == dsv.KindUnavailable: // a full disk answers
 		return fmt.Sprintf("%d of %d answered; silent: %s", e.Have, e.Need, strings.Join(e.Silent, ", "))
 	case e.Code == dsv.CodeDenied:

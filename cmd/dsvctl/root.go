@@ -3,6 +3,8 @@ package main
 import (
 	"io"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +23,9 @@ type app struct {
 	exact          bool // see exactFlag
 	stdinRead      bool // by a "-" of the command line
 	adminFile      string
+	how            dsv.Consistency // see consistencyFlag
+	update         bool            // see updateFlag
+	at             instant         // see atFlag
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -31,6 +36,7 @@ func newRoot(a *app) *cobra.Command {
   dsvctl secret get -n team-a/app DB_PASSWORD
   dsvctl run -n team-a/app --env-file .env.dsv -- npm start
   dsvctl status`,
+		Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		SilenceUsage: true, SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.load(cmd) },
 	}
@@ -38,8 +44,10 @@ func newRoot(a *app) *cobra.Command {
 	root.SetErr(a.stderr)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err.Error()) })
 	a.flags.register(root.PersistentFlags())
+	completes(root, "output", "table", "json", "yaml")
+	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	root.AddCommand(
-		secretCommand(a), runCommand(a), envCommand(a), tokenCommand(a),
+		secretCommand(a), nsCommand(a), runCommand(a), envCommand(a), tokenCommand(a),
 		initCommand(a), certsCommand(a), operatorCommand(a), peopleCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), nodesCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 	)
 	return root
@@ -84,15 +92,35 @@ func useOf(cmd *cobra.Command) string {
 
 // group is a command that only holds others.
 func group(use, short string, commands ...*cobra.Command) *cobra.Command {
-	g := &cobra.Command{Use: use, Short: short, Args: func(cmd *cobra.Command, list []string) error {
-		if len(list) > 0 {
-			return usage("there is no " + cmd.CommandPath() + " " + list[0] + ": see dsvctl " + cmd.Name() + " --help")
-		}
-		return nil
-	}, RunE: func(cmd *cobra.Command, _ []string) error {
+	g := &cobra.Command{Use: use, Short: short, Args: onlyVerbs, RunE: func(cmd *cobra.Command, _ []string) error {
 		_ = cmd.Usage()
 		return usage("a verb is missing")
 	}}
 	g.AddCommand(commands...)
 	return g
+}
+
+// otherWords are what other tools call our verbs.
+var otherWords = map[string]string{"set": "put", "write": "put", "add": "create", "new": "create", "read": "get", "show": "get", "cat": "get",
+	"ls": "list", "find": "list", "search": "list", "rm": "delete", "remove": "delete", "del": "delete", "cp": "copy", "log": "history",
+	"versions": "history", "revert": "rollback", "exec": "run", "kv": "secret", "namespace": "ns", "namespaces": "ns"}
+
+// onlyVerbs refuses a word that is none of the commands below cmd, and names those that may be meant.
+func onlyVerbs(cmd *cobra.Command, list []string) error {
+	if len(list) == 0 {
+		return nil
+	}
+	var meant []string
+	for _, g := range append([]*cobra.Command{cmd}, cmd.Commands()...) {
+		g.SuggestionsMinimumDistance = 2
+		for _, c := range g.Commands() {
+			if c.Name() == list[0] || c.Name() == otherWords[list[0]] || g == cmd && slices.Contains(g.SuggestionsFor(list[0]), c.Name()) && otherWords[list[0]] == "" {
+				meant = append(meant, c.CommandPath())
+			}
+		}
+	}
+	if meant == nil {
+		return usage("there is no " + cmd.CommandPath() + " " + list[0] + ": see " + cmd.CommandPath() + " --help")
+	}
+	return usage("there is no " + cmd.CommandPath() + " " + list[0] + ": did you mean " + strings.Join(meant, ", or ") + "?")
 }

@@ -28,8 +28,8 @@ const (
 
 func runCommand(a *app) *cobra.Command {
 	var files, only, allow []string
-	var how dsv.Consistency
-	cmd := &cobra.Command{
+	var w watcher
+	cmd := a.remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
 		Long: `Run a program with secrets in its environment: those that a .env file names with
 secret(), beside its plain values, or, without --env-file, all of the namespace.
@@ -40,6 +40,12 @@ terminal, signals and exit code are the program's. It does not get the variables
 DSV_* that dsvctl itself was given. Signals that were ignored, like SIGPIPE under
 systemd, may not be ignored any more.
 
+With --watch dsvctl stays as the program's parent. When a secret changes, it ends the program
+and starts it with the new values, or sends it --signal. It passes signals on, and ends with the
+program's exit code. While the secrets cannot be read, the program goes on with those that it has.
+The token needs the verb watch. On a terminal only the program itself is ended, not what it has
+started: write sh -c 'exec …'.
+
 Names that can make programs run other code are refused, unless --allow has them.
 No such list is complete: if others may write to the namespace, name the secrets with
 --env-file or --only.
@@ -49,59 +55,65 @@ cannot be run.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
   dsvctl run -n team-a/app --only DB_PASSWORD -- sh -c 'echo "$DB_PASSWORD" | wc -c'`,
 		Args: args(1, 1<<20),
-		RunE: func(cmd *cobra.Command, list []string) error {
-			switch {
-			case slices.Contains(files, ""):
-				return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
-			case len(files) > 1: // other programs read them all
-				return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		switch {
+		case slices.Contains(files, ""):
+			return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
+		case !w.on && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
+			return usage("--signal and --grace need --watch")
+		case len(files) > 1: // other programs read them all
+			return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
+		}
+		program, err := exec.LookPath(list[0])
+		if err != nil && !slices.Contains(allow, "PATH") {
+			return a.notRun(list[0], err)
+		}
+		if cmd.Flags().Changed("only") {
+			if only, err = trimNames("--only", only); err != nil {
+				return err
 			}
-			program, err := exec.LookPath(list[0])
-			if err != nil && !slices.Contains(allow, "PATH") {
+		}
+		e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only)
+		if err != nil {
+			return err
+		}
+		again := func(ctx context.Context, a *app) (_ []string, err error) {
+			now := e
+			if clear(e.known); e.made { // the namespace may have other secrets by now
+				if now, err = a.namespaceFile(ctx, c, only); err != nil {
+					return nil, err
+				}
+			}
+			return a.environment(ctx, c, now, allow)
+		}
+		env, err := a.environment(cmd.Context(), c, e, allow)
+		if err != nil {
+			return err
+		}
+		if err := cmd.Context().Err(); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }); i >= 0 && slices.Contains(allow, "PATH") {
+			_ = os.Setenv("PATH", env[i][len("PATH="):]) // as env(1) does
+			if program, err = exec.LookPath(list[0]); err != nil {
 				return a.notRun(list[0], err)
 			}
-			c, err := a.client()
-			if err != nil {
-				return err
-			}
-			defer c.Close()
-			if cmd.Flags().Changed("only") {
-				if only, err = trimNames("--only", only); err != nil {
-					return err
-				}
-			}
-			e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only, how)
-			if err != nil {
-				return err
-			}
-			if faults := loaderFaults(e, allow); len(faults) > 0 {
-				return e.refuse(faults)
-			}
-			env, err := a.environment(cmd.Context(), c, e, how)
-			if err != nil {
-				return err
-			}
-			if err := cmd.Context().Err(); err != nil {
-				return err
-			}
-			if i := slices.IndexFunc(env, func(v string) bool { return strings.HasPrefix(v, "PATH=") }); i >= 0 && slices.Contains(allow, "PATH") {
-				_ = os.Setenv("PATH", env[i][len("PATH="):]) // as env(1) does
-				if program, err = exec.LookPath(list[0]); err != nil {
-					return a.notRun(list[0], err)
-				}
-			}
-			if err = syscall.Exec(program, list, env); err == syscall.ENOENT && program != "" {
-				err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
-			}
-			return a.notRun(list[0], err)
-		},
-	}
+		}
+		if w.on {
+			return w.run(cmd.Context(), a, c, e, exec.Cmd{Path: program, Args: list, Env: env}, again)
+		}
+		if err = syscall.Exec(program, list, env); err == syscall.ENOENT && program != "" {
+			err = errors.New("is there, but not what runs it: look at its first line, like #!/bin/sh")
+		}
+		return a.notRun(list[0], err)
+	})
 	f := cmd.Flags()
 	f.SetInterspersed(false) // what follows the program is the program's
 	f.StringArrayVar(&files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.StringSliceVar(&only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
-	consistencyFlag(cmd, &how)
+	w.register(cmd)
+	a.consistencyFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd
 }
@@ -126,9 +138,9 @@ func (a *app) notRun(program string, err error) error {
 
 // runFile reads the .env file, or makes one that names all secrets of the
 // namespace, and keeps the names of only, if there are any.
-func (a *app) runFile(ctx context.Context, c *client.Client, name string, only []string, how dsv.Consistency) (*envFile, error) {
+func (a *app) runFile(ctx context.Context, c *client.Client, name string, only []string) (*envFile, error) {
 	if name == "" {
-		return a.namespaceFile(ctx, c, only, how)
+		return a.namespaceFile(ctx, c, only)
 	}
 	e, err := a.readEnv(ctx, name)
 	if err != nil {
@@ -147,31 +159,33 @@ func (a *app) runFile(ctx context.Context, c *client.Client, name string, only [
 		e.file, e.only = e.file.Only(e.file.Needs(only)), only
 	}
 	if e.stores() {
-		return nil, usage(name + " has enc() left: store it first with dsvctl env encrypt " + name + " --in-place")
+		return nil, e.encLeft()
 	}
 	return e, nil
 }
 
+func (e *envFile) encLeft() error {
+	return usage(e.name + " has enc() left: store it first with dsvctl env encrypt " + e.name + " --in-place")
+}
+
 // namespaceFile is a .env file with a secret() for each of names; none is all.
-func (a *app) namespaceFile(ctx context.Context, c *client.Client, names []string, how dsv.Consistency) (*envFile, error) {
+func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string) (*envFile, error) {
 	ns, err := a.namespace()
 	if err != nil {
 		return nil, err
 	}
+	names := only
 	if len(names) == 0 {
-		all, err := allNames(ctx, c, ns, dsv.ListOptions{Consistency: how})
+		all, err := a.names(ctx, c, ns.String(), false, dsv.ListOptions{})
 		if dsv.KindOf(err) == dsv.KindDenied {
 			a.note("a whole namespace takes the verb list; with --only or --env-file, read is enough")
 		}
 		if err != nil {
 			return nil, err
 		}
-		for _, n := range all.Names {
+		for _, n := range all {
 			names = append(names, n.Key)
 		}
-	}
-	if len(names) == 0 {
-		return nil, &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + ns.String() + ": check the namespace"}
 	}
 	var text strings.Builder
 	for _, n := range names {
@@ -184,7 +198,7 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, names []strin
 	if err != nil {
 		return nil, err
 	}
-	e.made = true
+	e.made, e.ns, e.only = true, ns, only
 	return e, nil
 }
 
@@ -199,19 +213,17 @@ func (e *envFile) refuse(faults []dsv.Fault) error {
 }
 
 // environment returns the program's environment: ours without DSV_*, and the variables of e.
-func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, how dsv.Consistency) ([]string, error) {
-	list := e.wants(nil)
-	if err := fetch(ctx, c, list, how); err != nil {
-		return nil, err
+func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, allow []string) ([]string, error) {
+	if e.made && len(e.file.References()) == 0 {
+		return nil, &dsv.Error{Kind: dsv.KindNotFound, Code: dsv.CodeNotFound, Detail: "there is no secret in " + e.ns.String() + ": check the namespace"}
 	}
-	if faults := e.faultsOf(list); len(faults) > 0 {
+	if faults := loaderFaults(e, allow); len(faults) > 0 {
 		return nil, e.refuse(faults)
 	}
-	known := map[string]dsv.Secret{}
-	for _, w := range list {
-		known[w.id()] = w.found.Value
+	if _, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues}); err != nil {
+		return nil, err
 	}
-	file, lookup := e.file.WithVariables(e.lookup(known), func(name string) (string, bool) {
+	file, lookup := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
 		value, ok := os.LookupEnv(name)
 		return value, ok && !strings.HasPrefix(name, "DSV_")
 	})

@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"io"
+	"math/big"
 	"slices"
 	"strconv"
 
@@ -21,7 +23,7 @@ func secretCommand(a *app) *cobra.Command {
 		secretGet(a),
 		secretChange(a, "delete", "Delete a secret; its history stays and undelete brings it back", (*client.Client).Delete),
 		secretChange(a, "undelete", "Bring the last version of a deleted secret back", (*client.Client).Undelete),
-		secretDestroy(a), secretList(a), secretHistory(a))
+		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretImport(a), secretExport(a))
 }
 
 // writeFlags are the flags that all write commands share.
@@ -143,5 +145,69 @@ func secretDestroy(a *app) *cobra.Command {
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
 	cmd.Flags().BoolVar(&all, "all", false, "all versions")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	return cmd
+}
+
+func secretRollback(a *app) *cobra.Command {
+	var o dsv.ReadOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		p, err := a.path(list[0])
+		if err != nil {
+			return err
+		}
+		if o.At = a.at.Time; (o.Version == 0) == o.At.IsZero() { // "the one before" would go back and forth when it is repeated
+			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
+		}
+		old, err := c.Get(cmd.Context(), p, &o)
+		if err != nil {
+			return err
+		}
+		defer old.Value.Wipe()
+		w, err := c.Update(cmd.Context(), p, old.Value, nil)
+		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
+			w, err = c.Create(cmd.Context(), p, old.Value, nil)
+		}
+		return a.printWritten(p, w, err)
+	})
+	cmd.Flags().Uint64Var(&o.Version, "version", 0, "the value of this version")
+	a.atFlag(cmd, "the value of that time")
+	return cmd
+}
+
+func secretGenerate(a *app) *cobra.Command {
+	var length int
+	var alphabet string
+	cmd := a.remote(&cobra.Command{
+		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		p, err := a.path(list[0])
+		if err != nil {
+			return err
+		}
+		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[alphabet]
+		if letters == "" || length < 4 || length > 4096 {
+			return usage("--alphabet must be alnum, hex or digits, and --length from 4 to 4096")
+		}
+		value, write := make([]byte, length), c.Create
+		defer clear(value)
+		for i := range value {
+			n, _ := rand.Int(rand.Reader, big.NewInt(int64(len(letters)))) // that reader does not fail
+			value[i] = letters[n.Int64()]
+		}
+		if a.update {
+			write = c.Put
+		}
+		w, err := write(cmd.Context(), p, dsv.SecretOf(value), nil)
+		if dsv.CodeOf(err) == dsv.CodeExists {
+			return dsv.E(dsv.KindConflict, dsv.CodeExists, p.String()+" exists: --update gives it a new value")
+		}
+		return a.printWritten(p, w, err)
+	})
+	cmd.Flags().IntVar(&length, "length", 32, "characters")
+	cmd.Flags().StringVar(&alphabet, "alphabet", "alnum", "alnum (letters and digits), hex or digits")
+	completes(cmd, "alphabet", "alnum", "hex", "digits")
+	a.updateFlag(cmd)
 	return cmd
 }

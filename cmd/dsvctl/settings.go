@@ -97,7 +97,7 @@ func (a *app) load(cmd *cobra.Command) error {
 	s.output = cmp.Or(a.flags.output, file.Output, "table")
 	s.tokenFile = a.flags.tokenFile
 	if t := a.getenv("DSV_TOKEN"); s.tokenFile == "" && t != "" {
-		s.token = dsv.SecretOf([]byte(strings.TrimSpace(t)))
+		s.token = client.TokenOf([]byte(t))
 		if file := a.getenv("DSV_TOKEN_FILE"); file != "" {
 			a.note("note: the token is that of DSV_TOKEN, which goes before %s of DSV_TOKEN_FILE", file)
 		}
@@ -110,6 +110,9 @@ func (a *app) load(cmd *cobra.Command) error {
 	}
 	if s.timeout < 0 || cmd.Flags().Changed("timeout") && s.timeout == 0 {
 		return usage("timeout must be more than 0")
+	}
+	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal(a.stderr) {
+		a.note("as of %s", &a.at)
 	}
 	if s.output != "table" && s.output != "json" && s.output != "yaml" {
 		return usage("output must be table, json or yaml")
@@ -191,10 +194,10 @@ func (a *app) readToken(path string) (dsv.Secret, error) {
 	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
 		a.note("warning: %s may be read by others than its owner: chmod 600", path)
 	}
-	if b = bytes.TrimSpace(b); len(b) == 0 {
+	if client.TokenOf(b).Len() == 0 {
 		return dsv.Secret{}, usage("token file: " + path + " is empty")
 	}
-	return dsv.SecretOf(b), nil
+	return client.TokenOf(b), nil
 }
 
 // namespace is the one the settings name.

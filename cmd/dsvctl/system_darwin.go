@@ -12,3 +12,6 @@ const (
 
 // mounted: single files are never mounts here.
 func mounted(string) bool { return false }
+
+// memoryDir: no folder is known to be in memory here.
+func memoryDir(...string) string { return "" }

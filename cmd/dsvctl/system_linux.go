@@ -17,3 +17,14 @@ func mounted(path string) bool {
 	err := unix.Statx(unix.AT_FDCWD, path, 0, 0, &s)
 	return err == nil && s.Attributes&unix.STATX_ATTR_MOUNT_ROOT != 0
 }
+
+// memoryDir returns the first of dirs that is in memory, "" if none is.
+func memoryDir(dirs ...string) string {
+	for _, dir := range dirs {
+		var s unix.Statfs_t
+		if unix.Statfs(dir, &s) == nil && s.Type == unix.TMPFS_MAGIC && unix.Access(dir, unix.W_OK) == nil {
+			return dir
+		}
+	}
+	return ""
+}

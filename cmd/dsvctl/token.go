@@ -84,7 +84,9 @@ func tokenCreate(a *app) *cobra.Command {
 	f := cmd.Flags()
 	f.StringVar(&r.Name, "name", "", "for people")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes")
+	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes (only a key of the operator makes one)")
+	completes(cmd, "verb", (auth.AllVerbs | auth.Admin).Names()...)
+	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
 	f.Var((*days)(&r.Life), "ttl", "life of the token, like 30d or 12h; 0d means no end")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
@@ -280,19 +281,23 @@ func (a *app) confirm(ctx context.Context, yes bool, what, name string) error {
 	if !terminal(a.stdin) {
 		return usage(what + " cannot be undone: give --yes")
 	}
-	io.WriteString(a.stderr, what+" cannot be undone. Type "+name+" to go on: ")
-	line, err := await(ctx, func() (line []byte, _ error) {
-		for b := make([]byte, 1); ; {
-			if n, err := a.stdin.Read(b); n == 0 || err != nil || b[0] == '\n' {
-				return line, nil
-			}
-			line = append(line, b[0])
-		}
-	})
-	if err == nil && strings.TrimSpace(string(line)) != name {
+	answer, err := a.line(ctx, what+" cannot be undone. Type "+name+" to go on: ")
+	if err == nil && answer != name {
 		err = usage("not confirmed")
 	}
 	return err
+}
+
+// line asks on the terminal for an answer that is no secret.
+func (a *app) line(ctx context.Context, question string) (string, error) {
+	io.WriteString(a.stderr, question)
+	return await(ctx, func() (string, error) {
+		line, err := bufio.NewReader(a.stdin).ReadString('\n') // a terminal gives one line at a time
+		if err != nil {
+			err = usage("not confirmed")
+		}
+		return strings.TrimSpace(line), err
+	})
 }
 
 // withoutLineEnd is b without one line end at its end.

@@ -17,12 +17,14 @@ type Coordinator interface {
 	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
 
 	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error)
-	Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error)
+	coordinator.Vault
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	History(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
 	List(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error)
+	Namespaces(ctx context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error)
+	Changes(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error)
 	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
 	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
 	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
@@ -32,5 +34,5 @@ type Coordinator interface {
 
 	SettingScope() (dsv.SettingScope, error)
 	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
-	ListTokens(ctx context.Context, s *coordinator.Session) ([]dsv.Token, error)
+	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)
 }

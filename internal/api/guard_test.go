@@ -39,6 +39,7 @@ type refusal struct {
 func send(h http.Handler, rt api.Route, path, token string, header http.Header) refusal {
 	body := &untouchable{}
 	r := httptest.NewRequest(rt.Method, path, body)
+	r.Header.Set("Accept", "application/json") // a watch ends then
 	r.ContentLength = 1 << 30
 	if header != nil {
 		r.Header = header.Clone()

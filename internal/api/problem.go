@@ -29,7 +29,7 @@ func shown(err error, write bool) *dsv.Error {
 	switch {
 	case e.Kind == dsv.KindUnauthenticated:
 		return errNoIdentity
-	case e.Code == dsv.CodeAdministration: // it tells nothing about secrets
+	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0: // it tells nothing about secrets
 		return e
 	case e.Kind == dsv.KindDenied && e.Index == 0:
 		return auth.ErrDenied

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -71,27 +72,43 @@ func (c *call) shards() error {
 	return c.json(http.StatusOK, s)
 }
 
-// list is GET …/secrets.
-func (c *call) list() error {
+// listOptions reads the parameters of a list. prefix is the name of one of them; it and after must be well-formed names.
+func listOptions[T any](c *call, prefix string, parse func(string) (T, error)) (o dsv.ListOptions, err error) {
 	v := c.query
-	o := dsv.ListOptions{Prefix: v.Get("prefix"), After: v.Get("after"), Limit: dsv.DefaultList}
-	for _, name := range []string{"prefix", "after"} {
-		if s := v.Get(name); s != "" {
-			if _, err := dsv.ParseKey(s); err != nil {
-				return dsv.Invalid(name, dsv.AsError(err).Detail)
-			}
+	o = dsv.ListOptions{Prefix: v.Get(prefix), After: v.Get("after"), Limit: dsv.DefaultList}
+	for _, name := range []string{prefix, "after"} {
+		if _, err := parse(v.Get(name)); err != nil && v.Get(name) != "" {
+			return o, dsv.Invalid(name, dsv.AsError(err).Detail)
 		}
 	}
-	var err error
 	if v.Has("limit") {
 		if o.Limit, err = strconv.Atoi(v.Get("limit")); err != nil || o.Limit < 1 || o.Limit > dsv.MaxList {
-			return dsv.Invalid("limit", "must be a whole number from 1 to 1000")
+			return o, dsv.Invalid("limit", "must be a whole number from 1 to 1000")
 		}
 	}
-	if o.Deleted, err = c.boolParam("deleted"); err != nil {
+	if o.Deleted, err = c.boolParam("deleted"); err == nil {
+		o.Consistency, o.MinPosition, err = c.consistency()
+	}
+	return o, err
+}
+
+// namespaces is GET /v1/ns.
+func (c *call) namespaces() error {
+	o, err := listOptions(c, "below", dsv.ParseNamespace)
+	if err != nil {
 		return err
 	}
-	if o.Consistency, o.MinPosition, err = c.consistency(); err != nil {
+	list, err := c.coord.Namespaces(c.ctx, c.session, o)
+	if err = cmp.Or(err, c.authenticate()); err != nil { // it has waited for the log
+		return err
+	}
+	return c.json(http.StatusOK, list)
+}
+
+// list is GET …/secrets.
+func (c *call) list() error {
+	o, err := listOptions(c, "prefix", dsv.ParseKey)
+	if err != nil {
 		return err
 	}
 	names, err := c.coord.List(c.ctx, c.session, c.path.NS, o)

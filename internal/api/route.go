@@ -41,6 +41,7 @@ type Route struct {
 
 	params []string              // that may stand in the query, each once
 	verbs  func(*call) auth.Verb // instead of Verbs where the request says which
+	waits  bool                  // it is idle most of the time, and has a share of its own
 	handle func(*call) error
 }
 
@@ -57,7 +58,7 @@ type call struct {
 	session *coordinator.Session // nil with the guard Signed
 	caller  string
 	held    int64    // bytes that this request has of Server.memory
-	path    dsv.Path // Key is zero with the guard Namespace
+	path    dsv.Path // Key is set with the guard Secret
 	query   url.Values
 	status  int
 }
@@ -137,11 +138,15 @@ func (c *call) run() error {
 			return err
 		}
 		c.caller = c.session.Caller.ID
-		if !s.inFlight.take(c.caller, 1) {
+		requests := s.inFlight
+		if c.route.waits {
+			requests = s.watching
+		}
+		if !requests.take(c.caller, 1) {
 			s.metrics.refused.WithLabelValues("in_flight").Inc()
 			return errShare("this token has too many requests in flight on this node")
 		}
-		defer s.inFlight.give(c.caller, 1)
+		defer requests.give(c.caller, 1)
 		if g := guestOf(c.r); g != nil {
 			g.enter()
 			defer g.leave()
@@ -204,7 +209,7 @@ func (c *call) authenticate() error {
 
 // names parses the names in the path.
 func (c *call) names() error {
-	if c.route.Guard != Namespace && c.route.Guard != Secret {
+	if !strings.Contains(c.route.Pattern, "{ns}") {
 		return nil
 	}
 	text, err := c.param("ns")
@@ -226,7 +231,7 @@ func (c *call) names() error {
 	if c.path.NS, err = dsv.ParseNamespace(text); err != nil {
 		return err
 	}
-	if c.route.Guard == Namespace {
+	if c.route.Guard != Secret {
 		return nil
 	}
 	key, err := c.param("key")

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -304,7 +305,7 @@ func TestMetaReachesTheVault(t *testing.T) {
 	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`,
 		"Idempotency-Key: order 7", "DSV-Requested-At: 2025-12-24T18:00:00.1234567+01:00", "X-Request-ID: r1"), 201)
 	want := coordinator.Meta{RequestID: "r1", IdempotencyKey: "order 7", RequestedAt: time.Date(2025, 12, 24, 17, 0, 0, 123456000, time.UTC)}
-	if v.LastMeta != want {
+	if !reflect.DeepEqual(v.LastMeta, want) {
 		t.Errorf("got %+v, want %+v", v.LastMeta, want)
 	}
 	get := func(query string, headers ...string) dsv.ReadOptions {

@@ -23,7 +23,8 @@ const (
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 16 << 10
 
-	maxHeld = 512 << 20 // bytes of bodies, shards and values, of all requests under way
+	maxHeld     = 512 << 20 // bytes of bodies, shards and values, of all requests under way
+	maxWatching = 4096
 )
 
 // Config of a Server. It has no defaults: package node has checked it.
@@ -68,6 +69,7 @@ type Server struct {
 	log      *slog.Logger
 	coord    atomic.Pointer[Coordinator]
 	inFlight *share // requests
+	watching *share // requests that wait for changes
 	memory   *share // bytes
 	draining atomic.Bool
 	metrics  *metrics
@@ -79,7 +81,7 @@ type Server struct {
 
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), inFlight: newShare(int64(cfg.MaxInFlight)), memory: newShare(maxHeld)}
+	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), inFlight: newShare(int64(cfg.MaxInFlight)), watching: newShare(maxWatching), memory: newShare(maxHeld)}
 	s.metrics = newMetrics(s.inFlight, cfg.Gauges)
 	s.register()
 	s.http = &http.Server{

@@ -11,11 +11,11 @@ import (
 
 // listTokens is GET /v1/tokens.
 func (c *call) listTokens() error {
-	list, err := c.coord.ListTokens(c.ctx, c.session)
+	list, next, err := c.coord.ListTokens(c.ctx, c.session, c.query.Get("after"))
 	if err != nil {
 		return err
 	}
-	return c.json(http.StatusOK, map[string][]dsv.Token{"tokens": list})
+	return c.json(http.StatusOK, map[string]any{"tokens": list, "next": next})
 }
 
 // settingScope is GET /v1/settings.

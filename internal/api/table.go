@@ -26,13 +26,16 @@ func (s *Server) table() []Route {
 		{Method: get, Pattern: "/v1/cluster", Guard: Observe, handle: (*call).cluster},
 		{Method: get, Pattern: "/v1/operations/{id}", Guard: Known, handle: (*call).operation},
 
-		{Method: get, Pattern: "/v1/tokens", Guard: Observe, handle: (*call).listTokens},
+		{Method: get, Pattern: "/v1/tokens", Guard: Observe, params: []string{"after"}, handle: (*call).listTokens},
 
 		{Method: get, Pattern: "/v1/settings", Guard: Signed, handle: (*call).settingScope},
 		{Method: post, Pattern: "/v1/settings", Guard: Signed, Write: true, handle: (*call).putSetting},
 		{Method: put, Pattern: "/v1/keepers", Guard: Signed, Write: true, handle: (*call).reshare},
 		{Method: post, Pattern: "/v1/keys/rotate", Guard: Signed, Write: true, handle: (*call).rotate},
 
+		{Method: get, Pattern: "/v1/ns", Guard: Known, params: []string{"below", "after", "limit", "deleted", "consistency"}, handle: (*call).namespaces},
+		{Method: post, Pattern: space + "/env", Guard: Known, params: []string{"update", "dry_run", "answer", "dialect", "at", "consistency"}, Write: true, handle: (*call).env},
+		{Method: get, Pattern: space + "/watch", Guard: Namespace, Verbs: auth.Watch, params: []string{"prefix", "from"}, waits: true, handle: (*call).watch},
 		{Method: get, Pattern: space + "/secrets", Guard: Namespace, Verbs: auth.List, params: []string{"prefix", "after", "limit", "deleted", "consistency"}, handle: (*call).list},
 		{Method: post, Pattern: space + "/batch", Guard: Namespace, Verbs: secretVerbs, Write: true, handle: (*call).batch},
 

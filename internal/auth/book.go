@@ -92,7 +92,7 @@ func (b *Book) Authenticate(s *Signer, nowMicros int64) (*Caller, error) {
 	}
 	if g.Verbs == Admin {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "this is the token of an administrator: it signs changes and is never sent. "+
-			"Others may have seen it now: make a new one, then dsvctl token revoke "+g.ID)
+			"Others may have seen it now: make a new one with a key of the operator, then dsvctl token revoke "+g.ID)
 	}
 	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
 }
@@ -187,3 +187,27 @@ var errNoObserve = dsv.E(dsv.KindDenied, dsv.CodeAdministration, "this token lac
 // ErrDenied refuses a caller who lacks a right. It is the same whether a secret exists
 // or not, and names nothing.
 var ErrDenied = dsv.E(dsv.KindDenied, dsv.CodeDenied, "this token lacks the right for this operation in this namespace")
+
+// IDs returns the ids of all grants that are greater than after, sorted.
+func (b *Book) IDs(after string) (ids []string) {
+	for _, part := range b.grants {
+		ids = slices.AppendSeq(ids, maps.Keys(part))
+	}
+	return slices.Sorted(slices.Values(slices.DeleteFunc(ids, func(id string) bool { return id <= after })))
+}
+
+// Below returns the prefixes that cover all namespaces under one prefix in which the caller may do v.
+func (c *Caller) Below(v Verb, under Prefix) (list []Prefix) {
+	if c == nil || c.grant == nil || !c.grant.Verbs.Has(v) {
+		return nil
+	}
+	for _, p := range c.grant.Prefixes {
+		if p.all || p.Covers(under.ns) {
+			return []Prefix{under}
+		}
+		if under.Covers(p.ns) {
+			list = append(list, p)
+		}
+	}
+	return list
+}

@@ -147,7 +147,8 @@ func FromProto(m *metapb.Token) (Grant, error) {
 
 // Describe is what people see of a token setting.
 func Describe(m *metapb.Token) dsv.Token {
-	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: m.GetPrefixes(), Verbs: m.GetVerbs(),
+	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
+	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: m.GetPrefixes(), Verbs: verbs.Names(),
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
 }
 

@@ -21,7 +21,7 @@ const (
 	Delete
 	Undelete
 	Destroy
-	Watch   // reserved: no request needs it yet
+	Watch   // the names of secrets that change
 	Observe // the state of the cluster: members, keepers, the log, the list of tokens
 
 	// AllVerbs is every verb that a token for requests can have.

@@ -2,12 +2,13 @@ package coordinator
 
 import (
 	"context"
-	"sync"
+	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -17,67 +18,105 @@ const getsAtOnce = 16
 // maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
 const maxPadded = 2 * dsv.MaxBatchBytes
 
-// batchGet reads many secrets as of one point in the order: a snapshot says which versions to
-// read.
-func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
+// Question asks for one version of a secret, as dsv.ReadOptions do.
+type Question struct {
+	Key     dsv.Key
+	Version uint64
+	At      time.Time
+	Value   bool // the value is wanted too
+}
+
+// Answer answers a Question. Err is a 404 or 410.
+type Answer struct {
+	dsv.Found
+	Err error
+}
+
+// batchGet reads many secrets as of one point in the order. All must exist.
+func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (out dsv.BatchResult, err error) {
+	asked := make([]Question, len(ops))
+	for i, o := range ops {
+		asked[i] = Question{Key: o.Key, Version: o.Version, Value: true}
+	}
+	list, err := c.Read(ctx, s, ns, asked, dsv.Strict)
+	if i := slices.IndexFunc(list, func(a Answer) bool { return a.Err != nil }); i >= 0 {
+		wipe(list)
+		return out, dsv.AtIndex(withOp(list[i].Err, "batch", dsv.Path{NS: ns, Key: ops[i].Key}.String()), i+1)
+	}
+	for _, a := range list {
+		out.Found, out.Position = append(out.Found, a.Found), a.Position
+	}
+	return out, err
+}
+
+// Read answers questions about one namespace as of one point in the order: a snapshot says which
+// versions to read. The caller wipes the values.
+func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error) {
+	if err := s.Caller.AllowNamespace(auth.Read, ns); err != nil {
+		return nil, err
+	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
-	versions := make([]meta.Version, len(ops))
-	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), false, func(tx store.Txn) (match, error) { return c.findVersions(tx, ns, ops, versions) })
-	for i := 0; i < len(versions) && err == nil; i++ {
-		err = s.hold(bytesPerByte * versions[i].PaddedSize)
+	p := c.rep.PartitionOf(ns)
+	fresh, err := c.waitFresh(ctx, p, how, nil)
+	if err != nil {
+		return nil, err
+	}
+	if last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) }); !fresh {
+		c.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
+	}
+	out, size := make([]Answer, len(asked)), 0
+	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), fresh, func(tx store.Txn) (match, error) {
+		size = 0
+		for i, q := range asked {
+			path, o := dsv.Path{NS: ns, Key: q.Key}, dsv.ReadOptions{Version: q.Version, At: q.At}
+			m, err := c.version(path, o)(tx)
+			if err != nil {
+				return match{}, err
+			}
+			out[i] = Answer{found(path, m.version, q.At), m.err}
+			if out[i].NotFinal = c.notFinal(o, p); q.Value && m.err == nil {
+				size += m.version.PaddedSize
+			}
+		}
+		return match{}, nil
+	})
+	if err == nil && size > maxPadded {
+		err = &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}
+	} else if err == nil {
+		err = s.hold(bytesPerByte * size)
 	}
 	if err != nil {
-		return dsv.BatchResult{}, err
+		return nil, err
 	}
-	out := dsv.BatchResult{Found: make([]dsv.Found, len(ops)), Position: pos}
-	errs := make([]error, len(ops))
-	var wg sync.WaitGroup
-	slots := make(chan struct{}, getsAtOnce)
-	for i, v := range versions {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			path := dsv.Path{NS: ns, Key: ops[i].Key}
-			r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true,
-				lookup: c.version(path, dsv.ReadOptions{Version: v.Number})})
-			if dsv.KindOf(err) == dsv.KindGone && ops[i].Version == 0 { // there may be a newer one
-				err = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "a version was destroyed while it was read: ask again"}
-			}
-			errs[i] = withOp(err, "batch", path.String())
-			out.Found[i] = found(path, v, time.Time{})
-			out.Found[i].Value, out.Found[i].Position = r.value, pos
-		})
-	}
-	wg.Wait()
-	for i, err := range errs {
-		if err != nil {
-			for _, f := range out.Found {
-				f.Value.Wipe()
-			}
-			return dsv.BatchResult{}, dsv.AtIndex(err, i+1)
+	var group errgroup.Group
+	group.SetLimit(getsAtOnce)
+	for i, q := range asked {
+		if out[i].Position = pos; q.Value && out[i].Err == nil {
+			group.Go(func() error { return c.rebuild(ctx, s, dsv.Path{NS: ns, Key: q.Key}, &out[i].Found, i+1) })
 		}
+	}
+	if err := group.Wait(); err != nil {
+		wipe(out)
+		return nil, err
 	}
 	return out, nil
 }
 
-// findVersions finds the versions that gets ask for. The match carries only an error: why the
-// first failing get cannot be answered.
-func (c *Coordinator) findVersions(tx store.Txn, ns dsv.Namespace, ops []dsv.Op, versions []meta.Version) (match, error) {
-	size := 0
-	for i, o := range ops {
-		path := dsv.Path{NS: ns, Key: o.Key}
-		m, err := c.version(path, dsv.ReadOptions{Version: o.Version})(tx)
-		if err != nil {
-			return match{}, err
-		}
-		if m.err != nil {
-			return match{err: dsv.AtIndex(withOp(m.err, "batch", path.String()), i+1)}, nil
-		}
-		if size += m.version.PaddedSize; size > maxPadded {
-			return match{err: &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}}, nil
-		}
-		versions[i] = m.version
+// rebuild adds its value to f. index is that of its question, from 1.
+func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
+	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
+	if f.Value = r.value; err == nil {
+		return nil
 	}
-	return match{}, nil
+	if dsv.KindOf(err) == dsv.KindGone { // there may be a newer one
+		err = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "a version was destroyed while it was read: ask again"}
+	}
+	return dsv.AtIndex(withOp(err, "batch", path.String()), index)
+}
+
+func wipe(list []Answer) {
+	for _, a := range list {
+		a.Value.Wipe()
+	}
 }

@@ -41,9 +41,8 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	if !fresh && c.notFinal(o, p) && c.rep.Idle(p) >= clockEvery {
-		// The log clock has not passed the instant, so the answer may still change. A barrier moves it.
-		_, _ = c.rep.Barrier(ctx, p)
+	if !fresh {
+		c.moveClock(ctx, o, p)
 	}
 	notFinal := c.notFinal(o, p)
 	q := &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
@@ -63,6 +62,13 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	f := found(path, r.version, o.At)
 	f.Value, f.Position, f.NotFinal, f.Lag = r.value, r.position, notFinal, c.rep.Lag(p)
 	return f, nil
+}
+
+// moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
+func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
+	if c.notFinal(o, p) && c.rep.Idle(p) >= clockEvery {
+		_, _ = c.rep.Barrier(ctx, p)
+	}
 }
 
 // notFinal reports whether a read asks for an instant that the log clock, as

@@ -2,10 +2,12 @@ package coordinator
 
 import (
 	"context"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -26,18 +28,34 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 		return dsv.History{}, withOp(err, "history", path.String())
 	}
 	out := dsv.History{Namespace: path.NS.String(), Key: path.Key.String(), Versions: make([]dsv.Version, len(versions)), Position: pos}
+	out.Authors = map[string]string{}
+	by := func(author string) string {
+		out.Authors[author] = ""
+		return author
+	}
 	for i, v := range versions {
-		out.Versions[i] = dsv.Version{Version: v.Number, State: stateOf(v), Intervals: make([]dsv.Interval, len(v.Intervals)),
-			RequestedAt: dsv.TimeOf(v.RequestedAt), Author: v.Author, PaddedSize: v.PaddedSize}
-		for j, iv := range v.Intervals {
-			out.Versions[i].Intervals[j] = dsv.Interval{From: dsv.TimeOf(iv.From), To: dsv.TimeOf(iv.To)}
+		out.Versions[i] = dsv.Version{Version: v.Number, State: stateOf(v), RequestedAt: dsv.TimeOf(v.RequestedAt), Author: by(v.Author), PaddedSize: v.PaddedSize,
+			DestroyedBy: by(v.Destruction.GetBy()), DestroyedAt: dsv.TimeOf(v.Destruction.GetAtUs())}
+		for _, iv := range v.Intervals {
+			out.Versions[i].Intervals = append(out.Versions[i].Intervals,
+				dsv.Interval{From: dsv.TimeOf(iv.From), To: dsv.TimeOf(iv.To), UndeletedBy: by(iv.UndeletedBy), DeletedBy: by(iv.DeletedBy)})
 		}
 	}
-	return out, nil
+	return out, c.rep.View(func(tx store.Txn) error {
+		delete(out.Authors, "")
+		for author := range out.Authors {
+			t, err := replica.Token(tx, strings.TrimPrefix(author, "token:"))
+			if err != nil {
+				return err
+			}
+			out.Authors[author] = t.GetName()
+		}
+		return nil
+	})
 }
 
 // What a version and each of its intervals take in memory and in an answer, roughly.
-const versionBytes, intervalBytes = 768, 128
+const versionBytes, intervalBytes = 1024, 256
 
 // versions reads every version of a secret, the first one first. With an error, it still returns
 // the versions that this node knows.

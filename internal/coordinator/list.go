@@ -1,7 +1,9 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -25,7 +27,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 			names, more, err := meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted})
 			out.Names, out.Next = make([]dsv.Name, len(names)), ""
 			for i, n := range names {
-				out.Names[i] = dsv.Name{Key: n.Key.String(), Version: n.Version, Deleted: !n.Live, Stolen: n.Stolen >= c.rep.Quorum().K-1}
+				out.Names[i] = c.name(n)
 			}
 			if more {
 				out.Next = names[len(names)-1].Key.String()
@@ -35,6 +37,74 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 	}
 	out.Lag = c.rep.Lag(p)
 	return out, withOp(err, "list", ns.String())
+}
+
+func (c *Coordinator) name(n meta.Listed) dsv.Name {
+	return dsv.Name{Key: n.Key.String(), Version: n.Version, Deleted: !n.Live, Stolen: n.Stolen >= c.rep.Quorum().K-1}
+}
+
+// Namespaces returns one page of the namespaces that the caller may list; o.Limit is set. They lie in all
+// partitions, so unless o asks for a local answer, it waits for the end of each.
+func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
+	roots, err := s.Listable(o.Prefix)
+	if err != nil {
+		return out, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	for p := range dsv.Partition(c.rep.Partitions()) {
+		if err := c.rep.Usable(p); err != nil {
+			return out, err
+		}
+		if o.Consistency != dsv.Local {
+			if err := c.waitEnd(ctx, p); err != nil {
+				return out, err
+			}
+		}
+		for _, root := range roots {
+			var found []string
+			if err := c.rep.View(func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
+				return out, err
+			}
+			all := slices.Compact(slices.Sorted(slices.Values(append(found, out.Namespaces...))))
+			out.Namespaces = append([]string{}, all[:min(len(all), o.Limit+1)]...)
+		}
+	}
+	if len(out.Namespaces) > o.Limit {
+		out.Namespaces, out.Next = out.Namespaces[:o.Limit], out.Namespaces[o.Limit-1]
+	}
+	return out, nil
+}
+
+// Listable returns the prefixes under which the caller may list namespaces that lie below one, "" for all.
+func (s *Session) Listable(below string) ([]auth.Prefix, error) {
+	under, err := auth.ParsePrefix(below)
+	roots := s.Caller.Below(auth.List, under)
+	if err == nil && len(roots) == 0 {
+		err = auth.ErrDenied
+	}
+	return roots, err
+}
+
+// namespacesOf returns the first namespaces of a partition under root, one more than a page at most.
+func namespacesOf(ctx context.Context, tx store.Txn, p dsv.Partition, root auth.Prefix, o dsv.ListOptions) (found []string, _ error) {
+	for len(found) <= o.Limit {
+		ns, err := meta.NextNamespace(tx, p, root.String(), o.After)
+		if err = cmp.Or(err, ctx.Err()); err != nil || ns.IsZero() {
+			return found, err
+		}
+		if o.After = ns.String(); !root.Covers(ns) {
+			continue
+		}
+		names, _, err := meta.List(tx, p, meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted})
+		if err != nil {
+			return nil, err
+		}
+		if len(names) > 0 {
+			found = append(found, ns.String())
+		}
+	}
+	return found, nil
 }
 
 // snapshot looks up something about a whole namespace, and returns the place in the log of the

@@ -83,12 +83,17 @@ const bytesPerByte = 3
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
+var errRevoked = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is revoked")
+
 // read answers a query. With an error that is a 404 or 410, the result has the
 // position.
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
 	if err := c.rep.Usable(p); err != nil {
 		return result{}, err
+	}
+	if !c.rep.Book().Has(q.proof.Caller.ID) { // it may have waited for a position
+		return result{}, errRevoked
 	}
 	holders, err := c.rep.Holders(q.path.NS)
 	if err != nil {

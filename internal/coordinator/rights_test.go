@@ -69,7 +69,11 @@ func TestDeniedBeforeAnyLookup(t *testing.T) {
 					return err
 				},
 				"status": func(dsv.Path) error { _, err := n.Coord.Status(ctx, s); return err },
-				"tokens": func(dsv.Path) error { _, err := n.Coord.ListTokens(ctx, s); return err },
+				"tokens": func(dsv.Path) error { _, _, err := n.Coord.ListTokens(ctx, s, ""); return err },
+				"namespaces": func(p dsv.Path) error {
+					_, err := n.Coord.Namespaces(ctx, s, dsv.ListOptions{Prefix: p.NS.String(), Limit: 1})
+					return err
+				},
 			}
 			for verb, call := range calls {
 				there, none := call(path("THERE")), call(path("NONE"))

@@ -1,11 +1,14 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -77,18 +80,31 @@ func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 	}
 }
 
-// ListTokens lists every token without its text, by id.
-func (c *Coordinator) ListTokens(_ context.Context, s *Session) ([]dsv.Token, error) {
+// tokenPage is how many tokens one answer has. With the longest prefixes these take 7 MB.
+const tokenPage = 200
+
+// ListTokens lists one page of the tokens whose ids are greater than after, without their text.
+// next is the after of the next page, "" on the last.
+func (c *Coordinator) ListTokens(_ context.Context, s *Session, after string) (list []dsv.Token, next string, err error) {
 	if err := s.Caller.AllowObserve(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	out := []dsv.Token{}
-	err := c.rep.View(func(tx store.Txn) error {
-		list, err := replica.Tokens(tx)
-		for _, t := range list {
-			out = append(out, auth.Describe(t))
+	ids := c.rep.Book().IDs(after)
+	if len(ids) > tokenPage {
+		ids, next = ids[:tokenPage], ids[tokenPage-1]
+	}
+	list = []dsv.Token{}
+	err = c.rep.View(func(tx store.Txn) error {
+		for _, id := range ids {
+			t, err := replica.Token(tx, id)
+			if err = cmp.Or(err, s.hold(4*proto.Size(t))); err != nil {
+				return err
+			}
+			if len(t.GetVerbs()) > 0 { // else it was revoked just now
+				list = append(list, auth.Describe(t))
+			}
 		}
-		return err
+		return nil
 	})
-	return out, err
+	return list, next, err
 }

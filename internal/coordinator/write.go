@@ -18,6 +18,8 @@ type Meta struct {
 	RequestID      string
 	IdempotencyKey string    // "" = none
 	RequestedAt    time.Time // kept beside the version; decides nothing
+
+	checks []*metapb.Check
 }
 
 func (m Meta) check() error {
@@ -66,7 +68,10 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	for i, o := range ops {
 		list[i] = txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 	}
-	return &txn.Request{NS: ns, Ops: list, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
+	if len(m.checks) > 0 && c.rep.Stats().Level < 2 {
+		m.checks = nil
+	}
+	return &txn.Request{NS: ns, Ops: list, Checks: m.checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
 		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt}
 }
 

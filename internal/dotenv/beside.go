@@ -78,7 +78,8 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		for n, r := range it.refs {
 			v, _ := lookup(r)
 			plain := fitsText.Match(v.Reveal())
-			if fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n]); !fits && len(it.parts) > 1 {
+			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
+			if !fits && len(it.parts) > 1 && (r.filter == "" || !r.fitsFiltered(read.value, at, it.refs, at[n])) {
 				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {
@@ -143,6 +144,10 @@ func (r Ref) misfit(name string, value []byte, encodable bool) string {
 	switch {
 	case r.Encoded:
 		text += ", which stands only for a whole user, password or parameter of a URL, or between two / of an http path, and never holds a part like ..: "
+	case r.filter == "json":
+		text += ", which stands only for a whole value in JSON, without quotes around it: "
+	case r.filter == "b64" && !encodable:
+		text += ", whose / and + would change a URL or path: "
 	case bytes.Contains(value, []byte("://")):
 		text += fits + "it is a URL, so write that into the file, with a secret for its password alone; or "
 	case !encodable:

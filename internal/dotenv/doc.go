@@ -34,6 +34,7 @@
 //
 //	secret(NAME)  secret(ns/sub:NAME)  secret(NAME@3)  secret(NAME@2026-01-31T00:00:00Z)
 //	urlencode(NAME)  the same, but with %40 for @ and the like, as URLs have it
+//	secret(NAME | default "text" | b64 | urlencode)  with any of these filters, in this order; json in place of b64
 //	enc(NAME)
 //
 // and may be, as a whole and unquoted, enc("literal"), which stores the literal

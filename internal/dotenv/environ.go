@@ -32,7 +32,7 @@ func (f *File) Variables(lookup func(Ref) (dsv.Secret, bool)) ([]Variable, []dsv
 	return out, faults
 }
 
-var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+\)`)
+var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+( *\|[^)]*)?\)`)
 
 // Glued lists what looks like a reference and is text, because a letter, digit or _ stands
 // before it. In single quotes it is meant.

@@ -151,8 +151,8 @@ func (f *File) item(st statement) (item, []dsv.Fault) {
 // What nobody means as a value, or inside one.
 var (
 	misspelt = regexp.MustCompile(`^((?i:enc|encrypt|secert)|secret )\([\w./:@-]+\)$`)
-	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@-]+\)\s*\}`)
-	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+\)`)
+	wrapped  = regexp.MustCompile(`(\$|\{)\{\s*(secret|urlencode|enc)\([\w./:@-]+( *\|[^)]*)?\)\s*\}`)
+	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+( *\|[^)]*)?\)`)
 )
 
 // cut makes the parts of the value from its references.
@@ -258,7 +258,8 @@ func (f *File) CheckLimits() error {
 	}
 	switch {
 	case count[Enc]+count[Literal] > MaxEnc:
-		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("more than %d enc() in one file", MaxEnc))
+		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("the file would store %d secrets, and one file stores %d at most; nothing was stored: "+
+			"name those that are secret, with enc() or with --names", count[Enc]+count[Literal], MaxEnc))
 	case count[Secret] > MaxSecret:
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("more than %d secret() in one file", MaxSecret))
 	}

@@ -10,10 +10,10 @@ import (
 
 var (
 	comment   = regexp.MustCompile(`#[^\r\n]*`)
-	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@-]+\)`)
+	reference = regexp.MustCompile(`(secret|urlencode)\([\w./:@-]+( *\| *\w+)* *\)`)
 	disabled  = regexp.MustCompile(`^[#\s]+(?:export\s+)?([A-Z][A-Z0-9_]*|[a-z][a-z_.]*)\s*=.*[\pL\pN]`)
 	word      = regexp.MustCompile(`[\pL\pN]`)
-	inherited = regexp.MustCompile(`^([A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
+	inherited = regexp.MustCompile(`^(_?[A-Z][A-Z0-9_]*|[a-z0-9]+(_[a-z0-9]+)+)$`) // as names alone are written
 )
 
 // Plain lists, with their lines, what can still be read in the file: each value that has text

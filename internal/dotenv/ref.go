@@ -26,15 +26,19 @@ const (
 // Ref is one reference. NS is zero for the request's own namespace, always so
 // for Enc and Literal. At most one of Version and At is set.
 type Ref struct {
-	Kind    Kind
-	Line    int // where it stands, from 1
-	NS      dsv.Namespace
-	Key     dsv.Key
-	Version uint64    // 0: not asked for
-	At      time.Time // UTC, zero: not asked for
-	Encoded bool      // urlencode(...): its value as it stands in a URL
-	at      span      // in the text
-	name    string    // of a variable, which has no Key
+	Kind         Kind
+	Line         int // where it stands, from 1
+	NS           dsv.Namespace
+	Key          dsv.Key
+	Version      uint64    // 0: not asked for
+	At           time.Time // UTC, zero: not asked for
+	Encoded      bool      // urlencode(...): its value as it stands in a URL
+	HasDefault   bool      // it has a value also if the secret does not exist
+	fallback     string    // that value
+	filter       string    // "b64", "json" or "": applied before Encoded
+	ownNS, ownAt bool      // In has set NS, At
+	at           span      // in the text
+	name         string    // of a variable, which has no Key
 }
 
 // ID is the canonical form of what is named: "ns:KEY@3", without the parts that
@@ -56,7 +60,15 @@ func (r Ref) ID() string {
 
 // String is the reference as it is written in a file, but for a literal.
 func (r Ref) String() string {
+	if r.ownNS {
+		r.NS = dsv.Namespace{}
+	}
+	if r.ownAt {
+		r.At = time.Time{}
+	}
 	switch {
+	case r.filter != "" || r.HasDefault:
+		return "secret(" + r.ID() + r.filters() + ")"
 	case r.Encoded:
 		return encodes + r.ID() + ")"
 	case r.Kind == Secret:
@@ -114,7 +126,15 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 		}
 		pos = end
 		r, err := Ref{}, errNotAName
-		switch {
+		switch m := filtersAt.FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
+		case m != nil && bytes.HasPrefix(raw[from:], []byte("secret(")):
+			r, err = parseRef(kind, string(raw[inside:end]))
+			r.HasDefault, r.filter, r.Encoded = m[1] != nil, string(m[2]), m[3] != nil
+			if pos = end + len(m[0]); r.HasDefault {
+				r.fallback = string(m[1][1 : len(m[1])-1])
+			}
+		case kind == Secret && bytes.HasPrefix(bytes.TrimLeft(raw[end:], " "), []byte("|")):
+			err = errFilter
 		case end < len(raw) && raw[end] == ')':
 			r, err = parseRef(kind, string(raw[inside:end]))
 			pos = end + 1
@@ -126,13 +146,14 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			continue
 		}
 		r.Line, r.at = line, span{at + from, at + pos}
-		r.Encoded = bytes.HasPrefix(raw[from:], []byte(encodes))
+		r.Encoded = r.Encoded || bytes.HasPrefix(raw[from:], []byte(encodes))
 		out = append(out, r)
 	}
 }
 
 var (
 	errNotAName     = errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
+	errFilter       = errors.New(`filters stand in secret(), each once and in this order: | default "text", | b64 or | json, | urlencode. That text has no $, \ or line end; within double quotes write 'text'`)
 	errLiteralPlace = errors.New("a literal must be the whole, unquoted value of its line")
 	errEncNamespace = errors.New("stores in the request's own namespace: leave the namespace out")
 	errEncVersion   = errors.New("stores a new secret: leave the version out")

@@ -13,6 +13,9 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 	out.State = metapb.TxState_COMMITTED
 	for i, s := range states {
 		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind()}
+		if t.config.Level >= 2 && len(t.Msg.GetCaller()) <= maxAuthor {
+			s.author = t.Msg.GetCaller()
+		}
 		var err error
 		switch s.op.GetKind() {
 		case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
@@ -52,7 +55,7 @@ func (m *machine) boundary(s *opState) int64 {
 func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpResult) error {
 	from, p, row := m.boundary(s), t.Msg, s.secret.row
 	if row.GetLive() {
-		if err := m.closeAt(s, nil, from); err != nil {
+		if err := m.closeAt(s, nil, from, ""); err != nil {
 			return err
 		}
 	}
@@ -77,7 +80,7 @@ func (m *machine) addVersion(t *transaction, s *opState, i int, res *metapb.OpRe
 func (m *machine) closeLive(s *opState, v *versionState, res *metapb.OpResult) error {
 	row := s.secret.row
 	to := m.boundary(s)
-	if err := m.closeAt(s, v, to); err != nil {
+	if err := m.closeAt(s, v, to, s.author); err != nil {
 		return err
 	}
 	row.Live, row.BoundaryUs = false, to
@@ -86,7 +89,7 @@ func (m *machine) closeLive(s *opState, v *versionState, res *metapb.OpResult) e
 }
 
 // closeAt ends the open interval of the live version at a given time.
-func (m *machine) closeAt(s *opState, v *versionState, to int64) error {
+func (m *machine) closeAt(s *opState, v *versionState, to int64, deletedBy string) error {
 	if v == nil {
 		var err error
 		if v, err = m.version(s.path, s.secret.row.GetLastVersion()); err != nil {
@@ -96,7 +99,7 @@ func (m *machine) closeAt(s *opState, v *versionState, to int64) error {
 	if v.row.GetInterval() == nil || v.row.GetInterval().GetToUs() != 0 {
 		return corrupt(v.key, "a live version without an open interval")
 	}
-	v.row.Interval.ToUs = to
+	v.row.Interval.ToUs, v.row.Interval.DeletedBy = to, deletedBy
 	return m.put(v.key, v.old, v.row)
 }
 
@@ -108,7 +111,7 @@ func (m *machine) reopen(s *opState, res *metapb.OpResult) error {
 		return err
 	}
 	v.row.Earlier++
-	v.row.Interval = &metapb.Interval{FromUs: from}
+	v.row.Interval = &metapb.Interval{FromUs: from, UndeletedBy: s.author}
 	s.secret.row.Live, s.secret.row.BoundaryUs = true, from
 	res.Version, res.ValidFromUs = v.n, from
 	return m.put(v.key, v.old, v.row)
@@ -119,13 +122,25 @@ func (m *machine) reopen(s *opState, res *metapb.OpResult) error {
 // version is one of them, its interval ends.
 func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 	row := s.secret.row
-	res.Version = row.GetLastVersion()
-	if s.op.GetAll() {
-		s.goneAfter, row.DestroyedTo = row.GetDestroyedTo(), row.GetLastVersion()
-		if row.GetLive() {
-			return m.closeLive(s, nil, res)
+	var by *metapb.Destruction
+	if s.author != "" {
+		by = &metapb.Destruction{By: s.author, AtUs: m.boundary(s), After: row.GetDestroyedTo()}
+	}
+	store := func(v *versionState) error {
+		if v.n == row.GetLastVersion() && row.GetLive() {
+			return m.closeLive(s, v, res)
 		}
-		return nil
+		return m.put(v.key, v.old, v.row)
+	}
+	if s.op.GetAll() {
+		res.Version = row.GetLastVersion()
+		s.goneAfter, row.DestroyedTo = row.GetDestroyedTo(), row.GetLastVersion()
+		v, err := m.version(s.path, row.GetLastVersion())
+		if err != nil || s.goneAfter == v.n {
+			return err
+		}
+		v.row.DestructionOfAll = by
+		return store(v)
 	}
 	res.Version = s.op.GetVersions()[len(s.op.GetVersions())-1]
 	for _, v := range s.toDestroy {
@@ -134,13 +149,8 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 			return corrupt(v.key, err)
 		}
 		s.gone = append(s.gone, GoneSet{s.path, v.n, set})
-		v.row.Destroyed, v.row.Digests, v.row.Holders = true, nil, nil
-		if v.n == row.GetLastVersion() && row.GetLive() {
-			err = m.closeLive(s, v, res)
-		} else {
-			err = m.put(v.key, v.old, v.row)
-		}
-		if err != nil {
+		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
+		if err := store(v); err != nil {
 			return err
 		}
 	}

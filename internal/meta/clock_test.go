@@ -92,7 +92,7 @@ func TestTicksAndForeignBodiesDoNothingElse(t *testing.T) {
 	w.voided(VoidUnreadable, nil)
 	w.voided(VoidKind, &metapb.Setting{Type: "token", Id: "x"})
 	w.voided(VoidKind, &metapb.Record{Version: 1})
-	w.voided(VoidVersion, &metapb.Record{Version: 2})
+	w.voided(VoidVersion, &metapb.Record{Version: Level + 1})
 }
 
 // However long the log was quiet, and however far the broker's clock jumps: a

@@ -8,10 +8,12 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-var names = cmp.Options{cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{}), cmpopts.EquateEmpty()}
+var names = cmp.Options{cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{}), cmpopts.EquateEmpty(), cmpopts.IgnoreUnexported(Version{}),
+	cmp.Comparer(func(a, b *metapb.Destruction) bool { return a.GetBy() == b.GetBy() && a.GetAtUs() == b.GetAtUs() })}
 
 func (r *run) compare(in Input, eff Effects, void bool, x *twinTx) {
 	w, h := r.w, eff.Head
@@ -131,7 +133,7 @@ func (r *run) compareNamespace(tx store.Txn, n dsv.Namespace) (versions int) {
 		if got.Live != live || got.ChangedOffset != s.changed || got.LastVersion != uint64(len(s.versions)) {
 			r.fatalf("%s: %+v, twin %+v", at, got, s)
 		}
-		listed = append(listed, Listed{Key: at.Key, Version: got.LastVersion, Live: live})
+		listed = append(listed, Listed{Key: at.Key, Version: got.LastVersion, Live: live, Changed: s.changed})
 		vs, err := History(tx, w.p, at, nil)
 		var want []Version
 		for _, v := range s.versions {

@@ -2,6 +2,7 @@ package meta
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"errors"
@@ -69,7 +70,7 @@ const (
 func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Config, error) {
 	c.Epoch = before.Epoch + 1
 	if before.Epoch == 0 {
-		c.Level = Level
+		c.Level = cmp.Or(c.Level, Level)
 	}
 	if c.Generation <= before.Generation {
 		c.Generation, c.Places = before.Generation, nil

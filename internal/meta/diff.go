@@ -76,7 +76,7 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
 	}
 	note := func(holds bool, what string, detail any) {
 		if holds {
-			all = append(all, fmt.Sprintln(path, n, what, detail))
+			all = append(all, fmt.Sprintf("%v %v %v %v\n", path, n, what, detail))
 		}
 	}
 	note(row == v, "written", v.GetShareSet())

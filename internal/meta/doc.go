@@ -38,6 +38,9 @@
 //   - writes it only where that level is in force,
 //   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
 //
+// Level 2 brought the checks of a PREPARE, the authors of deletes, undeletes and destroys, the names of
+// revoked tokens, and the rule that only the operator makes administrators.
+//
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
 //
@@ -52,6 +55,7 @@
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version
 //     or destroyed versions.
 //  2. The precondition and if_version of each operation hold.
+//  3. Each secret that a check names has the version that the check says.
 //
 // Operations count from 0 in dsv.ShareSet and DecidedOp.Op, and from 1 in
 // TxStatus.FailedOp.

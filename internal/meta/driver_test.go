@@ -136,6 +136,9 @@ func (d *driver) prepare(preimage []byte) *metapb.Prepare {
 		p.Ops = append(p.Ops, d.op(space, keys[i%3]))
 		i++
 	}
+	if d.odds(6) {
+		p.Checks = []*metapb.Check{{Key: pick(d, keys...), Version: uint64(d.IntN(3))}}
+	}
 	if d.last != nil && d.odds(12) { // a caller repeats a request
 		p = proto.CloneOf(d.last)
 	}

@@ -113,6 +113,7 @@ func (s *script) record(f []string) {
 func (s *script) body(verb string, args []string) any {
 	switch verb {
 	case "config":
+		s.cfg.Level = 1 // what these records did then, they do for ever
 		return first(&s.cfg)
 	case "tick":
 		return &metapb.Tick{}

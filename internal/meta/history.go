@@ -1,6 +1,9 @@
 package meta
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -29,10 +32,16 @@ type Version struct {
 	CommittedOffset int64    // of its own COMMIT
 	ShareSetE       int64    // E there
 	Holders         []uint32 // ranks that had acknowledged at that COMMIT; nil once destroyed
+
+	Destruction *metapb.Destruction // nil if it is not known; only History knows it for all versions
+	ofAll       *metapb.Destruction
 }
 
 // Interval is [From, To) in µs; To 0 = open.
-type Interval struct{ From, To int64 }
+type Interval struct {
+	From, To               int64
+	UndeletedBy, DeletedBy string // who began or ended it in that way
+}
 
 // Live reports whether the version is current.
 func (v Version) Live() bool {
@@ -88,6 +97,7 @@ func (s Secret) versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64
 		Path: path, Number: n, ShareSet: set, RequestedAt: AppendTime(row.GetRequestedAtUs()), Author: row.GetAuthor(),
 		PaddedSize: int(row.GetPaddedSize()), Digests: row.GetDigests(), Destroyed: row.GetDestroyed(),
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
+		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(),
 	}
 	if n <= s.DestroyedTo {
 		v.Destroyed, v.Digests, v.Holders = true, nil, nil
@@ -107,7 +117,7 @@ func intervalsOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, row *me
 		err := scan(tx, prefix, store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
 			iv := new(metapb.Interval)
 			err := unmarshal(it, iv)
-			out = append(out, Interval{iv.GetFromUs(), iv.GetToUs()})
+			out = append(out, Interval{iv.GetFromUs(), iv.GetToUs(), iv.GetUndeletedBy(), iv.GetDeletedBy()})
 			return true, err
 		})
 		if err == nil && len(out) != int(row.GetEarlier()) {
@@ -118,7 +128,7 @@ func intervalsOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, row *me
 		}
 	}
 	if iv := row.GetInterval(); iv != nil {
-		out = append(out, Interval{iv.GetFromUs(), iv.GetToUs()})
+		out = append(out, Interval{iv.GetFromUs(), iv.GetToUs(), iv.GetUndeletedBy(), iv.GetDeletedBy()})
 	}
 	return out, nil
 }
@@ -183,6 +193,12 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 		}
 		return true, err
 	})
+	var all *metapb.Destruction
+	for i, v := range slices.Backward(versions) {
+		if all = cmp.Or(v.ofAll, all); v.Destruction == nil && v.Number > all.GetAfter() {
+			versions[i].Destruction = all
+		}
+	}
 	return versions, err
 }
 

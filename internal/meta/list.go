@@ -11,7 +11,8 @@ type Listed struct {
 	Key     dsv.Key
 	Version uint64 // the last one
 	Live    bool
-	Stolen  int // how many different shards of that version thieves have
+	Changed int64 // offset of the record that decided its newest change
+	Stolen  int   // how many different shards of that version thieves have
 }
 
 // ListQuery selects the secrets of a List.
@@ -21,6 +22,7 @@ type ListQuery struct {
 	After   string // only greater keys; "" for the first page
 	Limit   int    // 0 = no limit
 	Deleted bool   // also secrets that are not live
+	Since   int64  // only those that a record after this offset has changed
 }
 
 // List returns the secrets that q selects, in byte order of their keys. more
@@ -40,7 +42,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	}
 	err = scan(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
 		l, row, err := listed(it, len(base))
-		if err != nil || (!l.Live && !q.Deleted) {
+		if err != nil || !l.Live && !q.Deleted || l.Changed <= q.Since {
 			return true, err
 		}
 		if q.Limit > 0 && len(names) == q.Limit {
@@ -63,7 +65,22 @@ func listed(it store.Row, skip int) (Listed, *metapb.SecretRow, error) {
 	if err != nil {
 		return Listed{}, nil, corrupt(it.Key, err)
 	}
-	return Listed{Key: k, Version: row.GetLastVersion(), Live: row.GetLive()}, row, nil
+	return Listed{Key: k, Version: row.GetLastVersion(), Live: row.GetLive(), Changed: row.GetChangedOffset()}, row, nil
+}
+
+// NextNamespace returns the first namespace of a partition that has ever had a secret, begins with
+// prefix and is greater than after; the zero one if there is none.
+func NextNamespace(tx store.Txn, p dsv.Partition, prefix, after string) (dsv.Namespace, error) {
+	key := func(text string) []byte { return append(rowKey(p, kindSecret, len(text)), text...) }
+	rows, _, err := tx.Scan(key(prefix), store.Page{From: key(after + "\x01"), Limit: 1})
+	if err != nil || len(rows) == 0 {
+		return dsv.Namespace{}, err
+	}
+	path, ok := pathOf(rows[0].Key[prefixLen:])
+	if !ok {
+		err = corrupt(rows[0].Key, "not a secret")
+	}
+	return path.NS, err
 }
 
 // Versions returns one page of the versions of a partition, limit at most, old and

@@ -9,6 +9,7 @@ import (
 type opState struct {
 	op        *metapb.Op
 	path      dsv.Path
+	author    string // the caller, if the level in force keeps that
 	secret    secretState
 	target    *versionState   // UNDELETE: the last version
 	toDestroy []*versionState // DESTROY: those named that are not destroyed yet
@@ -28,7 +29,7 @@ type versionState struct {
 }
 
 // preconditions reads what the operations need and returns the code of the
-// first one whose precondition is false, with its 1-based number.
+// first one whose precondition is false, with its 1-based number; that is 0 for a check.
 func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, error) {
 	ops := t.Msg.GetOps()
 	states := make([]*opState, len(ops))
@@ -47,6 +48,12 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 		}
 		if code != "" {
 			return nil, code, i + 1, nil
+		}
+	}
+	for i, key := range t.Checks {
+		s, err := m.loadOp(dsv.Path{NS: t.NS, Key: key}, &metapb.Op{IfVersion: &t.Msg.GetChecks()[i].Version})
+		if err != nil || !ifVersionHolds(s) {
+			return nil, dsv.CodeVersionMismatch, 0, err
 		}
 	}
 	return states, "", 0, nil

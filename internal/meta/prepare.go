@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"unicode/utf8"
 
@@ -17,6 +18,8 @@ const (
 	MaxRequestID = 256  // bytes of a request id
 	MaxDestroyed = 1000 // versions that one transaction destroys by name
 	MaxIntervals = 1000 // of one version; it cannot be undeleted again then
+	MaxChecks    = 2256 // a .env file names 2,000 secrets to read and 256 to store
+	maxAuthor    = 32   // bytes of a caller who is kept as the author of a delete or destroy; a token has 22
 	maxShards    = 4096 // operations times n
 	digestSize   = 32
 )
@@ -29,6 +32,7 @@ type Prepare struct {
 	Tx     dsv.TxID
 	NS     dsv.Namespace
 	Keys   []dsv.Key // of Msg.Ops
+	Checks []dsv.Key // of Msg.Checks
 	Msg    *metapb.Prepare
 	void   string
 }
@@ -48,7 +52,7 @@ func ReadPrepare(b []byte) *Prepare {
 		p.void = VoidMalformed
 		return p
 	}
-	p.Tx, p.NS, p.void = tx, ns, p.readOps()
+	p.Tx, p.NS, p.void = tx, ns, cmp.Or(p.readOps(), p.readChecks())
 	return p
 }
 
@@ -59,7 +63,7 @@ func (p *Prepare) Void(c Config) string {
 		return p.void
 	case PartitionOf(p.NS, c.Partitions) != p.Tx.Partition:
 		return VoidPartition
-	case len(p.Keys)*c.Q.N > maxShards:
+	case len(p.Keys)*c.Q.N > maxShards, len(p.Checks) > MaxChecks, len(p.Checks) > 0 && c.Level < 2:
 		return VoidOps
 	}
 	for _, op := range p.Msg.GetOps() {
@@ -109,6 +113,17 @@ func (p *Prepare) readOps() (void string) {
 		if len(seen) < len(ops) {
 			return VoidDoubleKey
 		}
+	}
+	return ""
+}
+
+func (p *Prepare) readChecks() (void string) {
+	for _, c := range p.Msg.GetChecks() {
+		key, err := dsv.ParseKey(c.GetKey())
+		if err != nil {
+			return VoidMalformed
+		}
+		p.Checks = append(p.Checks, key)
 	}
 	return ""
 }

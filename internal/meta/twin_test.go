@@ -206,6 +206,12 @@ func (w *twin) decide(x *twinTx, n dsv.Namespace, acks []uint32, off int64) {
 			return
 		}
 	}
+	for _, c := range x.p.GetChecks() {
+		if k, _ := dsv.ParseKey(c.GetKey()); w.secrets[dsv.Path{NS: n, Key: k}].live() != c.GetVersion() {
+			x.code = dsv.CodeVersionMismatch
+			return
+		}
+	}
 	x.state = TxCommitted
 	for i, op := range x.p.GetOps() {
 		k, _ := dsv.ParseKey(op.GetKey())
@@ -292,6 +298,9 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 	end := func() {
 		v := s.versions[s.live()-1]
 		v.Intervals[len(v.Intervals)-1].To = now
+		if !HasShards(op.GetKind()) {
+			v.Intervals[len(v.Intervals)-1].DeletedBy = x.p.GetCaller()
+		}
 	}
 	switch op.GetKind() {
 	case create, update, put:
@@ -300,7 +309,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		}
 		res.Version, res.ValidFrom = res.Version+1, now
 		s.versions = append(s.versions, &Version{
-			Path: at, Number: res.Version, ShareSet: set, Intervals: []Interval{{now, 0}}, RequestedAt: x.p.GetRequestedAtUs(),
+			Path: at, Number: res.Version, ShareSet: set, Intervals: []Interval{{From: now}}, RequestedAt: x.p.GetRequestedAtUs(),
 			Author: x.p.GetCaller(), PaddedSize: int(op.GetPaddedSize()), Digests: op.GetDigests(), CommittedOffset: off,
 			ShareSetE: w.e, Holders: acks,
 		})
@@ -309,7 +318,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		res.ValidTo = now
 	case undelete:
 		v := s.versions[len(s.versions)-1]
-		v.Intervals = append(v.Intervals, Interval{now, 0})
+		v.Intervals = append(v.Intervals, Interval{From: now, UndeletedBy: x.p.GetCaller()})
 		res.ValidFrom = now
 	case destroy:
 		if !op.GetAll() {
@@ -324,6 +333,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 					gone = append(gone, v.ShareSet)
 				}
 				v.Destroyed, v.Digests, v.Holders = true, nil, nil
+				v.Destruction = &metapb.Destruction{By: x.p.GetCaller(), AtUs: now}
 			}
 			if s.live() == v.Number {
 				end()

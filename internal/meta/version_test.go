@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -93,44 +94,44 @@ func TestIntervals(t *testing.T) {
 	ivs := func(n uint64) []Interval { t.Helper(); return w.version("A", n).Intervals }
 	want := func(n uint64, want ...Interval) {
 		t.Helper()
-		if got := ivs(n); !cmp.Equal(got, want) {
+		if got := ivs(n); !slices.EqualFunc(got, want, func(a, b Interval) bool { return a.From == b.From && a.To == b.To }) { // the twin compares the authors
 			t.Fatalf("version %d: %v, want %v", n, got, want)
 		}
 	}
 	w.passE(10 * second)
 	w.ok(create, "A") // at T
 	a := w.now
-	want(1, Interval{a, 0})
+	want(1, Interval{From: a, To: 0})
 	w.pass(second)
 	r := w.ok(update, "A")
 	b := w.now
-	if want(1, Interval{a, b}); r.ValidFrom != b || r.ValidTo != 0 {
+	if want(1, Interval{From: a, To: b}); r.ValidFrom != b || r.ValidTo != 0 {
 		t.Fatalf("result %+v", r)
 	}
-	want(2, Interval{b, 0})
+	want(2, Interval{From: b, To: 0})
 	// The broker's clock stands still or goes back: boundary + 1.
 	w.now = start
 	w.ok(update, "A")
-	want(2, Interval{b, b + 1})
+	want(2, Interval{From: b, To: b + 1})
 	w.now = start
 	r = w.ok(del, "A")
-	if want(3, Interval{b + 1, b + 2}); r.ValidTo != b+2 || r.ValidFrom != 0 || r.Version != 3 {
+	if want(3, Interval{From: b + 1, To: b + 2}); r.ValidTo != b+2 || r.ValidFrom != 0 || r.Version != 3 {
 		t.Fatalf("result %+v", r)
 	}
 	w.now = start
 	w.ok(undelete, "A")
-	want(3, Interval{b + 1, b + 2}, Interval{b + 3, 0})
+	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: 0})
 	w.now = b + 20*second
 	w.do(&metapb.Tick{})
 	w.ok(del, "A")
 	c := w.now
-	want(3, Interval{b + 1, b + 2}, Interval{b + 3, c})
+	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: c})
 	w.ok(undelete, "A")
 	d := w.now
 	w.ok(put, "A")
 	e := w.now
-	want(3, Interval{b + 1, b + 2}, Interval{b + 3, c}, Interval{d, e})
-	want(4, Interval{e, 0})
+	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: c}, Interval{From: d, To: e})
+	want(4, Interval{From: e, To: 0})
 	if s := w.secret("A"); s != (Secret{LastVersion: 4, Live: true, Boundary: e, ChangedOffset: w.off}) {
 		t.Fatalf("secret %+v", s)
 	}
@@ -159,10 +160,10 @@ func TestAVersionKeepsItsOwnFacts(t *testing.T) {
 	w.end(id)
 	h, got := w.head(), w.version("A", 1)
 	want := Version{
-		Path: path("A"), Number: 1, ShareSet: dsv.ShareSet{Tx: id}, Intervals: []Interval{{h.T, 0}}, RequestedAt: 42,
+		Path: path("A"), Number: 1, ShareSet: dsv.ShareSet{Tx: id}, Intervals: []Interval{{From: h.T}}, RequestedAt: 42,
 		Author: "alice", PaddedSize: 96, Digests: digests, CommittedOffset: w.off, ShareSetE: h.E, Holders: []uint32{0, 1, 2, 3},
 	}
-	if diff := cmp.Diff(want, got, cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{})); diff != "" {
+	if diff := cmp.Diff(want, got, names); diff != "" {
 		t.Fatal(diff)
 	}
 	w.read(func(tx store.Txn) {

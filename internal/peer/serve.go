@@ -88,6 +88,11 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 			return nil, err
 		}
 	}
+	if len(q.Checks) > 0 {
+		if err := p.judge(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+			return nil, err
+		}
+	}
 	ack, err := rep.Stage(ctx, q)
 	if err != nil {
 		return nil, err

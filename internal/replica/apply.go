@@ -352,7 +352,10 @@ func (r *Replica) publish(out *applied) {
 		}
 	}
 	for _, e := range out.events {
-		r.changes.add(e)
+		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
+			r.changes.add(e)
+			r.touched(e.Decided.NS).Store(e.Position.Offset)
+		}
 	}
 	r.wait.publish(out.events)
 	if len(out.confs) > 0 {

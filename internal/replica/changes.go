@@ -1,10 +1,11 @@
 package replica
 
 import (
+	"hash/crc32"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -29,9 +30,6 @@ type changes struct {
 }
 
 func (c *changes) add(e Event) {
-	if e.Decided == nil || e.Decided.Status.State != meta.TxCommitted {
-		return
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, o := range e.Decided.Ops {
@@ -58,4 +56,14 @@ func (r *Replica) RecentChanges() []Change {
 		}
 	}
 	return out
+}
+
+// Touched returns an offset after which this node has applied no change of a namespace. It reads no row.
+func (r *Replica) Touched(ns dsv.Namespace) int64 {
+	return max(r.touched(ns).Load(), r.part(r.PartitionOf(ns)).first)
+}
+
+// touched is shared by some namespaces of one partition.
+func (r *Replica) touched(ns dsv.Namespace) *atomic.Int64 {
+	return &r.part(r.PartitionOf(ns)).touched[byte(crc32.ChecksumIEEE([]byte(ns.String())))]
 }

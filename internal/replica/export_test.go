@@ -16,3 +16,6 @@ func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
 
 // Audited is closed when the check of all shards after an unclean close has ended.
 func (r *Replica) Audited() <-chan struct{} { return r.audits }
+
+// Tokens returns the tokens in force.
+var Tokens = tokens.List

@@ -23,9 +23,10 @@ type part struct {
 	marked            atomic.Bool                 // a checkpoint is being made here
 	complete          atomic.Bool                 // applied up to the end that the log had at the start
 	diverged          atomic.Pointer[string]
-	joinAt            atomic.Int64 // offset of the last JOIN of this process, 0 if it is not in the log
-	walk              atomic.Bool  // this node has got a rank here, and not looked yet which shards it lacks
-	synced            atomic.Bool  // SyncClock has applied what was in the log at the start
+	joinAt            atomic.Int64      // offset of the last JOIN of this process, 0 if it is not in the log
+	walk              atomic.Bool       // this node has got a rank here, and not looked yet which shards it lacks
+	synced            atomic.Bool       // SyncClock has applied what was in the log at the start
+	touched           [256]atomic.Int64 // see Touched
 
 	barMu   sync.Mutex
 	barBusy bool     // a barrier is under way
@@ -40,6 +41,7 @@ type part struct {
 	mu       sync.Mutex
 	head     meta.Head
 	at       time.Time // when head was applied (monotonic)
+	first    int64     // offset of the head at the start
 	waiting  []posWaiter
 	others   comparison
 	recent   [digestEvery]digestAt // of the newest offsets, each at its remainder
@@ -61,6 +63,9 @@ type posWaiter struct {
 func (p *part) setHead(h meta.Head) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.at.IsZero() {
+		p.first = h.Offset
+	}
 	p.head, p.at = h, time.Now()
 	p.recent[uint64(h.Offset)%digestEvery] = digestAt{h.Offset, h.Digest}
 	p.waiting = slices.DeleteFunc(p.waiting, func(w posWaiter) bool {

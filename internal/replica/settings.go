@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -71,7 +73,7 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	s := m.GetSetting()
 	early := rec.Offset/dsv.LogPlaces > int64(conf.Generation) && (s.GetAuthor() != auth.Operator || len(s.GetValue()) > 0)
 	if s != nil && !early && m.GetVersion() <= max(conf.Level, 1) {
-		changed, err := putSetting(tx, s, meta.AppendTime(rec.AppendTime), &sum, out)
+		changed, err := putSetting(tx, s, meta.AppendTime(rec.AppendTime), conf.Level, &sum, out)
 		if err != nil {
 			return err
 		}
@@ -126,7 +128,7 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 }
 
 // putSetting makes or removes a token, and returns false if the setting has no effect.
-func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out *applied) (bool, error) {
+func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *settingsSum, out *applied) (bool, error) {
 	t, err := judgeSetting(tx, s, at)
 	if _, void := errors.AsType[*dsv.Error](err); void {
 		return false, nil
@@ -143,6 +145,9 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 			return false, err
 		}
 		gone := &metapb.Token{Id: s.GetId(), CreatedUs: old.GetCreatedUs()}
+		if level >= 2 {
+			gone.Name = old.GetName()
+		}
 		out.revoked = append(out.revoked, s.GetId())
 		return true, errors.Join(sum.mixToken('x', gone), tokens.Delete(tx, s.GetId()), removedTokens.Put(tx, s.GetId(), gone))
 	}
@@ -157,9 +162,9 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, sum *settingsSum, out
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
 // A token can be revoked before it is made: a node may have kept its record back.
 func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
-	err := checkSetting(s)
-	if err == nil {
-		err = judgeSigner(tx, s, at) // before the rest, whose errors can be long, and reveal which tokens exist
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err = cmp.Or(err, checkSetting(s)); err == nil {
+		err = judgeSigner(tx, conf, s, at) // before the rest, whose errors can be long, and reveal which tokens exist
 	}
 	if err != nil {
 		return nil, err
@@ -167,6 +172,9 @@ func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, err
 	made, err := readSetting(s, at)
 	if err != nil {
 		return nil, err
+	}
+	if conf.Level >= 2 && s.GetAuthor() != auth.Operator && slices.Contains(made.GetVerbs(), auth.Admin.String()) { // or he could outrun each revocation
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
 	}
 	old, err := find(tokens, tx, s.GetId())
 	if err != nil {
@@ -221,11 +229,7 @@ func readSetting(s *metapb.Setting, at int64) (*metapb.Token, error) {
 const maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
 
 // judgeSigner returns nil if the author of a setting has signed it, and may do so.
-func judgeSigner(tx store.Txn, s *metapb.Setting, at int64) error {
-	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	if err != nil {
-		return err
-	}
+func judgeSigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
 	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
 		if !auth.SignedByAny(conf.Operators, scope, s) {
@@ -271,7 +275,7 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 	if err != nil {
 		return err
 	}
-	list, err := Tokens(tx)
+	list, err := tokens.List(tx)
 	if err != nil {
 		return err
 	}
@@ -355,28 +359,4 @@ func (r *Replica) appendSetting(ctx context.Context, s *metapb.Setting) (int64, 
 			Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
 	}
 	return offset, nil
-}
-
-// Revoked reports whether an id was revoked, and whether a token had it then.
-func (r *Replica) Revoked(id string) (revoked, made bool, err error) {
-	err = r.View(func(tx store.Txn) error {
-		gone, err := find(removedTokens, tx, id)
-		revoked, made = gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0
-		return err
-	})
-	return revoked, made, err
-}
-
-// Tokens returns the tokens in force, sorted by id.
-func Tokens(tx store.Txn) ([]*metapb.Token, error) {
-	return tokens.List(tx)
-}
-
-// find returns a token, nil if there is none.
-func find(in *datastore.Type[metapb.Token], tx store.Txn, id string) (*metapb.Token, error) {
-	t, err := in.Get(tx, id)
-	if errors.Is(err, store.ErrNotFound) {
-		return nil, nil
-	}
-	return t, err
 }

@@ -24,9 +24,9 @@ type StageRequest struct {
 // ReadPrepare reads a PREPARE and refuses one that the log would never take.
 func (r *Replica) ReadPrepare(b []byte) (*meta.Prepare, error) {
 	p, void := (*meta.Prepare)(nil), meta.VoidOps
-	if len(b) <= meta.MaxRecord && wire.Few(b, dsv.MaxBatchOps) {
+	if len(b) <= meta.MaxRecord && wire.Few(b, dsv.MaxBatchOps+meta.MaxChecks) {
 		p = meta.ReadPrepare(b)
-		void = p.Void(meta.Config{Q: r.cfg.Quorum, Partitions: r.cfg.Partitions})
+		void = p.Void(meta.Config{Q: r.cfg.Quorum, Partitions: r.cfg.Partitions, Level: meta.Level})
 	}
 	if void != "" {
 		return nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, "the cluster does not accept this request: "+void+"; nothing took effect")

@@ -25,6 +25,7 @@ type Op struct {
 type Request struct {
 	NS             dsv.Namespace
 	Ops            []Op
+	Checks         []*metapb.Check // secrets that were read, and must be as they were
 	Caller         string
 	Proof          peer.Proof
 	RequestID      string

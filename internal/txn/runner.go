@@ -148,7 +148,7 @@ func (a *attempt) seal() error {
 func (a *attempt) describe(epoch uint64) error {
 	p := &metapb.Prepare{
 		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
-		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: epoch,
+		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: epoch, Checks: a.req.Checks,
 	}
 	for i, o := range a.req.Ops {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}

@@ -34,6 +34,7 @@ type Coordinator struct {
 	mu      sync.Mutex
 	offset  int64
 	secrets map[dsv.Path][]version
+	changed map[dsv.Path]int64 // the offset of its newest change
 	tokens  map[string]*metapb.Token
 	done    map[string]dsv.Written // by idempotency key
 	calls   map[string]int
@@ -48,7 +49,7 @@ type Coordinator struct {
 // New is an empty coordinator that knows nobody.
 func New() *Coordinator {
 	return &Coordinator{secrets: map[dsv.Path][]version{}, tokens: map[string]*metapb.Token{}, done: map[string]dsv.Written{},
-		calls: map[string]int{}, outcome: dsv.Committed}
+		changed: map[dsv.Path]int64{}, calls: map[string]int{}, outcome: dsv.Committed}
 }
 
 // Token makes a token for verbs under prefixes and returns its text.
@@ -254,6 +255,7 @@ func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op,
 	}
 	at := dsv.Time{Time: Epoch.Add(time.Duration(c.offset) * time.Second)}
 	c.offset++
+	c.changed[p] = c.offset
 	out.Position, out.Operation = c.position(), dsv.TxID{Partition: 3, T0: c.offset}.String()
 	hit := func(v uint64) bool { return op.Kind != dsv.OpDestroy || op.All || slices.Contains(op.Versions, v) }
 	if last := len(list) - 1; live(list) && hit(list[last].Version.Version) {
@@ -323,12 +325,12 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	return dsv.SettingApplied{Missing: []dsv.NodeID{}}, err
 }
 
-func (c *Coordinator) ListTokens(context.Context, *coordinator.Session) ([]dsv.Token, error) {
+func (c *Coordinator) ListTokens(context.Context, *coordinator.Session, string) ([]dsv.Token, string, error) {
 	err := c.enter("token list")
 	defer c.mu.Unlock()
 	out := []dsv.Token{}
 	for _, id := range slices.Sorted(maps.Keys(c.tokens)) {
 		out = append(out, auth.Describe(c.tokens[id]))
 	}
-	return out, err
+	return out, "", err
 }

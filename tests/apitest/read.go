@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
@@ -69,6 +70,7 @@ func (c *Coordinator) History(_ context.Context, _ *coordinator.Session, p dsv.P
 	out := dsv.History{Namespace: p.NS.String(), Key: p.Key.String(), Position: c.position()}
 	for _, v := range c.secrets[p] {
 		out.Versions = append(out.Versions, v.Version)
+		out.Authors = map[string]string{v.Author: "test"}
 	}
 	if err == nil && out.Versions == nil {
 		err = errNotFound
@@ -116,6 +118,55 @@ func (c *Coordinator) Operation(_ context.Context, _ *coordinator.Session, id ds
 	out := dsv.Outcome{Operation: id.String(), State: c.outcome, Position: c.position()}
 	if c.outcome == dsv.Committed {
 		out.Results = []dsv.Written{{Version: 1, ValidFrom: dsv.Time{Time: Epoch}}}
+	}
+	return out, err
+}
+
+func (c *Coordinator) Read(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, asked []coordinator.Question, how dsv.Consistency) (out []coordinator.Answer, err error) {
+	err = c.enter("read")
+	defer c.mu.Unlock()
+	for _, q := range asked {
+		c.LastRead = dsv.ReadOptions{Version: q.Version, At: q.At, Consistency: how}
+		f, missing := c.find(dsv.Path{NS: ns, Key: q.Key}, c.LastRead)
+		if !q.Value {
+			f.Value = dsv.Secret{}
+		}
+		out = append(out, coordinator.Answer{Found: f, Err: missing})
+	}
+	return out, err
+}
+
+func (c *Coordinator) Namespaces(_ context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error) {
+	roots, err := s.Listable(o.Prefix)
+	if err != nil {
+		return dsv.Namespaces{}, err
+	}
+	err = c.enter("namespaces")
+	defer c.mu.Unlock()
+	all := []string{}
+	for p, list := range c.secrets {
+		if slices.ContainsFunc(roots, func(r auth.Prefix) bool { return r.Covers(p.NS) }) && p.NS.String() > o.After && (o.Deleted || live(list)) {
+			all = append(all, p.NS.String())
+		}
+	}
+	slices.Sort(all)
+	if all = slices.Compact(all); len(all) > o.Limit {
+		return dsv.Namespaces{Namespaces: all[:o.Limit], Next: all[o.Limit-1]}, err
+	}
+	return dsv.Namespaces{Namespaces: all}, err
+}
+
+func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error) {
+	if from != nil {
+		time.Sleep(50 * time.Millisecond)
+	}
+	err := c.enter("watch")
+	defer c.mu.Unlock()
+	out := dsv.Changes{Changes: []dsv.Name{}, Position: c.position()}
+	for p, at := range c.changed {
+		if list := c.secrets[p]; from != nil && p.NS == ns && at > from.Offset && strings.HasPrefix(p.Key.String(), prefix) {
+			out.Changes = append(out.Changes, dsv.Name{Key: p.Key.String(), Version: uint64(len(list)), Deleted: !live(list)})
+		}
 	}
 	return out, err
 }

@@ -7,10 +7,13 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -156,9 +159,12 @@ func (c *Cluster) Grant(name string, verbs auth.Verb, prefixes ...string) (text 
 	return tok.Text(), tok.ID
 }
 
-// Signed is the record of a setting that the administrator has signed.
+// Signed is the record of a setting that the administrator has signed; the operator, if it makes an administrator.
 func (c *Cluster) Signed(s *metapb.Setting) *metapb.Record {
 	c.Admin.Sign(auth.Scope(s, c.conf.Scope()), s)
+	if t := new(metapb.Token); proto.Unmarshal(s.Value, t) == nil && slices.Contains(t.Verbs, auth.Admin.String()) {
+		auth.SignAs(auth.Operator, c.Operator, auth.Scope(s, c.conf.Scope()), s)
+	}
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}
 }
 

@@ -582,7 +582,8 @@ type Prepare struct {
 	Caller         string                 `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"`
 	RequestId      string                 `protobuf:"bytes,7,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	IdempotencyKey string                 `protobuf:"bytes,8,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
-	Epoch          uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"` // of the CONFIG that the coordinator goes by
+	Epoch          uint64                 `protobuf:"varint,9,opt,name=epoch,proto3" json:"epoch,omitempty"`   // of the CONFIG that the coordinator goes by
+	Checks         []*Check               `protobuf:"bytes,10,rep,name=checks,proto3" json:"checks,omitempty"` // from level 2 on
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -680,6 +681,66 @@ func (x *Prepare) GetEpoch() uint64 {
 	return 0
 }
 
+func (x *Prepare) GetChecks() []*Check {
+	if x != nil {
+		return x.Checks
+	}
+	return nil
+}
+
+// A precondition on a secret that the transaction has read and does not change.
+type Check struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"` // must be the live one; 0 = none may be live
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Check) Reset() {
+	*x = Check{}
+	mi := &file_meta_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Check) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Check) ProtoMessage() {}
+
+func (x *Check) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Check.ProtoReflect.Descriptor instead.
+func (*Check) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Check) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Check) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 type Op struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           string                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -697,7 +758,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +770,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[6]
+	mi := &file_meta_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +783,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{6}
+	return file_meta_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Op) GetKey() string {
@@ -804,7 +865,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -816,7 +877,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[7]
+	mi := &file_meta_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -829,7 +890,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{7}
+	return file_meta_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Ack) GetHolder() uint32 {
@@ -887,7 +948,7 @@ type Commit struct {
 
 func (x *Commit) Reset() {
 	*x = Commit{}
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +960,7 @@ func (x *Commit) String() string {
 func (*Commit) ProtoMessage() {}
 
 func (x *Commit) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[8]
+	mi := &file_meta_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +973,7 @@ func (x *Commit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Commit.ProtoReflect.Descriptor instead.
 func (*Commit) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{8}
+	return file_meta_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Commit) GetPrepare() []byte {
@@ -951,7 +1012,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1024,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[9]
+	mi := &file_meta_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1037,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{9}
+	return file_meta_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Join) GetNode() string {
@@ -1037,7 +1098,7 @@ type Tick struct {
 
 func (x *Tick) Reset() {
 	*x = Tick{}
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1049,7 +1110,7 @@ func (x *Tick) String() string {
 func (*Tick) ProtoMessage() {}
 
 func (x *Tick) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[10]
+	mi := &file_meta_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1062,7 +1123,7 @@ func (x *Tick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Tick.ProtoReflect.Descriptor instead.
 func (*Tick) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{10}
+	return file_meta_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Tick) GetNonce() uint64 {
@@ -1083,7 +1144,7 @@ type Config struct {
 
 func (x *Config) Reset() {
 	*x = Config{}
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1095,7 +1156,7 @@ func (x *Config) String() string {
 func (*Config) ProtoMessage() {}
 
 func (x *Config) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[11]
+	mi := &file_meta_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1108,7 +1169,7 @@ func (x *Config) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Config.ProtoReflect.Descriptor instead.
 func (*Config) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{11}
+	return file_meta_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Config) GetDocument() []byte {
@@ -1153,7 +1214,7 @@ type ConfigDocument struct {
 
 func (x *ConfigDocument) Reset() {
 	*x = ConfigDocument{}
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1165,7 +1226,7 @@ func (x *ConfigDocument) String() string {
 func (*ConfigDocument) ProtoMessage() {}
 
 func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[12]
+	mi := &file_meta_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1178,7 +1239,7 @@ func (x *ConfigDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigDocument.ProtoReflect.Descriptor instead.
 func (*ConfigDocument) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{12}
+	return file_meta_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ConfigDocument) GetCluster() string {
@@ -1334,7 +1395,7 @@ type Address struct {
 
 func (x *Address) Reset() {
 	*x = Address{}
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1346,7 +1407,7 @@ func (x *Address) String() string {
 func (*Address) ProtoMessage() {}
 
 func (x *Address) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[13]
+	mi := &file_meta_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1359,7 +1420,7 @@ func (x *Address) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Address.ProtoReflect.Descriptor instead.
 func (*Address) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{13}
+	return file_meta_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Address) GetMember() string {
@@ -1401,7 +1462,7 @@ type Place struct {
 
 func (x *Place) Reset() {
 	*x = Place{}
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1474,7 @@ func (x *Place) String() string {
 func (*Place) ProtoMessage() {}
 
 func (x *Place) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[14]
+	mi := &file_meta_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1487,7 @@ func (x *Place) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Place.ProtoReflect.Descriptor instead.
 func (*Place) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{14}
+	return file_meta_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Place) GetNext() int64 {
@@ -1459,7 +1520,7 @@ type Setting struct {
 
 func (x *Setting) Reset() {
 	*x = Setting{}
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1532,7 @@ func (x *Setting) String() string {
 func (*Setting) ProtoMessage() {}
 
 func (x *Setting) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[15]
+	mi := &file_meta_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1545,7 @@ func (x *Setting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Setting.ProtoReflect.Descriptor instead.
 func (*Setting) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{15}
+	return file_meta_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Setting) GetType() string {
@@ -1547,7 +1608,7 @@ type Token struct {
 
 func (x *Token) Reset() {
 	*x = Token{}
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1559,7 +1620,7 @@ func (x *Token) String() string {
 func (*Token) ProtoMessage() {}
 
 func (x *Token) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[16]
+	mi := &file_meta_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1572,7 +1633,7 @@ func (x *Token) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Token.ProtoReflect.Descriptor instead.
 func (*Token) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{16}
+	return file_meta_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Token) GetId() string {
@@ -1656,7 +1717,7 @@ type HeadRow struct {
 
 func (x *HeadRow) Reset() {
 	*x = HeadRow{}
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1668,7 +1729,7 @@ func (x *HeadRow) String() string {
 func (*HeadRow) ProtoMessage() {}
 
 func (x *HeadRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[17]
+	mi := &file_meta_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1681,7 +1742,7 @@ func (x *HeadRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HeadRow.ProtoReflect.Descriptor instead.
 func (*HeadRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{17}
+	return file_meta_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *HeadRow) GetOffset() int64 {
@@ -1766,7 +1827,7 @@ type ConfigRow struct {
 
 func (x *ConfigRow) Reset() {
 	*x = ConfigRow{}
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1778,7 +1839,7 @@ func (x *ConfigRow) String() string {
 func (*ConfigRow) ProtoMessage() {}
 
 func (x *ConfigRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[18]
+	mi := &file_meta_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1791,7 +1852,7 @@ func (x *ConfigRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConfigRow.ProtoReflect.Descriptor instead.
 func (*ConfigRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{18}
+	return file_meta_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ConfigRow) GetClusterId() string {
@@ -1825,7 +1886,7 @@ type StoresRow struct {
 
 func (x *StoresRow) Reset() {
 	*x = StoresRow{}
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1898,7 @@ func (x *StoresRow) String() string {
 func (*StoresRow) ProtoMessage() {}
 
 func (x *StoresRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[19]
+	mi := &file_meta_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1911,7 @@ func (x *StoresRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoresRow.ProtoReflect.Descriptor instead.
 func (*StoresRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{19}
+	return file_meta_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *StoresRow) GetStores() []*StoreEntry {
@@ -1874,7 +1935,7 @@ type StoreEntry struct {
 
 func (x *StoreEntry) Reset() {
 	*x = StoreEntry{}
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1886,7 +1947,7 @@ func (x *StoreEntry) String() string {
 func (*StoreEntry) ProtoMessage() {}
 
 func (x *StoreEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[20]
+	mi := &file_meta_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1899,7 +1960,7 @@ func (x *StoreEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreEntry.ProtoReflect.Descriptor instead.
 func (*StoreEntry) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{20}
+	return file_meta_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *StoreEntry) GetNode() string {
@@ -1960,7 +2021,7 @@ type CheckpointRow struct {
 
 func (x *CheckpointRow) Reset() {
 	*x = CheckpointRow{}
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2033,7 @@ func (x *CheckpointRow) String() string {
 func (*CheckpointRow) ProtoMessage() {}
 
 func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[21]
+	mi := &file_meta_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2046,7 @@ func (x *CheckpointRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckpointRow.ProtoReflect.Descriptor instead.
 func (*CheckpointRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{21}
+	return file_meta_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *CheckpointRow) GetMark() int64 {
@@ -2047,7 +2108,7 @@ type Confirmation struct {
 
 func (x *Confirmation) Reset() {
 	*x = Confirmation{}
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2059,7 +2120,7 @@ func (x *Confirmation) String() string {
 func (*Confirmation) ProtoMessage() {}
 
 func (x *Confirmation) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[22]
+	mi := &file_meta_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2072,7 +2133,7 @@ func (x *Confirmation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Confirmation.ProtoReflect.Descriptor instead.
 func (*Confirmation) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{22}
+	return file_meta_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Confirmation) GetNode() string {
@@ -2108,7 +2169,7 @@ type TxRow struct {
 
 func (x *TxRow) Reset() {
 	*x = TxRow{}
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2120,7 +2181,7 @@ func (x *TxRow) String() string {
 func (*TxRow) ProtoMessage() {}
 
 func (x *TxRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[23]
+	mi := &file_meta_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2133,7 +2194,7 @@ func (x *TxRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxRow.ProtoReflect.Descriptor instead.
 func (*TxRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{23}
+	return file_meta_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *TxRow) GetState() TxState {
@@ -2219,7 +2280,7 @@ type OpShape struct {
 
 func (x *OpShape) Reset() {
 	*x = OpShape{}
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2231,7 +2292,7 @@ func (x *OpShape) String() string {
 func (*OpShape) ProtoMessage() {}
 
 func (x *OpShape) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[24]
+	mi := &file_meta_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2244,7 +2305,7 @@ func (x *OpShape) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpShape.ProtoReflect.Descriptor instead.
 func (*OpShape) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{24}
+	return file_meta_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OpShape) GetKey() string {
@@ -2296,7 +2357,7 @@ type OpResult struct {
 
 func (x *OpResult) Reset() {
 	*x = OpResult{}
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2369,7 @@ func (x *OpResult) String() string {
 func (*OpResult) ProtoMessage() {}
 
 func (x *OpResult) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[25]
+	mi := &file_meta_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2382,7 @@ func (x *OpResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpResult.ProtoReflect.Descriptor instead.
 func (*OpResult) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{25}
+	return file_meta_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OpResult) GetKey() string {
@@ -2369,14 +2430,16 @@ func (x *OpResult) GetUnchanged() bool {
 type Interval struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromUs        int64                  `protobuf:"varint,1,opt,name=from_us,json=fromUs,proto3" json:"from_us,omitempty"`
-	ToUs          int64                  `protobuf:"varint,2,opt,name=to_us,json=toUs,proto3" json:"to_us,omitempty"` // 0 = open
+	ToUs          int64                  `protobuf:"varint,2,opt,name=to_us,json=toUs,proto3" json:"to_us,omitempty"`                     // 0 = open
+	UndeletedBy   string                 `protobuf:"bytes,3,opt,name=undeleted_by,json=undeletedBy,proto3" json:"undeleted_by,omitempty"` // the caller who began it by an UNDELETE. This and the next: from level 2 on
+	DeletedBy     string                 `protobuf:"bytes,4,opt,name=deleted_by,json=deletedBy,proto3" json:"deleted_by,omitempty"`       // the caller who ended it by a DELETE or DESTROY
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Interval) Reset() {
 	*x = Interval{}
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2388,7 +2451,7 @@ func (x *Interval) String() string {
 func (*Interval) ProtoMessage() {}
 
 func (x *Interval) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[26]
+	mi := &file_meta_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2401,7 +2464,7 @@ func (x *Interval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Interval.ProtoReflect.Descriptor instead.
 func (*Interval) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{26}
+	return file_meta_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Interval) GetFromUs() int64 {
@@ -2414,6 +2477,81 @@ func (x *Interval) GetFromUs() int64 {
 func (x *Interval) GetToUs() int64 {
 	if x != nil {
 		return x.ToUs
+	}
+	return 0
+}
+
+func (x *Interval) GetUndeletedBy() string {
+	if x != nil {
+		return x.UndeletedBy
+	}
+	return ""
+}
+
+func (x *Interval) GetDeletedBy() string {
+	if x != nil {
+		return x.DeletedBy
+	}
+	return ""
+}
+
+// Who has destroyed versions, and when. From level 2 on.
+type Destruction struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	By            string                 `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`
+	AtUs          int64                  `protobuf:"varint,2,opt,name=at_us,json=atUs,proto3" json:"at_us,omitempty"`
+	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"` // of all versions: those up to this one were destroyed before
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Destruction) Reset() {
+	*x = Destruction{}
+	mi := &file_meta_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Destruction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Destruction) ProtoMessage() {}
+
+func (x *Destruction) ProtoReflect() protoreflect.Message {
+	mi := &file_meta_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Destruction.ProtoReflect.Descriptor instead.
+func (*Destruction) Descriptor() ([]byte, []int) {
+	return file_meta_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Destruction) GetBy() string {
+	if x != nil {
+		return x.By
+	}
+	return ""
+}
+
+func (x *Destruction) GetAtUs() int64 {
+	if x != nil {
+		return x.AtUs
+	}
+	return 0
+}
+
+func (x *Destruction) GetAfter() uint64 {
+	if x != nil {
+		return x.After
 	}
 	return 0
 }
@@ -2431,7 +2569,7 @@ type SecretRow struct {
 
 func (x *SecretRow) Reset() {
 	*x = SecretRow{}
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2581,7 @@ func (x *SecretRow) String() string {
 func (*SecretRow) ProtoMessage() {}
 
 func (x *SecretRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[27]
+	mi := &file_meta_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2594,7 @@ func (x *SecretRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretRow.ProtoReflect.Descriptor instead.
 func (*SecretRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{27}
+	return file_meta_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *SecretRow) GetLastVersion() uint64 {
@@ -2495,25 +2633,27 @@ func (x *SecretRow) GetDestroyedTo() uint64 {
 }
 
 type VersionRow struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	ShareSet        []byte                 `protobuf:"bytes,1,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"`
-	Interval        *Interval              `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"` // the newest
-	RequestedAtUs   int64                  `protobuf:"varint,3,opt,name=requested_at_us,json=requestedAtUs,proto3" json:"requested_at_us,omitempty"`
-	Author          string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
-	PaddedSize      uint32                 `protobuf:"varint,5,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
-	Digests         [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`
-	Destroyed       bool                   `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // by name
-	CommittedOffset int64                  `protobuf:"varint,8,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
-	ShareSetEUs     int64                  `protobuf:"varint,9,opt,name=share_set_e_us,json=shareSetEUs,proto3" json:"share_set_e_us,omitempty"` // E at the COMMIT of the current share set
-	Holders         []uint32               `protobuf:"varint,10,rep,packed,name=holders,proto3" json:"holders,omitempty"`                        // ranks that had acknowledged at that COMMIT
-	Earlier         uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                               // intervals before the newest, each in a row of its own
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	ShareSet         []byte                 `protobuf:"bytes,1,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"`
+	Interval         *Interval              `protobuf:"bytes,2,opt,name=interval,proto3" json:"interval,omitempty"` // the newest
+	RequestedAtUs    int64                  `protobuf:"varint,3,opt,name=requested_at_us,json=requestedAtUs,proto3" json:"requested_at_us,omitempty"`
+	Author           string                 `protobuf:"bytes,4,opt,name=author,proto3" json:"author,omitempty"`
+	PaddedSize       uint32                 `protobuf:"varint,5,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
+	Digests          [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`
+	Destroyed        bool                   `protobuf:"varint,7,opt,name=destroyed,proto3" json:"destroyed,omitempty"` // by name
+	CommittedOffset  int64                  `protobuf:"varint,8,opt,name=committed_offset,json=committedOffset,proto3" json:"committed_offset,omitempty"`
+	ShareSetEUs      int64                  `protobuf:"varint,9,opt,name=share_set_e_us,json=shareSetEUs,proto3" json:"share_set_e_us,omitempty"`              // E at the COMMIT of the current share set
+	Holders          []uint32               `protobuf:"varint,10,rep,packed,name=holders,proto3" json:"holders,omitempty"`                                     // ranks that had acknowledged at that COMMIT
+	Earlier          uint32                 `protobuf:"varint,12,opt,name=earlier,proto3" json:"earlier,omitempty"`                                            // intervals before the newest, each in a row of its own
+	Destruction      *Destruction           `protobuf:"bytes,13,opt,name=destruction,proto3" json:"destruction,omitempty"`                                     // by name
+	DestructionOfAll *Destruction           `protobuf:"bytes,14,opt,name=destruction_of_all,json=destructionOfAll,proto3" json:"destruction_of_all,omitempty"` // when this one was the last
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *VersionRow) Reset() {
 	*x = VersionRow{}
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2525,7 +2665,7 @@ func (x *VersionRow) String() string {
 func (*VersionRow) ProtoMessage() {}
 
 func (x *VersionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_meta_proto_msgTypes[28]
+	mi := &file_meta_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2538,7 +2678,7 @@ func (x *VersionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VersionRow.ProtoReflect.Descriptor instead.
 func (*VersionRow) Descriptor() ([]byte, []int) {
-	return file_meta_proto_rawDescGZIP(), []int{28}
+	return file_meta_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VersionRow) GetShareSet() []byte {
@@ -2618,6 +2758,20 @@ func (x *VersionRow) GetEarlier() uint32 {
 	return 0
 }
 
+func (x *VersionRow) GetDestruction() *Destruction {
+	if x != nil {
+		return x.Destruction
+	}
+	return nil
+}
+
+func (x *VersionRow) GetDestructionOfAll() *Destruction {
+	if x != nil {
+		return x.DestructionOfAll
+	}
+	return nil
+}
+
 var File_meta_proto protoreflect.FileDescriptor
 
 const file_meta_proto_rawDesc = "" +
@@ -2651,7 +2805,7 @@ const file_meta_proto_rawDesc = "" +
 	"\tsignature\x18\x04 \x01(\fR\tsignature\"-\n" +
 	"\x03Row\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\fR\x05value\"\x9e\x02\n" +
+	"\x05value\x18\x02 \x01(\fR\x05value\"\xca\x02\n" +
 	"\aPrepare\x12\x12\n" +
 	"\x04txid\x18\x01 \x01(\fR\x04txid\x12 \n" +
 	"\vcoordinator\x18\x02 \x01(\tR\vcoordinator\x12\x1c\n" +
@@ -2662,7 +2816,12 @@ const file_meta_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\a \x01(\tR\trequestId\x12'\n" +
 	"\x0fidempotency_key\x18\b \x01(\tR\x0eidempotencyKey\x12\x14\n" +
-	"\x05epoch\x18\t \x01(\x04R\x05epoch\"\xa9\x02\n" +
+	"\x05epoch\x18\t \x01(\x04R\x05epoch\x12*\n" +
+	"\x06checks\x18\n" +
+	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\"3\n" +
+	"\x05Check\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xa9\x02\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -2822,17 +2981,24 @@ const file_meta_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\"\n" +
 	"\rvalid_from_us\x18\x04 \x01(\x03R\vvalidFromUs\x12\x1e\n" +
 	"\vvalid_to_us\x18\x05 \x01(\x03R\tvalidToUs\x12\x1c\n" +
-	"\tunchanged\x18\x06 \x01(\bR\tunchanged\"8\n" +
+	"\tunchanged\x18\x06 \x01(\bR\tunchanged\"z\n" +
 	"\bInterval\x12\x17\n" +
 	"\afrom_us\x18\x01 \x01(\x03R\x06fromUs\x12\x13\n" +
-	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\"\xad\x01\n" +
+	"\x05to_us\x18\x02 \x01(\x03R\x04toUs\x12!\n" +
+	"\fundeleted_by\x18\x03 \x01(\tR\vundeletedBy\x12\x1d\n" +
+	"\n" +
+	"deleted_by\x18\x04 \x01(\tR\tdeletedBy\"H\n" +
+	"\vDestruction\x12\x0e\n" +
+	"\x02by\x18\x01 \x01(\tR\x02by\x12\x13\n" +
+	"\x05at_us\x18\x02 \x01(\x03R\x04atUs\x12\x14\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\"\xad\x01\n" +
 	"\tSecretRow\x12!\n" +
 	"\flast_version\x18\x01 \x01(\x04R\vlastVersion\x12\x12\n" +
 	"\x04live\x18\x02 \x01(\bR\x04live\x12\x1f\n" +
 	"\vboundary_us\x18\x03 \x01(\x03R\n" +
 	"boundaryUs\x12%\n" +
 	"\x0echanged_offset\x18\x04 \x01(\x03R\rchangedOffset\x12!\n" +
-	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xf9\x02\n" +
+	"\fdestroyed_to\x18\x05 \x01(\x04R\vdestroyedTo\"\xfd\x03\n" +
 	"\n" +
 	"VersionRow\x12\x1b\n" +
 	"\tshare_set\x18\x01 \x01(\fR\bshareSet\x121\n" +
@@ -2847,7 +3013,9 @@ const file_meta_proto_rawDesc = "" +
 	"\x0eshare_set_e_us\x18\t \x01(\x03R\vshareSetEUs\x12\x18\n" +
 	"\aholders\x18\n" +
 	" \x03(\rR\aholders\x12\x18\n" +
-	"\aearlier\x18\f \x01(\rR\aearlier*s\n" +
+	"\aearlier\x18\f \x01(\rR\aearlier\x12:\n" +
+	"\vdestruction\x18\r \x01(\v2\x18.dsv.meta.v1.DestructionR\vdestruction\x12F\n" +
+	"\x12destruction_of_all\x18\x0e \x01(\v2\x18.dsv.meta.v1.DestructionR\x10destructionOfAll*s\n" +
 	"\x06OpKind\x12\x17\n" +
 	"\x13OP_KIND_UNSPECIFIED\x10\x00\x12\n" +
 	"\n" +
@@ -2878,7 +3046,7 @@ func file_meta_proto_rawDescGZIP() []byte {
 }
 
 var file_meta_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 29)
+var file_meta_proto_msgTypes = make([]protoimpl.MessageInfo, 31)
 var file_meta_proto_goTypes = []any{
 	(OpKind)(0),            // 0: dsv.meta.v1.OpKind
 	(TxState)(0),           // 1: dsv.meta.v1.TxState
@@ -2888,59 +3056,64 @@ var file_meta_proto_goTypes = []any{
 	(*Confirm)(nil),        // 5: dsv.meta.v1.Confirm
 	(*Row)(nil),            // 6: dsv.meta.v1.Row
 	(*Prepare)(nil),        // 7: dsv.meta.v1.Prepare
-	(*Op)(nil),             // 8: dsv.meta.v1.Op
-	(*Ack)(nil),            // 9: dsv.meta.v1.Ack
-	(*Commit)(nil),         // 10: dsv.meta.v1.Commit
-	(*Join)(nil),           // 11: dsv.meta.v1.Join
-	(*Tick)(nil),           // 12: dsv.meta.v1.Tick
-	(*Config)(nil),         // 13: dsv.meta.v1.Config
-	(*ConfigDocument)(nil), // 14: dsv.meta.v1.ConfigDocument
-	(*Address)(nil),        // 15: dsv.meta.v1.Address
-	(*Place)(nil),          // 16: dsv.meta.v1.Place
-	(*Setting)(nil),        // 17: dsv.meta.v1.Setting
-	(*Token)(nil),          // 18: dsv.meta.v1.Token
-	(*HeadRow)(nil),        // 19: dsv.meta.v1.HeadRow
-	(*ConfigRow)(nil),      // 20: dsv.meta.v1.ConfigRow
-	(*StoresRow)(nil),      // 21: dsv.meta.v1.StoresRow
-	(*StoreEntry)(nil),     // 22: dsv.meta.v1.StoreEntry
-	(*CheckpointRow)(nil),  // 23: dsv.meta.v1.CheckpointRow
-	(*Confirmation)(nil),   // 24: dsv.meta.v1.Confirmation
-	(*TxRow)(nil),          // 25: dsv.meta.v1.TxRow
-	(*OpShape)(nil),        // 26: dsv.meta.v1.OpShape
-	(*OpResult)(nil),       // 27: dsv.meta.v1.OpResult
-	(*Interval)(nil),       // 28: dsv.meta.v1.Interval
-	(*SecretRow)(nil),      // 29: dsv.meta.v1.SecretRow
-	(*VersionRow)(nil),     // 30: dsv.meta.v1.VersionRow
+	(*Check)(nil),          // 8: dsv.meta.v1.Check
+	(*Op)(nil),             // 9: dsv.meta.v1.Op
+	(*Ack)(nil),            // 10: dsv.meta.v1.Ack
+	(*Commit)(nil),         // 11: dsv.meta.v1.Commit
+	(*Join)(nil),           // 12: dsv.meta.v1.Join
+	(*Tick)(nil),           // 13: dsv.meta.v1.Tick
+	(*Config)(nil),         // 14: dsv.meta.v1.Config
+	(*ConfigDocument)(nil), // 15: dsv.meta.v1.ConfigDocument
+	(*Address)(nil),        // 16: dsv.meta.v1.Address
+	(*Place)(nil),          // 17: dsv.meta.v1.Place
+	(*Setting)(nil),        // 18: dsv.meta.v1.Setting
+	(*Token)(nil),          // 19: dsv.meta.v1.Token
+	(*HeadRow)(nil),        // 20: dsv.meta.v1.HeadRow
+	(*ConfigRow)(nil),      // 21: dsv.meta.v1.ConfigRow
+	(*StoresRow)(nil),      // 22: dsv.meta.v1.StoresRow
+	(*StoreEntry)(nil),     // 23: dsv.meta.v1.StoreEntry
+	(*CheckpointRow)(nil),  // 24: dsv.meta.v1.CheckpointRow
+	(*Confirmation)(nil),   // 25: dsv.meta.v1.Confirmation
+	(*TxRow)(nil),          // 26: dsv.meta.v1.TxRow
+	(*OpShape)(nil),        // 27: dsv.meta.v1.OpShape
+	(*OpResult)(nil),       // 28: dsv.meta.v1.OpResult
+	(*Interval)(nil),       // 29: dsv.meta.v1.Interval
+	(*Destruction)(nil),    // 30: dsv.meta.v1.Destruction
+	(*SecretRow)(nil),      // 31: dsv.meta.v1.SecretRow
+	(*VersionRow)(nil),     // 32: dsv.meta.v1.VersionRow
 }
 var file_meta_proto_depIdxs = []int32{
-	10, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
-	11, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
-	12, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
-	13, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
-	17, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
+	11, // 0: dsv.meta.v1.Record.commit:type_name -> dsv.meta.v1.Commit
+	12, // 1: dsv.meta.v1.Record.join:type_name -> dsv.meta.v1.Join
+	13, // 2: dsv.meta.v1.Record.tick:type_name -> dsv.meta.v1.Tick
+	14, // 3: dsv.meta.v1.Record.config:type_name -> dsv.meta.v1.Config
+	18, // 4: dsv.meta.v1.Record.setting:type_name -> dsv.meta.v1.Setting
 	3,  // 5: dsv.meta.v1.Record.state:type_name -> dsv.meta.v1.State
 	4,  // 6: dsv.meta.v1.Record.mark:type_name -> dsv.meta.v1.Mark
 	5,  // 7: dsv.meta.v1.Record.confirm:type_name -> dsv.meta.v1.Confirm
 	6,  // 8: dsv.meta.v1.State.rows:type_name -> dsv.meta.v1.Row
-	8,  // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
-	0,  // 10: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 11: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
-	9,  // 12: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
-	16, // 13: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
-	15, // 14: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
-	22, // 15: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
-	24, // 16: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
-	1,  // 17: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
-	27, // 18: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
-	26, // 19: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
-	0,  // 20: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
-	0,  // 21: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
-	28, // 22: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
-	23, // [23:23] is the sub-list for method output_type
-	23, // [23:23] is the sub-list for method input_type
-	23, // [23:23] is the sub-list for extension type_name
-	23, // [23:23] is the sub-list for extension extendee
-	0,  // [0:23] is the sub-list for field type_name
+	9,  // 9: dsv.meta.v1.Prepare.ops:type_name -> dsv.meta.v1.Op
+	8,  // 10: dsv.meta.v1.Prepare.checks:type_name -> dsv.meta.v1.Check
+	0,  // 11: dsv.meta.v1.Op.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 12: dsv.meta.v1.Op.asked:type_name -> dsv.meta.v1.OpKind
+	10, // 13: dsv.meta.v1.Commit.acks:type_name -> dsv.meta.v1.Ack
+	17, // 14: dsv.meta.v1.ConfigDocument.places:type_name -> dsv.meta.v1.Place
+	16, // 15: dsv.meta.v1.ConfigDocument.addresses:type_name -> dsv.meta.v1.Address
+	23, // 16: dsv.meta.v1.StoresRow.stores:type_name -> dsv.meta.v1.StoreEntry
+	25, // 17: dsv.meta.v1.CheckpointRow.confirmed:type_name -> dsv.meta.v1.Confirmation
+	1,  // 18: dsv.meta.v1.TxRow.state:type_name -> dsv.meta.v1.TxState
+	28, // 19: dsv.meta.v1.TxRow.results:type_name -> dsv.meta.v1.OpResult
+	27, // 20: dsv.meta.v1.TxRow.shapes:type_name -> dsv.meta.v1.OpShape
+	0,  // 21: dsv.meta.v1.OpShape.kind:type_name -> dsv.meta.v1.OpKind
+	0,  // 22: dsv.meta.v1.OpResult.kind:type_name -> dsv.meta.v1.OpKind
+	29, // 23: dsv.meta.v1.VersionRow.interval:type_name -> dsv.meta.v1.Interval
+	30, // 24: dsv.meta.v1.VersionRow.destruction:type_name -> dsv.meta.v1.Destruction
+	30, // 25: dsv.meta.v1.VersionRow.destruction_of_all:type_name -> dsv.meta.v1.Destruction
+	26, // [26:26] is the sub-list for method output_type
+	26, // [26:26] is the sub-list for method input_type
+	26, // [26:26] is the sub-list for extension type_name
+	26, // [26:26] is the sub-list for extension extendee
+	0,  // [0:26] is the sub-list for field type_name
 }
 
 func init() { file_meta_proto_init() }
@@ -2958,15 +3131,15 @@ func file_meta_proto_init() {
 		(*Record_Mark)(nil),
 		(*Record_Confirm)(nil),
 	}
-	file_meta_proto_msgTypes[6].OneofWrappers = []any{}
-	file_meta_proto_msgTypes[24].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[7].OneofWrappers = []any{}
+	file_meta_proto_msgTypes[25].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_meta_proto_rawDesc), len(file_meta_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   29,
+			NumMessages:   31,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

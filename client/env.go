@@ -1,0 +1,79 @@
+package client
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"net/http"
+	"os"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
+// and DSV_CA_PEM or else DSV_CA. The error is KindInvalid.
+func FromEnv() (*Client, error) {
+	cfg := Config{Endpoints: strings.Split(os.Getenv("DSV_ADDR"), ","), CAPEM: []byte(os.Getenv("DSV_CA_PEM"))}
+	if len(cfg.CAPEM) == 0 {
+		cfg.CAFile = os.Getenv("DSV_CA")
+	}
+	token, err := []byte(os.Getenv("DSV_TOKEN")), error(nil)
+	if file := os.Getenv("DSV_TOKEN_FILE"); len(token) == 0 && file != "" {
+		token, err = os.ReadFile(file)
+	}
+	switch cfg.Token = TokenOf(token); {
+	case cfg.Endpoints[0] == "":
+		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8200,https://n2:8200")
+	case err != nil:
+		return nil, dsv.Invalid("DSV_TOKEN_FILE", "cannot be read: "+err.Error())
+	case cfg.Token.Len() == 0:
+		return nil, dsv.Invalid("DSV_TOKEN", "is not set, and DSV_TOKEN_FILE names no file with a token")
+	}
+	return New(cfg)
+}
+
+// TokenOf is the token in the text of a file, without the byte order mark and line ends that editors add.
+func TokenOf(text []byte) dsv.Secret {
+	return dsv.SecretOf(bytes.TrimSpace(bytes.TrimPrefix(text, []byte("\ufeff"))))
+}
+
+// Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
+// a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most.
+func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
+	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
+	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {
+		c.meta(q, o)
+	}
+	q.flag("update", r.Update)
+	q.flag("dry_run", r.DryRun)
+	q.param("answer", r.Answer)
+	q.param("dialect", r.Dialect)
+	q.param("at", dsv.Time{Time: r.At}.String())
+	q.freshness(r.Consistency, nil)
+	text, _ := json.Marshal(string(r.Text)) // a string always encodes
+	size := len(text) + 64
+	for _, v := range r.Values {
+		size += 2*v.Value.Len() + 2*dsv.MaxKey
+	}
+	q.body = append(append(append(make([]byte, 0, size), `{"text":`...), text...), `,"values":{`...) // it never grows, which would leave a copy
+	for _, v := range r.Values {
+		q.body = append(q.body, `"`+v.Key.String()+`":`...)
+		q.body = append(dsv.AppendWithValue(q.body, dsv.Op{IfVersion: v.IfVersion}, valueOf(dsv.Op{Kind: dsv.OpPut, Value: v.Value})), ',')
+	}
+	q.body = append(bytes.TrimSuffix(q.body, []byte(",")), "}}"...)
+	defer clear(q.body)
+	var got struct {
+		dsv.Env
+		References []struct {
+			dsv.Reference
+			Value []byte
+		} `json:"references"`
+	}
+	_, err := c.fetch(ctx, q, &got)
+	for _, ref := range got.References {
+		ref.Reference.Value = dsv.SecretOf(ref.Value)
+		got.Env.References = append(got.Env.References, ref.Reference)
+	}
+	return got.Env, err
+}

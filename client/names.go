@@ -1,0 +1,56 @@
+package client
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+
+	"github.com/dsvault/dsv"
+)
+
+// List is one page of the names of a namespace.
+func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
+	a, err := c.fetch(ctx, listing(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
+	if err == nil {
+		n.Position, n.Lag = a.position(), a.lag()
+	}
+	return n, err
+}
+
+// Namespaces is one page of the namespaces that have secrets and that the token may list: o.Prefix and
+// those below it, or all.
+func (c *Client) Namespaces(ctx context.Context, o *dsv.ListOptions) (n dsv.Namespaces, err error) {
+	_, err = c.fetch(ctx, listing("", "/v1/ns", "below", o), &n)
+	return n, err
+}
+
+func listing(name, url, prefix string, o *dsv.ListOptions) *call {
+	q := reading("list", http.MethodGet, name, url)
+	if o == nil {
+		return q
+	}
+	q.param(prefix, o.Prefix)
+	q.param("after", o.After)
+	if o.Limit != 0 {
+		q.param("limit", strconv.Itoa(o.Limit))
+	}
+	q.flag("deleted", o.Deleted)
+	q.freshness(o.Consistency, o.MinPosition)
+	return q
+}
+
+// Changes waits some seconds for secrets of a namespace to change after from, and returns their names.
+// Call it in a loop, each time with the Position of the answer before. Begin with nil, which returns at
+// once, and read the secrets after that. KindGone means: begin again. The token needs the verb watch.
+func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, from *dsv.Position) (got dsv.Changes, err error) {
+	q := reading("watch", http.MethodGet, ns.String(), nsURL(ns)+"/watch")
+	q.header["Accept"] = []string{"application/json"}
+	if q.param("prefix", prefix); from != nil {
+		q.param("from", from.String())
+	}
+	a, err := c.fetch(ctx, q, &got)
+	if err == nil {
+		got.Position = a.position()
+	}
+	return got, err
+}

@@ -1,0 +1,103 @@
+package main
+
+import (
+	"flag"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/spf13/cobra"
+	"github.com/spf13/cobra/doc"
+
+	"github.com/dsvault/dsv/internal/dev"
+)
+
+// TestScriptsOnACluster runs testdata/cluster/*.txtar against five real nodes. Each script keeps to
+// namespaces that begin with its name.
+func TestScriptsOnACluster(t *testing.T) {
+	dir := t.TempDir()
+	c, err := dev.Start(t.Context(), dev.Options{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = c.Close() })
+	examples, err := filepath.Abs("testdata/examples")
+	if err != nil {
+		t.Fatal(err)
+	}
+	testscript.Run(t, testscript.Params{
+		Dir: "testdata/cluster", RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			for _, line := range c.Exports() {
+				name, value, _ := strings.Cut(strings.TrimPrefix(line, "export "), "=")
+				env.Setenv(name, strings.Trim(value, "'"))
+			}
+			env.Setenv("HOME", env.WorkDir)
+			env.Setenv("EXAMPLES", examples)
+			env.Setenv("OPERATOR_KEY", filepath.Join(dir, "operator-1.key"))
+			return nil
+		},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"code": code, "mode": mode, "await": awaitText},
+	})
+}
+
+// awaitText waits until a file matches: await PATTERN FILE
+func awaitText(ts *testscript.TestScript, _ bool, args []string) {
+	for end := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		text, _ := os.ReadFile(ts.MkAbs(args[1]))
+		if regexp.MustCompile(args[0]).Match(text) {
+			return
+		}
+		if time.Now().After(end) {
+			ts.Fatalf("%s has %q", args[1], text)
+		}
+	}
+}
+
+var manDir = flag.String("man", "", "keep the man pages in this directory")
+
+// TestManPages makes the man pages from the help of the commands. make dist keeps them.
+func TestManPages(t *testing.T) {
+	dir := *manDir
+	if dir == "" {
+		dir = t.TempDir()
+	}
+	root := newRoot(&app{})
+	root.DisableAutoGenTag = true
+	asWritten(root)
+	if err := doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "DSV", Manual: "DSV"}, dir); err != nil {
+		t.Fatal(err)
+	}
+	page, err := os.ReadFile(filepath.Join(dir, "dsvctl-secret-import.1"))
+	if err != nil || !strings.Contains(string(page), "VAULT_ADDR, VAULT_TOKEN") || !strings.Contains(string(page), "--dry-run") {
+		t.Errorf("%s, %v", page, err)
+	}
+}
+
+// asWritten keeps the help texts from being read as Markdown.
+func asWritten(cmd *cobra.Command) {
+	if cmd.Long != "" {
+		cmd.Long = "```\n" + cmd.Long + "\n```"
+	}
+	for _, c := range cmd.Commands() {
+		asWritten(c)
+	}
+}
+
+func TestInstants(t *testing.T) {
+	now := time.Date(2026, 12, 24, 9, 30, 0, 0, time.FixedZone("", 3600)) // a Thursday
+	for text, want := range map[string]string{
+		"yesterday": "2026-12-23T08:30:00Z", "last Tuesday": "2026-12-22T08:30:00Z", "thursday": "2026-12-17T08:30:00Z",
+		"48h": "2026-12-22T08:30:00Z", "7d": "2026-12-17T08:30:00Z", "90m ago": "2026-12-24T07:00:00Z",
+		"2026-12-15": "2026-12-14T23:00:00Z", "2026-12-15 14:30": "2026-12-15T13:30:00Z", "2026-12-15T14:30:00Z": "2026-12-15T14:30:00Z",
+		"7": "", "-1h": "", "0d": "", "12/15": "", "0001-01-01": "", "tomorrow": "",
+	} {
+		if got, err := parseInstant(text, now); (err != nil) != (want == "") || err == nil && got.UTC().Format(time.RFC3339) != want {
+			t.Errorf("%s is %v, want %q: %v", text, got, want, err)
+		}
+	}
+}

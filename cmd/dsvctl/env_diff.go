@@ -1,0 +1,100 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+func envDiff(a *app) *cobra.Command {
+	cmd := a.remote(&cobra.Command{
+		Use: "diff [OLD] FILE", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
+		Long: `Name the variables that FILE adds to OLD, changes or lacks. In both, secret() is filled in first.
+Without OLD, FILE is compared with the secrets of the namespace, or with itself at the time of --at.
+Exit codes: 0 nothing differs; 5 something does.`,
+		Example: "  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		ctx := cmd.Context()
+		next, err := a.readEnv(ctx, list[len(list)-1])
+		var old *envFile
+		switch {
+		case err != nil:
+		case len(list) == 2:
+			old, err = a.readEnv(ctx, list[0])
+		case a.at.IsZero():
+			old, err = a.namespaceFile(ctx, c, nil)
+		default:
+			old, err = a.parseEnv(next.name, next.was)
+		}
+		if err != nil {
+			return err
+		}
+		next.at = time.Time{}
+		was, err1 := a.valuesOf(ctx, c, old)
+		now, err2 := a.valuesOf(ctx, c, next)
+		if err := cmp.Or(err1, err2); err != nil {
+			return err
+		}
+		changes := map[string]string{}
+		for name := range was {
+			changes[name] = "removed"
+		}
+		for name, v := range now {
+			if before, had := was[name]; !had {
+				changes[name] = "added"
+			} else if changes[name] = "changed"; before.Equal(v) {
+				delete(changes, name)
+			}
+		}
+		err = a.print(map[string]any{"changes": changes}, func(w io.Writer) {
+			for _, name := range slices.Sorted(maps.Keys(changes)) {
+				row(w, changes[name], name)
+			}
+		})
+		if err == nil && len(changes) > 0 {
+			return exitError(exitConflict)
+		}
+		return err
+	})
+	a.atFlag(cmd, "read OLD for that time")
+	return cmd
+}
+
+// valuesOf returns the variables of a file. For an earlier time it leaves out those whose secret did not exist.
+func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[string]dsv.Secret, error) {
+	if e.stores() {
+		return nil, e.encLeft()
+	}
+	got, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
+	if err != nil && (e.at.IsZero() || got.Faults == nil || slices.ContainsFunc(got.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeNotFound })) {
+		return nil, err
+	}
+	absent := rand.Text() // stands for a secret that did not exist
+	file, lookup := e.file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+		if v, ok := e.lookup(r); ok {
+			return v, true
+		}
+		return dsv.SecretOf([]byte(absent)), true
+	}, func(string) (string, bool) { return "", false })
+	variables, faults := file.Variables(lookup)
+	if len(faults) > 0 {
+		return nil, e.refuse(faults)
+	}
+	values := map[string]dsv.Secret{}
+	for _, v := range variables {
+		if string(v.Value.Reveal()) != absent {
+			values[v.Name] = v.Value
+		}
+	}
+	return values, nil
+}

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// consistencyFlag adds --consistency to a command that reads.
+func (a *app) consistencyFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar((*string)(&a.how), "consistency", "", "strict (default), index or local")
+	completes(cmd, "consistency", "strict", "index", "local")
+}
+
+// updateFlag adds --update to a command that makes secrets.
+func (a *app) updateFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.update, "update", false, "a secret that exists with another value gets a new version")
+}
+
+// atFlag adds --at to a command that reads.
+func (a *app) atFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().Var(&a.at, "at", usage+": "+instants)
+}
+
+// completes offers words for a flag.
+func completes(cmd *cobra.Command, flag string, words ...string) {
+	_ = cmd.RegisterFlagCompletionFunc(flag, cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+}
+
+// instant is a flag for a time as people write it. Without a zone it is local time.
+type instant struct{ time.Time }
+
+const instants = "yesterday, tuesday, 48h or 7d (ago), 2026-12-15, '2026-12-15 14:30' or 2026-12-15T14:30:00Z"
+
+func (*instant) Type() string { return "time" }
+
+func (t *instant) String() string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.Local().Format("Mon 2006-01-02 15:04:05 MST")
+}
+
+func (t *instant) Set(s string) (err error) {
+	t.Time, err = parseInstant(s, time.Now())
+	t.Time = t.Truncate(time.Microsecond).UTC()
+	return err
+}
+
+// parseInstant takes a word for the same time of day as now, and a date for its beginning.
+func parseInstant(s string, now time.Time) (time.Time, error) {
+	for _, layout := range []string{time.RFC3339Nano, time.DateOnly, time.DateTime, "2006-01-02 15:04", "2006-01-02T15:04:05", "2006-01-02T15:04"} {
+		if t, err := time.ParseInLocation(layout, s, now.Location()); err == nil && t.Year() >= 1970 {
+			return t, nil
+		}
+	}
+	s = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(s), " ago"), "last ")
+	for back := 1; back <= 7; back++ {
+		if day := now.AddDate(0, 0, -back); s == strings.ToLower(day.Weekday().String()) || s == "yesterday" {
+			return day, nil
+		}
+	}
+	if ago := days(0); ago.Set(s) == nil && ago > 0 {
+		return now.Add(-time.Duration(ago)), nil
+	}
+	return time.Time{}, errors.New("write a time like " + instants)
+}

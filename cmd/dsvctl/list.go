@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+func nsCommand(a *app) *cobra.Command {
+	var o dsv.ListOptions
+	cmd := a.remote(&cobra.Command{
+		Use: "list [NS]", Short: "List the namespaces that have secrets: NS and those below it, or all that you may list", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.namespace)...), "/"), a.how
+		all, err := namespaces(cmd.Context(), c, o)
+		if err != nil {
+			return err
+		}
+		if len(all) == 0 {
+			a.note("no namespace is found: one exists as soon as it has a secret")
+		}
+		return a.print(dsv.Namespaces{Namespaces: all}, func(w io.Writer) {
+			for _, ns := range all {
+				row(w, ns)
+			}
+		})
+	})
+	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also those that have only deleted secrets")
+	a.consistencyFlag(cmd)
+	return group("ns", "Find namespaces", cmd)
+}
+
+// namespaces reads all pages.
+func namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]string, error) {
+	o.Limit = dsv.MaxList
+	for all := []string{}; ; {
+		page, err := c.Namespaces(ctx, &o)
+		if all, o.After = append(all, page.Namespaces...), page.Next; err != nil || o.After == "" {
+			return all, err
+		}
+	}
+}
+
+// names lists the secrets of a namespace and, with below, of those below it. Then "" and "/" stand for all.
+func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool, o dsv.ListOptions) (all []dsv.Name, err error) {
+	o.Limit, o.Consistency = dsv.MaxList, a.how
+	spaces := []string{ns}
+	if below {
+		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: o.Deleted, Consistency: a.how})
+	} else if ns == "" {
+		_, err = a.namespace() // it says what to do
+	}
+	for len(spaces) > 0 && err == nil {
+		var in dsv.Namespace
+		var page dsv.Names
+		if in, err = dsv.ParseNamespace(spaces[0]); err == nil {
+			page, err = c.List(ctx, in, &o)
+		}
+		for _, n := range page.Names {
+			n.Namespace = spaces[0]
+			all = append(all, n)
+		}
+		if o.After = page.Next; o.After == "" {
+			spaces = spaces[1:]
+		}
+	}
+	return all, err
+}
+
+func secretList(a *app) *cobra.Command {
+	var o dsv.ListOptions
+	var stolen, below bool
+	cmd := a.remote(&cobra.Command{
+		Use: "list [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 1),
+		Long:    "List the names in a namespace; with TEXT those that have it in them, in capitals or not. * stands for any text.\nWith --recursive and no namespace, or -n /, it looks in all that you may list.",
+		Example: "  dsvctl secret list -n team-a/app\n  dsvctl secret list -r -n / stripe",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		text := cmp.Or(list...)
+		if strings.ContainsAny(text, `/:[\`) {
+			return usage("TEXT is looked for in keys, which have no / or colon: name a namespace with -n")
+		}
+		o.Deleted = o.Deleted || stolen
+		names, err := a.names(cmd.Context(), c, a.set.namespace, below, o)
+		if err != nil {
+			return err
+		}
+		names = slices.DeleteFunc(names, func(n dsv.Name) bool {
+			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
+			return !match || stolen && !n.Stolen
+		})
+		if len(names) == 0 && !stolen {
+			a.tellEmpty(cmd.Context(), c, below)
+		}
+		return a.print(dsv.Names{Namespace: a.set.namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
+			row(w, "KEY", "VERSION", "STATE")
+			for _, n := range names {
+				if below {
+					n.Key = n.Namespace + ":" + n.Key
+				}
+				row(w, n.Key, strconv.FormatUint(n.Version, 10), stateOf(n))
+			}
+		})
+	})
+	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "of the keys")
+	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also in the namespaces below")
+	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted secrets")
+	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value after thefts of machines, also deleted ones")
+	a.consistencyFlag(cmd)
+	return cmd
+}
+
+func stateOf(n dsv.Name) string {
+	if n.Deleted {
+		return "deleted"
+	}
+	return "live"
+}
+
+// tellEmpty says that nothing is found in the namespace, and whether something lies below it.
+func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
+	ns := cmp.Or(a.set.namespace, "/")
+	more, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local})
+	switch {
+	case !looked && err != nil:
+		a.note("nothing is found in %s; --recursive also looks below it", ns)
+	case !looked && len(more.Namespaces) > 0:
+		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, more.Namespaces[0])
+	default:
+		a.note("nothing is found in %s or below it: check how it is written; dsvctl ns list shows what there is", ns)
+	}
+}
+
+// complete asks the cluster for words to complete, within a second and silently.
+func (a *app) complete(cmd *cobra.Command, ask func(context.Context, *client.Client) []string) ([]string, cobra.ShellCompDirective) {
+	ctx, cancel := context.WithTimeout(cmd.Context(), time.Second)
+	defer cancel()
+	a.stderr, a.how = io.Discard, dsv.Local
+	if a.load(cmd) == nil {
+		if c, err := a.client(); err == nil {
+			return ask(ctx, c), cobra.ShellCompDirectiveNoFileComp
+		}
+	}
+	return nil, cobra.ShellCompDirectiveNoFileComp
+}
+
+func (a *app) completeNamespaces(cmd *cobra.Command, _ []string, start string) ([]string, cobra.ShellCompDirective) {
+	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
+		all, _ := namespaces(ctx, c, dsv.ListOptions{Prefix: start[:max(strings.LastIndexByte(start, '/'), 0)], Consistency: dsv.Local})
+		return slices.DeleteFunc(all, func(ns string) bool { return !strings.HasPrefix(ns, start) })
+	})
+}
+
+// completeKeys completes [NS:]KEY.
+func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
+	if len(list) > 0 {
+		return nil, cobra.ShellCompDirectiveDefault
+	}
+	return a.complete(cmd, func(ctx context.Context, c *client.Client) (out []string) {
+		colon := strings.IndexByte(start, ':') + 1
+		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.namespace), false, dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete"})
+		for _, n := range names {
+			out = append(out, start[:colon]+n.Key)
+		}
+		return out
+	})
+}

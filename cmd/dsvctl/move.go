@@ -1,0 +1,276 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
+type secrets map[string]dsv.Secret
+
+// progress returns a function that counts work, and tells every two seconds how far it is.
+func (a *app) progress(verb string, total int) func(n int) {
+	done, told := 0, time.Now()
+	return func(n int) {
+		if done += n; time.Since(told) > 2*time.Second {
+			a.note("%s %d of %d", verb, done, total)
+			told = time.Now()
+		}
+	}
+}
+
+// gather gets the value of each name, a few at a time.
+func (a *app) gather(ctx context.Context, names []string, get func(ctx context.Context, name string) (dsv.Secret, error)) (secrets, error) {
+	var mu sync.Mutex
+	all, count := secrets{}, a.progress("read", len(names))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(8)
+	for _, name := range names {
+		group.Go(func() error {
+			v, err := get(ctx, name)
+			mu.Lock()
+			defer mu.Unlock()
+			if count(1); v.Reveal() != nil {
+				all[name] = v
+			}
+			return err
+		})
+	}
+	return all, group.Wait()
+}
+
+// under returns the secret that a name of secrets means below ns.
+func under(ns, name string) (dsv.Path, error) {
+	sub, key, deep := strings.Cut(name, ":")
+	if !deep {
+		return dsv.ParsePath(ns, name)
+	}
+	return dsv.ParsePath(strings.TrimPrefix(ns+"/"+sub, "/"), key)
+}
+
+// readAll reads the secrets of a namespace, as they are or were at a.at; with below also those below it.
+func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bool) (secrets, error) {
+	ns = strings.Trim(ns, "/")
+	list, err := a.names(ctx, c, ns, below, dsv.ListOptions{Deleted: !a.at.IsZero()})
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, n := range list {
+		names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
+	}
+	if more, _ := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local}); !below && len(more.Namespaces) > 0 {
+		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, more.Namespaces[0])
+	}
+	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
+		p, _ := under(ns, name) // it was listed
+		found, err := c.Get(ctx, p, &dsv.ReadOptions{At: a.at.Time})
+		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
+			err = nil
+		}
+		return found.Value, err
+	})
+	if err == nil && len(all) == 0 {
+		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace")
+	}
+	return all, err
+}
+
+// storeAll stores secrets below ns. It first tries all without storing, so a fault leaves nothing half done. Then it
+// stores 256 at a time. A secret that has its value already is done, so a run that was cut off can be repeated.
+func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, all secrets, dry bool) error {
+	type part struct {
+		dsv.EnvRequest
+		ns   dsv.Namespace
+		size int
+	}
+	var parts []*part
+	var faults []dsv.Fault
+	open := map[dsv.Namespace]*part{}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p, err := under(ns, name)
+		if err == nil && all[name].Len() > dsv.MaxValue {
+			err = usage("is larger than 1 MiB")
+		}
+		if err != nil {
+			faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: "cannot be stored: " + err.Error()})
+			continue
+		}
+		q := open[p.NS]
+		if q == nil || len(q.Values) == dsv.MaxBatchOps || q.size+all[name].Len() > dsv.MaxBatchBytes {
+			q = &part{EnvRequest: dsv.EnvRequest{Update: a.update, Answer: dsv.AnswerNothing}, ns: p.NS}
+			open[p.NS], parts = q, append(parts, q)
+		}
+		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
+		q.Values = append(q.Values, dsv.Op{Key: p.Key, Value: all[name]})
+	}
+	var done []dsv.Reference
+	for _, verb := range []string{"checked", "stored"} {
+		count := a.progress(verb, len(all))
+		done = nil
+		for _, q := range parts {
+			q.DryRun = verb == "checked"
+			got, err := c.Env(ctx, q.ns, q.EnvRequest, nil)
+			if err != nil && !q.DryRun {
+				a.note("%d of %d are done. Run the same command again: it goes on from here", len(done), len(all))
+			}
+			if err != nil {
+				return err
+			}
+			for _, f := range got.Faults {
+				if f.Line, f.Name = 0, keyOf(f.Name); f.Code == dsv.CodeExists {
+					f.Detail += ", with another value: --update gives it a new version"
+				}
+				faults = append(faults, f)
+			}
+			for _, r := range got.References {
+				r.Reference = q.ns.String() + ":" + keyOf(r.Reference)
+				done = append(done, r)
+			}
+			count(len(q.Values))
+		}
+		if len(faults) > 0 {
+			return faulty(from, faults)
+		}
+		if dry {
+			return a.print(map[string]any{"secrets": done}, func(w io.Writer) {
+				for _, r := range done {
+					row(w, r.State, r.Reference)
+				}
+			})
+		}
+	}
+	a.tellStored(done, cmp.Or(ns, "/"))
+	return nil
+}
+
+// keyOf is the name in enc().
+func keyOf(reference string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(reference, "enc("), ")")
+}
+
+func secretCopy(a *app) *cobra.Command {
+	var below, dry bool
+	cmd := a.remote(&cobra.Command{
+		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
+		Long:    "Copy the value of a secret, [NS:]KEY, or of each secret of a namespace, NS: with its colon. The history stays behind.\nA run that was cut off can be repeated.",
+		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy --recursive team-a/staging: team-a/test:",
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		ctx := cmd.Context()
+		from, whole := strings.CutSuffix(list[0], ":")
+		to, sameKeys := strings.CutSuffix(list[1], ":")
+		if whole && !sameKeys || below && !whole || from == "" || to == "" {
+			return usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
+		}
+		if whole {
+			all, err := a.readAll(ctx, c, from, below)
+			if err != nil {
+				return err
+			}
+			return a.storeAll(ctx, c, from, to, all, dry)
+		}
+		source, err := a.path(from)
+		if err != nil {
+			return err
+		}
+		if sameKeys {
+			to += ":" + source.Key.String()
+		}
+		target, err1 := a.path(to)
+		found, err2 := c.Get(ctx, source, &dsv.ReadOptions{At: a.at.Time})
+		if err := cmp.Or(err1, err2); err != nil {
+			return err
+		}
+		return a.storeAll(ctx, c, from, target.NS.String(), secrets{target.Key.String(): found.Value}, dry)
+	})
+	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
+	a.atFlag(cmd, "the values of that time")
+	a.updateFlag(cmd)
+	return cmd
+}
+
+func secretExport(a *app) *cobra.Command {
+	var below bool
+	cmd := a.remote(&cobra.Command{
+		Use: "export FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace, readable, to a new file or folder", Args: args(1, 1),
+		Long: `Write the values of a namespace in the form that secret import reads: an object of JSON or YAML, in which a secret
+of a namespace below is named sub/namespace:KEY, or a folder with a file for each. - is standard output, as JSON or with
+-o yaml. JSON holds only text. For a .env file there is dsvctl env render. This is no backup: it has no history, and is not encrypted.`,
+	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		to, ext := list[0], filepath.Ext(list[0])
+		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.output == "yaml"
+		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
+			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
+		}
+		all, err := a.readAll(cmd.Context(), c, a.set.namespace, below)
+		if err != nil {
+			return err
+		}
+		if strings.HasSuffix(to, "/") {
+			return a.exportFolder(filepath.Clean(to), all)
+		}
+		values := map[string]*yaml.Node{}
+		texts := map[string]string{}
+		for _, name := range slices.Sorted(maps.Keys(all)) {
+			if texts[name] = string(all[name].Reveal()); !asYAML && !utf8.ValidString(texts[name]) {
+				return usage(name + " is no text, which JSON cannot hold: export to YAML or to a folder")
+			}
+			values[name] = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.DoubleQuotedStyle, Value: texts[name]}
+		}
+		text, err := json.MarshalIndent(texts, "", "  ")
+		if text = append(text, '\n'); asYAML {
+			text, err = yaml.Marshal(values)
+		}
+		if err != nil {
+			return err
+		}
+		file, err := prepare(cmd.Context(), to, len(text), 0)
+		if err != nil {
+			return err
+		}
+		a.warnOfOutput(file)
+		a.note("exporting %s", some(len(all), "secret"))
+		return file.commit(text)
+	})
+	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
+	a.atFlag(cmd, "the values of that time")
+	return cmd
+}
+
+// exportFolder makes dir whole or not at all.
+func (a *app) exportFolder(dir string, all secrets) error {
+	temp, err := os.MkdirTemp(filepath.Dir(dir), ".dsv-export-")
+	if err != nil {
+		return cannotWrite(dir, err)
+	}
+	defer os.RemoveAll(temp)
+	for name, v := range all {
+		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
+		if _, err := os.Lstat(file); err == nil {
+			return usage(name + " has the name of another secret or namespace in this folder: export to a file")
+		}
+		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {
+			return cannotWrite(filepath.Join(dir, name), err)
+		}
+	}
+	a.note("exporting %s", some(len(all), "secret"))
+	return cannotWrite(dir, os.Rename(temp, dir))
+}

@@ -1,0 +1,95 @@
+package api
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+)
+
+// maxEnvText bounds a .env file, in bytes. Reading one takes about envMemory times as much.
+const maxEnvText, envMemory = 1 << 20, 128
+
+// env is POST …/env.
+func (c *call) env() error {
+	m, err1 := c.meta()
+	o, err2 := c.readOptions()
+	update, err3 := c.boolParam("update")
+	dry, err4 := c.boolParam("dry_run")
+	q := dsv.EnvRequest{Update: update, DryRun: dry, Answer: c.query.Get("answer"), Dialect: c.query.Get("dialect"), At: o.At, Consistency: o.Consistency}
+	if !slices.Contains([]string{"", dsv.AnswerRendered, dsv.AnswerValues, dsv.AnswerNothing}, q.Answer) {
+		return dsv.Invalid("answer", "must be rendered, values or nothing")
+	}
+	defer func() {
+		clear(q.Text)
+		for _, op := range q.Values {
+			op.Value.Wipe()
+		}
+	}()
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+		return err
+	}
+	if err := c.readEnv(&q); err != nil {
+		return err
+	}
+	if !utf8.Valid(q.Text) {
+		return dsv.Invalid("text", "is not UTF-8")
+	}
+	if err := c.hold(envMemory * len(q.Text)); err != nil {
+		return err
+	}
+	e, err := coordinator.Env(c.ctx, c.coord, c.session, c.path.NS, q, m)
+	if err != nil {
+		return err
+	}
+	b := []byte(`{"references":[`)
+	for i, r := range e.References {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = dsv.AppendWithValue(b, r, r.Value)
+		r.Value.Wipe()
+	}
+	e.References = nil
+	rest, _ := json.Marshal(e) // plain fields always encode
+	all := slices.Concat(b, []byte("],"), rest[1:])
+	clear(b)
+	defer clear(all)
+	return c.bytes(http.StatusOK, jsonType, all)
+}
+
+// readEnv reads the body: JSON, or the file itself.
+func (c *call) readEnv(q *dsv.EnvRequest) error {
+	if m, _ := c.mediaType(); m == mediaBytes {
+		text, err := c.readBody(maxEnvText, "text")
+		q.Text = text.Reveal()
+		return err
+	}
+	return c.jsonBody(dsv.MaxBatchBytes+maxEnvText, func(d *decoder, name string) error {
+		switch name {
+		case "text":
+			text, err := d.secretText(name, maxEnvText)
+			q.Text = text.Reveal()
+			return err
+		case "values":
+			return d.object(name, func(d *decoder, key string) (err error) {
+				r := opReader{Op: dsv.Op{Kind: dsv.OpPut}, maxValue: c.s.cfg.MaxValue}
+				if len(q.Values) == dsv.MaxBatchOps {
+					return tooMany(name, dsv.MaxBatchOps)
+				}
+				if r.Key, err = dsv.ParseKey(key); err == nil {
+					err = cmp.Or(d.object(name, r.field), r.check())
+				}
+				if q.Values = append(q.Values, r.Op); err == nil && r.Value.Reveal() == nil {
+					err = dsv.Invalid(name, `has a name without "value" (base64) or "text"`)
+				}
+				return err
+			})
+		}
+		return errUnknown
+	})
+}

@@ -1,0 +1,60 @@
+package api_test
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
+)
+
+// Events come as they happen, a stream can go on from an id, and it ends with its token.
+func TestEvents(t *testing.T) {
+	v := apitest.New()
+	n := apitest.Serve(t, v, nil)
+	token, watcher := v.Token(auth.AllVerbs, ""), v.Token(auth.Watch, "a")
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	watch := func(id string) func(prefix string) string {
+		r, _ := http.NewRequestWithContext(ctx, "GET", n.URL+"/v1/ns/a/watch?prefix=K", nil)
+		r.Header = http.Header{"Authorization": {"Bearer " + watcher}, "Last-Event-Id": {id}}
+		resp, err := (&http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}).RoundTrip(r)
+		if err != nil || resp.Header.Get("Content-Type") != "text/event-stream" {
+			t.Fatal(resp, err)
+		}
+		t.Cleanup(func() { _ = resp.Body.Close() })
+		lines := bufio.NewScanner(resp.Body)
+		return func(prefix string) string {
+			for lines.Scan() {
+				if rest, ok := strings.CutPrefix(lines.Text(), prefix); ok {
+					return rest
+				}
+			}
+			return ""
+		}
+	}
+	next := watch("")
+	first := next("id: ")
+	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/OTHER", token, `{"text":"x"}`), 201)
+	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`), 201)
+	for _, next := range []func(string) string{next, watch(first)} {
+		if got := next("data: "); got != `{"key":"K","version":1}` {
+			t.Errorf("the event is %s", got)
+		}
+	}
+	admin, _ := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
+	s := auth.Revocation(strings.Split(watcher, ".")[1])
+	admin.Sign("", s)
+	if _, err := v.PutSetting(ctx, auth.ToSend(s)); err != nil {
+		t.Fatal(err)
+	}
+	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K2", token, `{"text":"x"}`), 201)
+	if got := next("data: "); got != "" || ctx.Err() != nil {
+		t.Errorf("after the revocation: %s, %v", got, ctx.Err())
+	}
+}

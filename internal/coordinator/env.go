@@ -1,0 +1,292 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Vault is what Env needs of a Coordinator.
+type Vault interface {
+	Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error)
+	Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (dsv.BatchResult, error)
+}
+
+const (
+	envTries    = 8        // a file is read again if its secrets change before it is stored
+	maxRendered = 16 << 20 // bytes of values in one rendered file
+)
+
+// envRun is one try of a .env file.
+type envRun struct {
+	dsv.EnvRequest
+	s    *Session
+	ns   dsv.Namespace
+	refs []dotenv.Ref // each with its namespace
+	plan dotenv.Plan
+
+	found  map[string]Answer     // by Ref.ID
+	known  map[string]dsv.Secret // the same, with what the file stores
+	stores map[string]string     // the state of each enc()
+	ops    []dsv.Op
+	checks []*metapb.Check
+	out    dsv.Env
+}
+
+// Env stores the enc()s of a .env file in ns and reads its secret()s, all or none. It reads each namespace as
+// of one point. What it has read in ns is a precondition of the write, so all of that is one point in the order.
+// An enc() whose secret has the value already is done: a request can be repeated. The caller wipes the values.
+func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRequest, m Meta) (dsv.Env, error) {
+	file, faults := dotenv.Parse(q.Text)
+	if len(faults) > 0 {
+		return dsv.Env{}, refusal(faults)
+	}
+	if err := cmp.Or(m.check(), file.CheckLimits()); err != nil {
+		return dsv.Env{}, err
+	}
+	values := map[string]dsv.Secret{}
+	for _, op := range q.Values {
+		values[op.Key.String()] = op.Value
+	}
+	plan, faults := file.Template(values, false)
+	defer plan.Wipe()
+	if !q.DryRun {
+		for _, r := range plan.Missing {
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: `has no plaintext: give it in "values"`})
+		}
+	}
+	if len(faults) > 0 {
+		return dsv.Env{}, refusal(faults)
+	}
+	if len(plan.Stores) > 0 && (!q.At.IsZero() || cmp.Or(q.Consistency, dsv.Strict) != dsv.Strict) {
+		return dsv.Env{}, dsv.Invalid("text", "has enc(), which goes with neither at nor consistency")
+	}
+	refs := file.References()
+	for i, r := range refs {
+		refs[i] = r.In(ns, q.At)
+	}
+	for try, key := 1, m.IdempotencyKey; ; try++ {
+		if key != "" { // the log keeps a refusal under its key
+			m.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, try, " ", key)))
+		}
+		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
+		err := e.run(ctx, v, m)
+		if err == nil && q.Answer == dsv.AnswerValues {
+			e.giveValues()
+		}
+		for _, a := range e.found {
+			a.Value.Wipe()
+		}
+		if !errors.Is(err, errMoved) || try == envTries {
+			return e.out, err
+		}
+	}
+}
+
+var errMoved = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others keep changing the secrets of this file; nothing was stored: try again")
+
+// refusal is the error for the faults of a file.
+func refusal(faults []dsv.Fault) error {
+	e := dotenv.Refusal("text", faults)
+	if e.Kind == dsv.KindInvalid { // the request is well-formed, the file is not
+		e.Kind, e.Code = dsv.KindUnprocessable, dsv.CodeUnprocessable
+	}
+	return e
+}
+
+func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
+	if err := e.read(ctx, v); err != nil {
+		return err
+	}
+	e.judge()
+	if len(e.out.Faults) == 0 && len(e.plan.Missing) == 0 && cmp.Or(e.Answer, dsv.AnswerRendered) == dsv.AnswerRendered {
+		if err := e.render(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case e.DryRun:
+		return nil
+	case len(e.out.Faults) > 0:
+		return refusal(e.out.Faults)
+	case len(e.ops) == 0:
+		return nil
+	}
+	m.checks = e.checks
+	done, err := v.Batch(ctx, e.s, e.ns, e.ops, m)
+	if err != nil {
+		return e.refused(dsv.AsError(err))
+	}
+	for i, r := range e.refs {
+		if n := slices.IndexFunc(e.ops, func(op dsv.Op) bool { return e.id(op.Key) == r.ID() }); n >= 0 {
+			e.out.References[i].Version = done.Written[n].Version
+		}
+	}
+	return nil
+}
+
+// refused explains why the log has not taken the write.
+func (e *envRun) refused(err *dsv.Error) error {
+	i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == e.ops[max(err.Index, 1)-1].Key })
+	switch {
+	case !slices.Contains([]dsv.Code{dsv.CodeExists, dsv.CodeNotFound, dsv.CodeVersionMismatch, dsv.CodeIdempotencyReuse}, err.Code):
+		return err
+	case e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil: // the next try sees what has changed
+		return errMoved
+	case err.Code == dsv.CodeIdempotencyReuse:
+		return err
+	}
+	return refusal([]dsv.Fault{e.fault(e.refs[i], err.Code)})
+}
+
+func (e *envRun) id(key dsv.Key) string { return dotenv.Ref{NS: e.ns, Key: key}.ID() }
+
+// read looks up all that the file names, and what its enc()s would replace.
+func (e *envRun) read(ctx context.Context, v Vault) error {
+	for _, st := range e.plan.Stores {
+		e.known[e.id(st.Key)] = st.Value
+	}
+	asked := map[dsv.Namespace][]Question{}
+	for _, r := range e.refs {
+		_, stored := e.known[r.ID()]
+		if _, twice := e.found[r.ID()]; !twice && e.s.Caller.Allow(auth.Read, r.NS, r.Key) == nil {
+			asked[r.NS] = append(asked[r.NS], Question{Key: r.Key, Version: r.Version, At: r.At, Value: stored || e.Answer != dsv.AnswerNothing})
+		}
+		e.found[r.ID()] = Answer{Err: auth.ErrDenied}
+	}
+	for ns, list := range asked {
+		answers, err := v.Read(ctx, e.s, ns, list, e.Consistency)
+		if err != nil && errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
+			err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no answer in time") // the API would take it for a write that is open
+		}
+		if err != nil {
+			return dsv.AtIndex(err, 0)
+		}
+		for i, q := range list {
+			id := dotenv.Ref{NS: ns, Key: q.Key, Version: q.Version, At: q.At}.ID()
+			e.found[id] = answers[i]
+			if _, stored := e.known[id]; !stored && answers[i].Err == nil {
+				e.known[id] = answers[i].Value
+			}
+			if ns == e.ns && q.Version == 0 && q.At.IsZero() {
+				e.checks = append(e.checks, &metapb.Check{Key: q.Key.String(), Version: answers[i].Version})
+			}
+		}
+	}
+	return nil
+}
+
+// judge finds the state of each reference, and what is to be written.
+func (e *envRun) judge() {
+	e.out.Template = string(e.plan.Template)
+	for _, r := range e.refs {
+		if r.Kind != dotenv.Secret && e.stores[r.ID()] == "" {
+			e.stores[r.ID()] = e.judgeStore(r)
+		}
+	}
+	for _, r := range e.refs {
+		a, state := e.found[r.ID()], dsv.RefFound
+		switch {
+		case r.Kind != dotenv.Secret:
+			state = e.stores[r.ID()]
+		case a.Err == nil || e.stores[r.ID()] != "":
+		case r.HasDefault && dsv.CodeOf(a.Err) == dsv.CodeNotFound:
+			state = dsv.RefDefault
+		default:
+			state = string(dsv.CodeOf(a.Err))
+		}
+		e.out.References = append(e.out.References, dsv.Reference{Line: r.Line, Reference: r.String(), State: state, Version: a.Version, NotFinal: a.NotFinal})
+		if f := e.fault(r, dsv.Code(state)); f.Detail != "" {
+			e.out.Faults = append(e.out.Faults, f)
+		}
+	}
+}
+
+// judgeStore returns the state of an enc(), and adds the operation that it needs.
+func (e *envRun) judgeStore(r dotenv.Ref) string {
+	old := e.found[r.ID()]
+	value, given := e.known[r.ID()]
+	given = given && !slices.ContainsFunc(e.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
+	op, state := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value}, dsv.RefNew
+	if i := slices.IndexFunc(e.Values, func(v dsv.Op) bool { return v.Key == r.Key }); i >= 0 {
+		op.IfVersion = e.Values[i].IfVersion
+	}
+	switch {
+	case old.Err == nil && given && old.Value.Equal(value):
+		return dsv.RefSame
+	case old.Err == auth.ErrDenied && e.Update:
+		op.Kind, state = dsv.OpPut, dsv.RefChanged
+	case old.Err != auth.ErrDenied && op.IfVersion != nil && *op.IfVersion != old.Version:
+		return string(dsv.CodeVersionMismatch)
+	case old.Err == nil && !e.Update:
+		return string(dsv.CodeExists)
+	case old.Err == nil:
+		op.Kind, state = dsv.OpUpdate, dsv.RefChanged
+	}
+	if e.s.Caller.Allow(VerbsOf(op.Kind), e.ns, r.Key) != nil {
+		return string(dsv.CodeDenied)
+	}
+	e.ops = append(e.ops, op)
+	return state
+}
+
+// fault explains the state of a reference. Its Detail is empty if that is no fault.
+func (e *envRun) fault(r dotenv.Ref, code dsv.Code) dsv.Fault {
+	f := dsv.Fault{Line: r.Line, Name: r.String(), Code: code}
+	switch code {
+	case dsv.CodeNotFound:
+		f.Detail = "does not exist in " + r.NS.String()
+	case dsv.CodeDestroyed:
+		f.Detail = "was destroyed"
+	case dsv.CodeExists:
+		f.Detail = "exists already in " + r.NS.String()
+	case dsv.CodeVersionMismatch:
+		f.Detail = "was changed or deleted by somebody else meanwhile"
+	case dsv.CodeDenied:
+		f.Detail = "may not be stored in " + r.NS.String() + " by this caller"
+		if r.Kind == dotenv.Secret {
+			f.Detail = "may not be read in " + r.NS.String() + " by this caller"
+		}
+	}
+	return f
+}
+
+func (e *envRun) render() error {
+	to, err := dotenv.ParseDialect(cmp.Or(e.Dialect, "smart"))
+	size := 0
+	for _, r := range e.refs {
+		size += r.Size(e.known[r.ID()].Len())
+	}
+	if err == nil && size > maxRendered {
+		err = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the rendered file would be larger than 16 MiB")
+	}
+	if err = cmp.Or(err, e.s.hold(8*min(size, maxRendered))); err != nil {
+		return err
+	}
+	text, faults := dotenv.RenderTemplate(e.plan.Template, dotenv.Lookup(e.ns, e.At, e.known), to)
+	defer clear(text)
+	if !utf8.Valid(text) {
+		faults = []dsv.Fault{{Code: dsv.CodeUnprocessable, Detail: "a value is no text in UTF-8: use the filter b64, or ask for answer=values"}}
+	}
+	e.out.Rendered, e.out.Faults = string(text), faults
+	return nil
+}
+
+// giveValues moves each value that was read for a secret() into the answer.
+func (e *envRun) giveValues() {
+	for i, r := range e.refs {
+		if a := e.found[r.ID()]; a.Version > 0 && e.stores[r.ID()] == "" {
+			e.out.References[i].Value = a.Value
+			delete(e.found, r.ID())
+		}
+	}
+}

@@ -1,0 +1,219 @@
+package coordinator_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// between lets something happen between the reads of a file and its write.
+type between struct {
+	*coordinator.Coordinator
+	then func()
+}
+
+func (b between) Batch(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, ops []dsv.Op, m coordinator.Meta) (dsv.BatchResult, error) {
+	b.then()
+	return b.Coordinator.Batch(ctx, s, ns, ops, m)
+}
+
+// What a file reads and what it stores is one point in the order, also under an idempotency key.
+func TestAFileIsOnePointInTheOrder(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		run := func(text string, times int, other func(try int)) (dsv.Env, error) {
+			try := 0
+			return coordinator.Env(ctx, between{n.Coord, func() {
+				if try++; try <= times {
+					other(try)
+				}
+			}}, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text), Update: true}, coordinator.Meta{IdempotencyKey: text[:8]})
+		}
+		put(t, n, "USER", "v0")
+		change := func(try int) { put(t, c.Nodes[1], "USER", fmt.Sprint("v", try)) }
+		if e, err := run("A=enc(\"a\")\nU=secret(USER)\n", 2, change); err != nil || e.Rendered != "A=a\nU=v2\n" || e.References[0].Version != 1 {
+			t.Errorf("a secret that it reads has changed twice: %+v, %v", e, err)
+		}
+		e, err := run("B=enc(\"b\")\nN=secret(NEW | default \"none\")\n", 1, func(int) { put(t, c.Nodes[1], "NEW", "there") })
+		if err != nil || e.Rendered != "B=b\nN=there\n" {
+			t.Errorf("a secret that was missing has come: %+v, %v", e, err)
+		}
+		_, err = run("C=enc(\"c\")\nA=enc(\"a2\")\nN=secret(NEW)\n", 1, func(int) {
+			_, err := send(c.Nodes[1], dsv.OpDelete, c.Nodes[1].Session(), request{Path: path("NEW")})
+			c.Must(err)
+		})
+		kind(t, "a secret that it reads is deleted", err, dsv.KindNotFound)
+		_, err = run("C=enc(\"d\")\nU=secret(USER)\n", 100, func(try int) { change(try + 2) })
+		kind(t, "a secret that it reads changes all the time", err, dsv.KindPrecondition)
+		_, err = get(n, dsv.ReadOptions{}, path("C"))
+		kind(t, "of the files that failed", err, dsv.KindNotFound)
+		f, err := get(n, dsv.ReadOptions{}, path("A"))
+		value(t, "of the files that failed", f, err, "a", 1)
+	})
+}
+
+// A file tells a caller nothing that single requests would not.
+func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "THERE", "guess")
+		writer, _ := c.Grant("writer", auth.Create, "app")
+		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, writer); return err })
+		states := func(text string) (list []string) {
+			e, err := coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(text), DryRun: true, Answer: dsv.AnswerValues}, coordinator.Meta{})
+			c.Must(err)
+			for _, r := range e.References {
+				list = append(list, fmt.Sprint(r.State, r.Version, r.Value.Len()))
+			}
+			return list
+		}
+		for _, text := range []string{"A=secret(%s)", "A=secret(%s | default 'x')", `%s=enc("guess")`, "%[1]s=enc(\"x\")\nA=secret(%[1]s)\nB=secret(%[1]s@1)"} {
+			if there, none := states(fmt.Sprintf(text, "THERE")), states(fmt.Sprintf(text, "NONE")); !slices.Equal(there, none) {
+				t.Errorf("%s: %v if it exists, else %v", text, there, none)
+			}
+		}
+		_, err := coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("guess")`)}, coordinator.Meta{})
+		kind(t, "a create of what exists", err, dsv.KindConflict)
+		put(t, n, "BIG", strings.Repeat("x", dsv.MaxValue))
+		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=secret(BIG)\n", 2000))}, coordinator.Meta{})
+		kind(t, "two gigabytes", err, dsv.KindTooLarge)
+	})
+}
+
+// A watcher misses no change, whichever node it asks next, also one that has restarted.
+func TestChanges(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var from *dsv.Position
+		next := func(n *core.Node, want string) {
+			t.Helper()
+			got, err := n.Coord.Changes(ctx, n.Session(), path("K").NS, "", from)
+			if from = &got.Position; err != nil || fmt.Sprint(got.Changes) != want {
+				t.Fatalf("%v, %v; want %s", got.Changes, err, want)
+			}
+		}
+		n := c.Nodes[0]
+		put(t, n, "OLD", "1")
+		next(n, "[]")
+		_, err := n.Put(core.Path("app/below", "K"), "1")
+		c.Must(err)
+		next(n, "[]")
+		put(t, n, "A", "1")
+		put(t, n, "B", "1")
+		put(t, n, "A", "2")
+		_, err = send(n, dsv.OpDelete, n.Session(), request{Path: path("OLD")})
+		c.Must(err)
+		c.Nodes[1].Stop()
+		c.Nodes[1].Start()
+		c.Nodes[1].Ready()
+		next(c.Nodes[1], "[{ B 1 false false} { A 2 false false} { OLD 1 true false}]")
+		next(c.Nodes[2], "[]")
+
+		c.CutLog(2)
+		time.Sleep(time.Minute)
+		put(t, n, "C", "1")
+		_, err = c.Nodes[2].Coord.Changes(ctx, c.Nodes[2].Session(), path("K").NS, "", from)
+		kind(t, "a node that cannot read the log", err, dsv.KindUnavailable)
+		c.HealLog(2)
+		next(n, "[{ C 1 false false}]")
+	})
+}
+
+// Pages of namespaces have each one once, and only those that the caller may list.
+func TestNamespaces(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for _, ns := range []string{"a", "a-b", "a/b", "a/b/c", "a/gone", "ab", "b/x", "b/y"} {
+			for _, key := range []string{"K", "L"} {
+				_, err := n.Put(core.Path(ns, key), "v")
+				c.Must(err)
+				if ns == "a/gone" {
+					_, err = send(n, dsv.OpDelete, n.Session(), request{Path: core.Path(ns, key)})
+					c.Must(err)
+				}
+			}
+		}
+		some, _ := c.Grant("some", auth.List, "a/b", "a/b/c", "b/y")
+		c.Eventually(time.Minute, func() error { _, err := c.Nodes[1].Coord.Authenticate(ctx, some); return err })
+		for _, x := range []struct {
+			token dsv.Secret
+			dsv.ListOptions
+			want string
+		}{
+			{c.Token, dsv.ListOptions{}, "a a-b a/b a/b/c ab b/x b/y"},
+			{c.Token, dsv.ListOptions{Prefix: "a", Deleted: true}, "a a/b a/b/c a/gone"},
+			{some, dsv.ListOptions{}, "a/b a/b/c b/y"},
+			{some, dsv.ListOptions{Prefix: "b"}, "b/y"},
+		} {
+			var got []string
+			for x.Limit = 2; ; {
+				page, err := c.Nodes[1].Coord.Namespaces(ctx, c.Nodes[1].As(x.token), x.ListOptions)
+				c.Must(err)
+				if got, x.After = append(got, page.Namespaces...), page.Next; page.Next == "" {
+					break
+				}
+			}
+			if strings.Join(got, " ") != x.want {
+				t.Errorf("below %q: %v, want %s", x.Prefix, got, x.want)
+			}
+		}
+	})
+}
+
+// An administrator who is dismissed can neither make his successor nor hide his tokens.
+func TestAnAdministratorCanBeDismissed(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		issue := func(r auth.Request) string {
+			s, err := auth.Issue(auth.NewToken(), r)
+			c.Must(err)
+			c.Admin.Sign(c.Config().ID(), s)
+			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}))
+			return s.Id
+		}
+		if n.Rep.Book().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
+			t.Error("an administrator has made another one")
+		}
+		for range 250 {
+			issue(auth.Request{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
+		}
+		first, next, err := n.Coord.ListTokens(ctx, n.Session(), "")
+		c.Must(err)
+		rest, last, err := n.Coord.ListTokens(ctx, n.Session(), next)
+		if err != nil || len(first) != 200 || len(rest) != 52 || last != "" || slices.ContainsFunc(first, func(t dsv.Token) bool { return len(t.Verbs) > 20 }) {
+			t.Errorf("%d and %d tokens, then %q: %v", len(first), len(rest), last, err)
+		}
+		if text, _ := dsv.TimeOf(1 << 58).MarshalJSON(); new(dsv.Time).UnmarshalJSON(text) != nil {
+			t.Errorf("no client reads the end %s", text)
+		}
+	})
+}
+
+// A caller who waits for a place in the log is judged again when it has come.
+func TestRevokedWhileItWaits(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		token, id := c.Grant("lister", auth.List, "app")
+		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, token); return err })
+		s, at := n.As(token), put(t, n, "A", "1").Position
+		at.Offset++
+		got := make(chan error)
+		go func() {
+			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			got <- err
+		}()
+		c.RevokeToken(id)
+		time.Sleep(time.Second)
+		put(t, n, "LATER", "1")
+		kind(t, "the list", <-got, dsv.KindUnauthenticated)
+	})
+}

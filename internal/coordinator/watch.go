@@ -1,0 +1,71 @@
+package coordinator
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	watchEvery = 200 * time.Millisecond // a watcher looks for changes, in memory
+	maxChanged = 10_000                 // secrets in one answer
+)
+
+var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten, "the changes since this position cannot be told: watch without one, then read what you need again")
+
+// Changes waits for secrets of a namespace to change after from, for half the time of a request at most.
+// With from nil it returns the present position at once. No changes are kept for it: each secret's
+// row has the place of its newest one. A position in an earlier log is KindGone, since a new log may
+// have older values; so is one after which more than 10,000 secrets have changed.
+func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position) (out dsv.Changes, err error) {
+	if err := s.Caller.AllowNamespace(auth.Watch, ns); err != nil {
+		return out, err
+	}
+	ctx, cancel := c.deadline(ctx)
+	defer cancel()
+	p := c.rep.PartitionOf(ns)
+	out.Changes = []dsv.Name{}
+	if from == nil {
+		out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), false, func(store.Txn) (match, error) { return match{}, nil })
+		return out, err
+	}
+	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
+		return out, errPositionGone
+	}
+	if _, err := c.waitFresh(ctx, p, dsv.Local, from); err != nil {
+		return out, err
+	}
+	for end := time.Now().Add(c.cfg.Timeout / 2); ctx.Err() == nil; {
+		time.Sleep(watchEvery) // also at first: a watcher of a busy namespace does not read it all the time
+		if c.rep.Touched(ns) > from.Offset {
+			break
+		}
+		if time.Now().After(end) && c.rep.Lag(p) > 0 { // another node may hear more
+			return out, replica.ErrLogSilent
+		} else if time.Now().After(end) {
+			out.Position = *from
+			return out, nil
+		}
+	}
+	var changed []meta.Listed
+	out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), true, func(tx store.Txn) (m match, err error) {
+		more := false
+		changed, more, err = meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: prefix, Since: from.Offset, Limit: maxChanged, Deleted: true})
+		if more {
+			m.err = errPositionGone
+		}
+		return m, err
+	})
+	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
+	for _, n := range changed {
+		out.Changes = append(out.Changes, c.name(n))
+	}
+	return out, cmp.Or(err, s.hold(len(changed)*2*dsv.MaxKey))
+}
