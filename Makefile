@@ -109,10 +109,10 @@ lint: ## gofmt, go vet, staticcheck
 	$(TOOL) staticcheck ./...
 
 .PHONY: generate
-generate: ## Go code of the .proto files, and the reference in docs/OPERATIONS.md
+generate: ## Go code of the .proto files, docs/API.md, and the reference in docs/OPERATIONS.md
 	cd tools && go run ./protogen ../internal/meta/metapb meta.proto
 	cd tools && go run ./protogen ../internal/wire wire.proto
-	go test -count=1 -run TestReference ./internal/node -update
+	go test -count=1 -run TestReference ./internal/node ./internal/api -update
 
 .PHONY: dist
 dist: ## static binaries for Linux and macOS, Debian packages and checksums into dist/ (Debian)

@@ -7,30 +7,31 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
 	"strings"
 	"syscall"
 	"testing"
 )
 
-// TestReadme types what the README tells a newcomer, against the cluster that it
-// begins with: all commands in one shell, then the programs.
-func TestReadme(t *testing.T) {
+// newcomer starts the cluster that the README begins with. It returns the blocks of code of a page by their
+// language, and what runs a program in a folder of its own.
+func newcomer(t *testing.T, page string) (blocks map[string]string, run func(name string, args ...string) string) {
 	bin, err := built()
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := os.ReadFile("../README.md")
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	blocks := map[string]string{}
+	blocks = map[string]string{}
 	for _, m := range regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
 		blocks[m[1]] += m[2]
 	}
 	dir := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("XDG_CONFIG_HOME", dir)
-	cmd := exec.CommandContext(t.Context(), "dsvnode", "dev", "--dir", filepath.Join(dir, "dev"), "--port", "0")
+	cmd := exec.Command("dsvnode", "dev", "--dir", filepath.Join(dir, "dev"), "--port", "0")
 	var said bytes.Buffer
 	cmd.Stderr = &said
 	out, err := cmd.StdoutPipe()
@@ -40,15 +41,15 @@ func TestReadme(t *testing.T) {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	defer func() {
+	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
 			t.Errorf("dsvnode dev: %v\n%s", err, &said)
 		}
-	}()
+	})
 	exports := untilLine(t, bufio.NewScanner(out), "# dsvctl status", &said)
 
-	run := func(name string, args ...string) string {
+	return blocks, func(name string, args ...string) string {
 		t.Helper()
 		sh := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + "\n" + `"$@"`, "sh", name}, args...)...)
 		sh.Dir = dir
@@ -58,6 +59,26 @@ func TestReadme(t *testing.T) {
 		}
 		return string(got)
 	}
+}
+
+// TestGuide types the day's work of docs/GUIDE.md.
+func TestGuide(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("env edit needs a folder in memory")
+	}
+	blocks, run := newcomer(t, "../docs/GUIDE.md")
+	got := run("sh", "-ec", blocks["sh"])
+	for _, want := range []string{"shop/staging:STRIPE_KEY", "postgres://shop:hunter2@db/shop on 8080", "changed  STRIPE_KEY", "updated shop/staging:STRIPE_KEY",
+		"deleted by token:", "version 4\nsk_test_2", "exporting 5 secrets"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the commands did not print %q:\n%s", want, got)
+		}
+	}
+}
+
+// TestReadme types what the README tells a newcomer: all commands in one shell, then the programs.
+func TestReadme(t *testing.T) {
+	blocks, run := newcomer(t, "../README.md")
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("without curl the README cannot be typed")
 	}
@@ -74,7 +95,7 @@ func TestReadme(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(dir, "main.go")
+	program := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(program, []byte(blocks["go"]), 0o600); err != nil {
 		t.Fatal(err)
 	}
