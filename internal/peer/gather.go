@@ -35,7 +35,7 @@ type Gathering struct {
 }
 
 // Gather prepares to ask holders: this node first if it is one, then holders that are
-// connected, then the rest, each in rank order. More asks them.
+// connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
 	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders,
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
@@ -44,7 +44,7 @@ func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.Fetc
 		switch {
 		case h == p.self:
 			g.queue = slices.Insert(g.queue, 0, i)
-		case p.pool.Connected(h):
+		case p.pool.Connected(h) && !p.lacks(h):
 			g.queue = append(g.queue, i)
 		default:
 			rest = append(rest, i)
@@ -54,11 +54,17 @@ func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.Fetc
 	return g
 }
 
-// Prefer moves the holders for which f is true to the front of those not asked.
+func (p *Peers) lacks(n dsv.NodeID) bool {
+	lacks, _ := p.lacking.Load(n)
+	return lacks == true
+}
+
+// Prefer moves the holders for which f is true to the front of those not asked, unless they are busy
+// making their shards again.
 func (g *Gathering) Prefer(f func(rank int) bool) {
 	front, back := make([]int, 0, len(g.queue)), []int{}
 	for _, r := range g.queue {
-		if f(r) {
+		if f(r) && !g.peers.lacks(g.holders[r]) {
 			front = append(front, r)
 		} else {
 			back = append(back, r)

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
@@ -19,10 +20,11 @@ type Peers struct {
 	// Remake makes a shard of this node again if it is lost. Set it before Open.
 	Remake func(context.Context, replica.Lost) error
 
-	self   dsv.NodeID
-	pool   *Pool
-	rep    atomic.Pointer[replica.Replica]
-	stores atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
+	self    dsv.NodeID
+	pool    *Pool
+	rep     atomic.Pointer[replica.Replica]
+	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
+	stores  atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 }
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's
@@ -116,6 +118,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if wire.Unmarshal(resp, info, maxPartitions) != nil {
 		return nil, errMessage
 	}
+	p.lacking.Store(to, !info.Whole)
 	info.Warning, info.Displaced = clip(info.Warning), clip(info.Displaced)
 	return info, nil
 }
