@@ -1,14 +1,12 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -58,24 +56,27 @@ func defaultDevDir() string {
 }
 
 func runDev(cmd *cobra.Command, opt dev.Options, t node.TelemetryConfig, h hangups) error {
-	log := &startLog{to: cmd.ErrOrStderr(), held: t.LogLevel == "warn"}
-	opt.Logger = node.NewLogger(t, log)
-	ctx := cmd.Context()
+	log, level := node.NewLogger(t, cmd.ErrOrStderr())
+	asked := level.Level()
+	if asked == slog.LevelWarn { // until all are up, nodes warn that they reach nobody and are sealed
+		level.Set(slog.LevelError)
+	}
+	opt.Logger = log
+	ctx, out := cmd.Context(), cmd.OutOrStdout()
 	c, err := dev.Start(ctx, opt)
-	out := cmd.OutOrStdout()
+	level.Set(asked)
 	if running, ok := errors.AsType[*dev.RunningError](err); ok {
 		fmt.Fprintf(out, "# the cluster in %s runs already, in another process; paste into another shell:\n%s\n", opt.Dir, strings.Join(running.Exports, "\n"))
 		return nil
 	}
 	inUse := errors.Is(err, syscall.EADDRINUSE)
-	log.release(err != nil && !inUse)
 	switch {
 	case inUse && opt.Memory:
 		return fmt.Errorf("%w: give --port 0 to take free ports", err)
 	case inUse:
 		return fmt.Errorf("%w: end the program that has this port, or make another cluster on free ports: dsvnode dev --dir DIR --port 0", err)
 	case err != nil:
-		return err
+		return fmt.Errorf("%w (--log-level info tells more)", err)
 	}
 	if opt.Memory {
 		fmt.Fprintln(out, "# a cluster in memory: everything is gone when it ends")
@@ -88,32 +89,4 @@ func runDev(cmd *cobra.Command, opt dev.Options, t node.TelemetryConfig, h hangu
 	node.OnHangup(ctx, h, opt.Logger, func() error { return nil }) // its nodes look at their files themselves
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping")
 	return c.Close()
-}
-
-// startLog holds back what nodes say while the others are not up yet: that they
-// reach nobody and are sealed. It is told only if the start fails.
-type startLog struct {
-	to io.Writer
-
-	mu   sync.Mutex
-	held bool
-	buf  bytes.Buffer
-}
-
-func (l *startLog) Write(b []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.held {
-		return l.buf.Write(b)
-	}
-	return l.to.Write(b)
-}
-
-func (l *startLog) release(tell bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if tell {
-		_, _ = l.buf.WriteTo(l.to)
-	}
-	l.held, l.buf = false, bytes.Buffer{}
 }

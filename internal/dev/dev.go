@@ -1,11 +1,24 @@
+// Package dev runs a whole cluster in one process, for `dsvnode dev` and for tests. Start
+// with Start. The five nodes, three keepers and the broker are the same code that runs as processes
+// of their own in production, with TLS on loopback and stores on disk.
+//
+// One thing is less secure: the keepers' shares lie on disk, in the folder
+// insecure-dev-keepers, so that the cluster can be started again. With Options.Memory no
+// file is written at all.
 package dev
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"net"
+	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
@@ -105,24 +118,66 @@ func (c *Cluster) start(ctx, life context.Context) error {
 	return nil
 }
 
-func (c *Cluster) startKeeper(life context.Context, at dsv.KeeperAddress) error {
-	id, kc := at.Keeper, node.DefaultKeeperConfig()
-	kc.Listen = onLoopback(at.Addr)
-	if c.mem != nil {
-		var err error
-		if kc.Given, err = c.mem.issue(identity.RoleKeeper, string(id)); err != nil {
-			return err
-		}
-	} else {
-		kc.Identity = setup.Identity(c.lay.Keeper(id))
-		kc.InsecureShares = filepath.Join(c.opt.Dir, "insecure-dev-keepers", string(id))
+// prepareDir makes what is missing in the directory, starts the broker and prepares the
+// log.
+func (c *Cluster) prepareDir(ctx context.Context) error {
+	c.lay = setup.Layout{Dir: c.opt.Dir}
+	var err error
+	if c.topo, err = setup.LoadTopology(c.lay.Topology()); errors.Is(err, os.ErrNotExist) {
+		c.topo, err = plan(c.opt.FirstPort)
 	}
-	k, err := node.NewKeeper(kc, c.opt.Logger.With("keeper", id))
 	if err != nil {
 		return err
 	}
-	c.keepers.Go(func() error { return k.Run(life) })
-	return nil
+	offline := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Offline: true, Logger: c.opt.Logger}
+	if err := setup.Run(ctx, offline, io.Discard); err != nil {
+		return err
+	}
+	if err := c.startBroker(); err != nil {
+		return err
+	}
+	online := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Logger: c.opt.Logger}
+	return setup.Run(ctx, online, io.Discard)
+}
+
+// identity is that of a keeper or the broker: from its folder, or a new one in memory.
+func (c *Cluster) identity(dir string, role identity.Role, name string, hosts ...string) (*identity.Identity, error) {
+	if c.mem != nil {
+		return c.mem.issue(role, name, hosts...)
+	}
+	return identity.Load(setup.Identity(dir))
+}
+
+// folder is a place in the cluster's directory, "" for a cluster in memory.
+func (c *Cluster) folder(path ...string) string {
+	if c.mem != nil {
+		return ""
+	}
+	return filepath.Join(c.opt.Dir, filepath.Join(path...))
+}
+
+func (c *Cluster) startBroker() error {
+	id, err := c.identity(c.lay.Broker(), identity.RoleBroker, "broker", loopback)
+	if err != nil {
+		return err
+	}
+	at := c.topo.Log.Brokers[0]
+	c.broker, err = node.StartBroker(id, commitlog.BrokerConfig{Listen: onLoopback(at), Advertise: at,
+		DataDir: c.folder("broker-data"), Memory: c.opt.Memory, Logger: c.opt.Logger})
+	return err
+}
+
+func (c *Cluster) startKeeper(life context.Context, at dsv.KeeperAddress) error {
+	name := string(at.Keeper)
+	id, err := c.identity(c.lay.Keeper(at.Keeper), identity.RoleKeeper, name)
+	if err != nil {
+		return err
+	}
+	k, err := node.NewKeeper(id, onLoopback(at.Addr), c.folder("insecure-dev-keepers", name), c.opt.Logger.With("keeper", name))
+	if err == nil {
+		c.keepers.Go(func() error { return k.Run(life) })
+	}
+	return err
 }
 
 // startNode starts one node and does not wait for it.
@@ -169,4 +224,44 @@ func (c *Cluster) Close() error {
 		c.mem.wipe()
 	}
 	return errors.Join(errs...)
+}
+
+// Endpoints returns the URLs of the nodes.
+func (c *Cluster) Endpoints() []string {
+	var out []string
+	for _, n := range c.topo.Nodes {
+		out = append(out, "https://"+net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.API)))
+	}
+	return out
+}
+
+// Exports returns lines for a shell, after which dsvctl finds the cluster, also if the
+// shell has the exports of another one. For a cluster in memory they contain the token
+// itself.
+func (c *Cluster) Exports() []string {
+	var caFile, caPEM, tokenFile, token, adminFile string
+	if c.mem != nil {
+		caPEM, token = word(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
+	} else {
+		caFile, tokenFile, adminFile = word(c.lay.CACert()), word(c.lay.Token()), word(c.lay.AdminToken())
+	}
+	return []string{
+		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),
+		"export DSV_CA=" + caFile,
+		"export DSV_CA_PEM=" + caPEM,
+		"export DSV_TOKEN_FILE=" + tokenFile,
+		"export DSV_TOKEN=" + token,
+		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
+		"export DSV_NAMESPACE=dev",
+	}
+}
+
+var plainWord = regexp.MustCompile(`^[\w./-]+$`)
+
+// word quotes s for a shell, if it has to.
+func word(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

@@ -24,20 +24,34 @@ type memory struct {
 // validity is how long the certificates are valid.
 const validity = 365 * 24 * time.Hour
 
-// newMemory makes the keys and the authority, and gives t an id.
-func newMemory(t *setup.Topology) (*memory, error) {
-	if err := t.Check(); err != nil {
-		return nil, err
+// prepareMemory does what prepareDir does, without a directory.
+func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
+	if c.topo, err = plan(c.opt.FirstPort); err != nil {
+		return err
 	}
-	keys := setup.NewKeys(t)
-	if err := t.Found(keys); err != nil {
-		return nil, err
+	if err := c.topo.Check(); err != nil { // fills it in
+		return err
 	}
-	ca, err := identity.NewCA(t.Cluster.Name, validity)
+	m := &memory{keys: setup.NewKeys(&c.topo), logKey: identity.NewKey(), gossipKey: identity.NewKey()}
+	c.mem = m
+	if err := c.topo.Found(m.keys); err != nil {
+		return err
+	}
+	if m.ca, err = identity.NewCA(c.topo.Cluster.Name, validity); err != nil {
+		return err
+	}
+	if err := c.startBroker(); err != nil {
+		return err
+	}
+	operator, err := m.issue(identity.RoleOperator, "operator")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return &memory{ca: ca, keys: keys, logKey: identity.NewKey(), gossipKey: identity.NewKey()}, nil
+	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
+	defer cancel()
+	m.token, err = setup.InitLog(ctx, setup.LogOptions{Topology: c.topo, Identity: operator, Key: m.logKey,
+		Operator: ed25519.NewKeyFromSeed(m.keys.Operators[0].Reveal()), Logger: c.opt.Logger})
+	return err
 }
 
 // issue makes a certificate for a process that is reached at hosts.
@@ -50,18 +64,6 @@ func (m *memory) issue(role identity.Role, name string, hosts ...string) (*ident
 	return identity.FromPEM(m.ca.PEM(), cert, key)
 }
 
-// initLog appends the first records of the log and keeps the token.
-func (m *memory) initLog(ctx context.Context, o setup.LogOptions) error {
-	var err error
-	if o.Identity, err = m.issue(identity.RoleOperator, "operator"); err != nil {
-		return err
-	}
-	o.Key, o.Operator = m.logKey, ed25519.NewKeyFromSeed(m.keys.Operators[0].Reveal())
-	ctx, cancel := context.WithTimeout(ctx, setup.DefaultTimeout)
-	defer cancel()
-	m.token, err = setup.InitLog(ctx, o)
-	return err
-}
 
 // node returns what a node is made from.
 func (m *memory) node(t *setup.Topology, n setup.Node) (node.Config, node.World, error) {

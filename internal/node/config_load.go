@@ -161,12 +161,14 @@ func checkIdentity(f *Faults, path string, x identity.Files, load func(identity.
 	return id
 }
 
-// checkRole checks the identity of a process that may have any name in its role.
-func checkRole(f *Faults, path string, x identity.Files, role identity.Role) {
+// checkRole loads the identity of a process that may have any name in its role.
+func checkRole(f *Faults, path string, x identity.Files, role identity.Role) *identity.Identity {
 	checkFiles(f, path, x)
-	if id := checkIdentity(f, path, x, identity.Load); id != nil && id.ID().Role != role {
+	id := checkIdentity(f, path, x, identity.Load)
+	if id != nil && id.ID().Role != role {
 		f.Add(path+".cert", "is the certificate of %s: use that of a %s", id.ID(), role)
 	}
+	return id
 }
 
 // checkSecret reads a file with a key or a password.

@@ -1,10 +1,13 @@
 package node
 
 import (
+	"crypto/tls"
+	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 )
 
@@ -73,4 +76,19 @@ func addresses(members []Member, of func(Member) string) map[dsv.NodeID]string {
 		out[m.ID] = of(m)
 	}
 	return out
+}
+
+// allowMember refuses all but the members. That the caller is of this cluster is
+// checked before.
+func (n *Node) allowMember(id identity.ID) error {
+	if id.Role == identity.RoleNode && indexOf(n.members(), id.NodeID()) >= 0 {
+		return nil
+	}
+	return fmt.Errorf("%s is no member of this cluster", id)
+}
+
+// peerName returns the node at the other end of a connection.
+func peerName(cs *tls.ConnectionState) (dsv.NodeID, error) {
+	id, err := identity.PeerID(cs)
+	return id.NodeID(), err
 }

@@ -93,7 +93,9 @@ func New(cfg Config, world World) (*Node, error) {
 	n.fileKeepers.Store(&n.cfg.Keepers)
 	var errs [7]error
 	if !world.Insecure {
-		n.id, errs[0] = given(world.Identity, cfg.Identity)
+		if n.id = world.Identity; n.id == nil {
+			n.id, errs[0] = identity.Load(cfg.Identity)
+		}
 		if n.apiID = n.id; cfg.APIIdentity != cfg.Identity {
 			n.apiID, errs[1] = identity.LoadPublic(cfg.APIIdentity)
 		}

@@ -47,7 +47,7 @@ type World struct {
 
 func (w World) withDefaults(c Config) World {
 	if w.Logger == nil {
-		w.Logger = NewLogger(c.Telemetry, os.Stderr)
+		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
 	}
 	if w.Listen == nil {
 		w.Listen = net.Listen
@@ -55,15 +55,15 @@ func (w World) withDefaults(c Config) World {
 	return w
 }
 
-// NewLogger returns the logger for a telemetry section.
-func NewLogger(t TelemetryConfig, out io.Writer) *slog.Logger {
-	var level slog.Level
+// NewLogger returns the logger for a telemetry section, and its level, which may be changed.
+func NewLogger(t TelemetryConfig, out io.Writer) (*slog.Logger, *slog.LevelVar) {
+	level := new(slog.LevelVar)
 	_ = level.UnmarshalText([]byte(t.LogLevel)) // an unknown word leaves it at info
 	opts := &slog.HandlerOptions{Level: level}
 	if t.LogFormat == "text" {
-		return slog.New(slog.NewTextHandler(out, opts))
+		return slog.New(slog.NewTextHandler(out, opts)), level
 	}
-	return slog.New(slog.NewJSONHandler(out, opts))
+	return slog.New(slog.NewJSONHandler(out, opts)), level
 }
 
 func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {

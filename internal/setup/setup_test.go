@@ -51,13 +51,13 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
 		c := node.DefaultKeeperConfig()
 		c.Identity = Identity(l.Keeper(id))
-		if err := c.Check(); err != nil {
+		if _, err := c.Load(); err != nil {
 			t.Error(err)
 		}
 	}
 	b := node.DefaultBrokerConfig()
 	b.DataDir, b.TLS = dir, Identity(l.Broker())
-	if err := b.Check(); err != nil {
+	if _, err := b.Load(); err != nil {
 		t.Error(err)
 	}
 	err := filepath.WalkDir(dir, func(p string, d fs.DirEntry, err error) error {

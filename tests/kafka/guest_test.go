@@ -101,7 +101,11 @@ func TestGuest(t *testing.T) {
 	for _, keeper := range o.Topology.Keepers.Keepers {
 		c := node.DefaultKeeperConfig()
 		c.Listen, c.Identity = keeper.Addr, setup.Identity(lay.Keeper(keeper.Keeper))
-		s, err := node.NewKeeper(c, slog.New(slog.DiscardHandler))
+		id, err := c.Load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := node.NewKeeper(id, c.Listen, "", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

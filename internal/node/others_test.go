@@ -18,24 +18,25 @@ func TestOtherConfigs(t *testing.T) {
 	files := issue(t, ca, dir, identity.RoleKeeper, "k1")
 	k := DefaultKeeperConfig()
 	k.Identity = files
-	if err := k.Check(); err != nil {
+	if _, err := k.Load(); err != nil {
 		t.Error(err)
 	}
 	k.Listen, k.Telemetry.LogLevel, k.Identity.CA = "nowhere", "loud", ""
-	if got := listed(t, k.Check()); len(got) != 3 {
+	_, err = k.Load()
+	if got := listed(t, err); len(got) != 3 {
 		t.Errorf("three faults, got %q", got)
 	}
 	b := DefaultBrokerConfig()
 	b.DataDir, b.TLS = "x", identity.Files{}
-	if err := b.Check(); err != nil || !filepath.IsAbs(b.DataDir) {
+	if _, err := b.Load(); err != nil || !filepath.IsAbs(b.DataDir) {
 		t.Errorf("plain on loopback: %v, %q", err, b.DataDir)
 	}
 	b.Listen = "10.0.0.1:9094"
-	if err := b.Check(); err == nil || !strings.Contains(err.Error(), "listens on loopback only") {
+	if _, err := b.Load(); err == nil || !strings.Contains(err.Error(), "listens on loopback only") {
 		t.Errorf("plain TCP to the world: %v", err)
 	}
 	b.TLS = files
-	if err := b.Check(); err == nil || !strings.Contains(err.Error(), "use that of a broker") {
+	if _, err := b.Load(); err == nil || !strings.Contains(err.Error(), "use that of a broker") {
 		t.Errorf("a keeper's certificate for a broker: %v", err)
 	}
 }
