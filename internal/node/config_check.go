@@ -5,24 +5,19 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// Bounds that Check holds a Config to.
-const (
-	maxPartitions  = 1024
-	maxMembers     = 255
-	minTimeout     = 100 * time.Millisecond
-	maxTimeout     = 9 * time.Second
-	maxInFlight    = 1 << 20
-	maxDrain       = time.Minute
-	maxKeep        = 10 * 365 * 24 * time.Hour
-	minStagedBytes = 2 * dsv.MaxBatchBytes
-)
+// maxMembers bounds the rows of members.
+const maxMembers = 255
 
 // Check fills in what follows from other fields (listen addresses from this
 // node's members row, api_identity from identity) and then reports every fault at once, as one KindInvalid
@@ -34,14 +29,22 @@ func (c *Config) Check() error {
 }
 
 func (c *Config) check(f *Faults) {
-	c.fill()
+	self, _ := c.Self()
+	c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity)
+	fillListen(&c.API.Listen, self.API, "")
+	fillListen(&c.Peer.Listen, self.Peer, "")
+	fillListen(&c.Gossip.Listen, self.Gossip, "0.0.0.0")
+
 	checkName(f, "cluster.name", c.Cluster.Name, 63)
 	checkName(f, "cluster.id", c.Cluster.ID, 64)
 	required(f, "node.data_dir", c.Node.DataDir)
 	c.checkMembers(f)
 	CheckQuorum(f, c.Quorum, len(c.Members))
 	c.checkListeners(f)
-	c.checkAPI(f)
+	between(f, "api.max_value_bytes", c.API.MaxValueBytes, 1, dsv.MaxValue)
+	between(f, "api.request_timeout", c.API.RequestTimeout, 100*time.Millisecond, 9*time.Second)
+	between(f, "api.max_in_flight", c.API.MaxInFlight, 1, 1<<20)
+	between(f, "api.drain", c.API.Drain, 0, time.Minute)
 	checkLog(f, c.Log)
 	checkKeepers(f, "keepers.", c.Keepers)
 	checkFiles(f, "identity", c.Identity)
@@ -54,8 +57,12 @@ func (c *Config) check(f *Faults) {
 	if c.Keys.Log != "" && c.Keys.Log == c.Keys.Gossip {
 		f.Add("keys.gossip", "is the file of keys.log: the two keys must differ")
 	}
-	c.checkRepair(f)
-	c.checkLimits(f)
+	if !f.Has("quorum.n") && !f.Has("quorum.k") { // else the quorum is the fault to mend first
+		between(f, "repair.trigger_buffer", c.Repair.TriggerBuffer, 0, max(c.Quorum.N-c.Quorum.K, 0))
+	}
+	if least := Size(2 * dsv.MaxBatchBytes); c.Limits.StagedBytes < least {
+		f.Add("limits.staged_bytes", "%s must be at least %s, two whole batches", c.Limits.StagedBytes, least)
+	}
 	checkTelemetry(f, c.Telemetry)
 }
 
@@ -65,14 +72,6 @@ func (c *Config) Self() (Member, bool) {
 		return c.Members[i], true
 	}
 	return Member{}, false
-}
-
-func (c *Config) fill() {
-	c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity)
-	self, _ := c.Self()
-	fillListen(&c.API.Listen, self.API, "")
-	fillListen(&c.Peer.Listen, self.Peer, "")
-	fillListen(&c.Gossip.Listen, self.Gossip, "0.0.0.0")
 }
 
 // fillListen takes the port of a members row, on every interface.
@@ -171,15 +170,6 @@ func (c *Config) checkListeners(f *Faults) {
 	}
 }
 
-func (c *Config) checkAPI(f *Faults) {
-	if n := c.API.MaxValueBytes; n < 1 || n > dsv.MaxValue {
-		f.Add("api.max_value_bytes", "%s must be 1B to 1MiB", n)
-	}
-	between(f, "api.request_timeout", c.API.RequestTimeout, minTimeout, maxTimeout)
-	between(f, "api.max_in_flight", c.API.MaxInFlight, 1, maxInFlight)
-	between(f, "api.drain", c.API.Drain, 0, maxDrain)
-}
-
 func checkLog(f *Faults, l LogConfig) {
 	if len(l.Brokers) == 0 {
 		f.Add("log.brokers", "is missing: list host:port of one or more brokers")
@@ -187,8 +177,8 @@ func checkLog(f *Faults, l LogConfig) {
 	for i, b := range l.Brokers {
 		checkDial(f, fmt.Sprintf("log.brokers[%d]", i), b, nil)
 	}
-	between(f, "log.partitions", l.Partitions, 1, maxPartitions)
-	between(f, "log.keep", l.Keep, time.Second, maxKeep)
+	between(f, "log.partitions", l.Partitions, 1, 1024)
+	between(f, "log.keep", l.Keep, time.Second, 10*365*24*time.Hour)
 	l.Kafka.check(f, l.TLS)
 }
 
@@ -222,24 +212,103 @@ func checkKeepers(f *Faults, at string, k dsv.KeeperSet) {
 	}
 }
 
-func (c *Config) checkRepair(f *Faults) {
-	most := max(c.Quorum.N-c.Quorum.K, 0)
-	if f.Has("quorum.n") || f.Has("quorum.k") {
-		most = 255 // the quorum is the fault to mend first
-	}
-	if b := c.Repair.TriggerBuffer; b < 0 || b > most {
-		f.Add("repair.trigger_buffer", "%d must be 0 to n - k (%d)", b, most)
+func between[T int | time.Duration | Size](f *Faults, path string, v, low, high T) {
+	if v < low || v > high {
+		f.Add(path, "%v must be %v to %v", v, low, high)
 	}
 }
 
-func (c *Config) checkLimits(f *Faults) {
-	if n := c.Limits.StagedBytes; n < minStagedBytes {
-		f.Add("limits.staged_bytes", "%s must be at least %s, two whole batches", n, Size(minStagedBytes))
+func oneOf(f *Faults, path, v string, words ...string) {
+	if !slices.Contains(words, v) {
+		f.Add(path, "%q must be one of %s", v, strings.Join(words, ", "))
 	}
-	if n := c.Limits.FreeFloorBytes; n < 0 {
-		f.Add("limits.free_floor_bytes", "%s must not be negative", n)
+}
+
+func checkTelemetry(f *Faults, t TelemetryConfig) {
+	oneOf(f, "telemetry.log_level", t.LogLevel, "debug", "info", "warn", "error")
+	oneOf(f, "telemetry.log_format", t.LogFormat, "json", "text")
+}
+
+func required(f *Faults, path, v string) {
+	if v == "" {
+		f.Add(path, "is missing")
 	}
-	if n := c.Limits.BallastBytes; n < 0 {
-		f.Add("limits.ballast_bytes", "%s must not be negative", n)
+}
+
+func checkFiles(f *Faults, path string, x identity.Files) {
+	required(f, path+".ca", x.CA)
+	required(f, path+".cert", x.Cert)
+	required(f, path+".key", x.Key)
+}
+
+// checkName checks that v is 1 to limit characters of [a-z0-9-].
+func checkName(f *Faults, path, v string, limit int) {
+	switch {
+	case v == "":
+		f.Add(path, "is missing")
+	case len(v) > limit:
+		f.Add(path, "has %d characters: at most %d", len(v), limit)
+	case strings.Trim(v, "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
+		f.Add(path, "%q has a character outside [a-z0-9-]", v)
 	}
+}
+
+// checkDial checks that v is an address that others can dial: host:port with both.
+// With seen, no two may be equal.
+func checkDial(f *Faults, path, v string, seen map[string]string) {
+	host := checkAddress(f, path, v, "host:port")
+	ip, _ := netip.ParseAddr(host)
+	switch {
+	case f.Has(path):
+	case host == "":
+		f.Add(path, "%q must be host:port", v)
+	case ip.IsUnspecified():
+		f.Add(path, "%q is every interface: give an address that others can dial", v)
+	case seen[v] != "":
+		f.Add(path, "%q is also %s: addresses must differ", v, seen[v])
+	case seen != nil:
+		seen[v] = path
+	}
+}
+
+// checkListen checks that v is an address to listen on: an empty host is every interface.
+func checkListen(f *Faults, path, v string) { checkAddress(f, path, v, ":port or address:port") }
+
+// checkAddress checks the port of v, and its host if it has one, which it returns. form is what to write.
+func checkAddress(f *Faults, path, v, form string) string {
+	host, port, err := net.SplitHostPort(v)
+	switch n, _ := strconv.Atoi(port); {
+	case v == "":
+		f.Add(path, "is missing: use %s", form)
+	case err != nil || host != "" && !IsHost(host):
+		f.Add(path, "%q must be %s", v, form)
+	case n < 1 || n > 65535 || strconv.Itoa(n) != port:
+		f.Add(path, "%q must have a port of 1 to 65535", v)
+	}
+	return host
+}
+
+// overlap reports whether two listeners meet: one port, and one host or one
+// of them every interface.
+func overlap(a, b string) bool {
+	hostA, portA, errA := net.SplitHostPort(a)
+	hostB, portB, errB := net.SplitHostPort(b)
+	return errA == nil && errB == nil && portA == portB && (hostA == hostB || everyInterface(hostA) || everyInterface(hostB))
+}
+
+func everyInterface(host string) bool { return host == "" || host == "0.0.0.0" || host == "::" }
+
+func loopback(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.IsLoopback()
+}
+
+// dnsName is labels of 1 to 63 characters with dots between them. None begins or ends with a hyphen.
+var dnsName = regexp.MustCompile(`^\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$`)
+
+// IsHost reports whether h is a DNS name or an IP address.
+func IsHost(h string) bool {
+	_, err := netip.ParseAddr(h)
+	return err == nil || len(h) <= 253 && dnsName.MatchString(h)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -42,7 +41,8 @@ type Env func(string) (string, bool)
 func LoadConfig(path string, env Env) (Config, error) {
 	text, err := readConfig(path)
 	if err != nil {
-		return Config{}, err
+		return Config{}, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "config", Path: path, Err: err,
+			Detail: "cannot be read (`dsvctl init` writes one per node)"}
 	}
 	f := &Faults{}
 	c := f.node(text, disk.Abs(filepath.Dir(path)), env)
@@ -91,23 +91,10 @@ func (f *Faults) node(text []byte, dir string, env Env) Config {
 }
 
 func readConfig(path string) ([]byte, error) {
-	fault := func(detail string, err error) error {
-		return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "config", Path: path, Detail: detail, Err: err}
+	if st, err := os.Stat(path); err == nil && (!st.Mode().IsRegular() || st.Size() > maxConfigFile) {
+		return nil, errors.New("it is not a file of at most 1 MiB")
 	}
-	st, err := os.Stat(path)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return nil, fault("there is no such file: `dsvctl init` writes one per node", nil)
-	case err != nil:
-		return nil, fault("cannot be read", err)
-	case !st.Mode().IsRegular() || st.Size() > maxConfigFile:
-		return nil, fault("is not a file of at most 1 MiB", nil)
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fault("cannot be read", err)
-	}
-	return text, nil
+	return os.ReadFile(path)
 }
 
 func (c *Config) resolve(dir string) {

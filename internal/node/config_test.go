@@ -162,8 +162,8 @@ func TestConfigFaults(t *testing.T) {
 		{"two on one port", "members:\n", "peer: {listen: \":8400\"}\nmembers:\n", `peer.listen: ":8400" is taken by api.listen (":8400"): use another port`},
 		{"gossip on a name", "members:\n", "gossip: {listen: \"localhost:8402\"}\nmembers:\n", `gossip.listen: host "localhost" must be an IP address: use 0.0.0.0 for every interface`},
 
-		{"buffer beyond n - k", "members:\n", "repair: {trigger_buffer: 3}\nmembers:\n", "repair.trigger_buffer: 3 must be 0 to n - k (2)"},
-		{"buffer negative", "members:\n", "repair: {trigger_buffer: -1}\nmembers:\n", "repair.trigger_buffer: -1 must be 0 to n - k (2)"},
+		{"buffer beyond n - k", "members:\n", "repair: {trigger_buffer: 3}\nmembers:\n", "repair.trigger_buffer: 3 must be 0 to 2"},
+		{"buffer negative", "members:\n", "repair: {trigger_buffer: -1}\nmembers:\n", "repair.trigger_buffer: -1 must be 0 to 2"},
 		{"staged too small", "members:\n", "limits: {staged_bytes: 1MiB}\nmembers:\n", "limits.staged_bytes: 1MiB must be at least 8MiB, two whole batches"},
 		{"log level", "members:\n", "telemetry: {log_level: loud}\nmembers:\n", `telemetry.log_level: "loud" must be one of debug, info, warn, error`},
 		{"log format", "members:\n", "telemetry: {log_format: xml}\nmembers:\n", `telemetry.log_format: "xml" must be one of json, text`},

@@ -39,11 +39,8 @@ func (c Config) Probe(ctx context.Context) error {
 		return fmt.Errorf("probe: %w", err)
 	}
 	defer func() { _ = resp.Body.Close() }()
-	says, err := io.ReadAll(io.LimitReader(resp.Body, 16<<10))
-	if err != nil {
-		return fmt.Errorf("probe: %w", err)
-	}
 	if resp.StatusCode != http.StatusOK {
+		says, _ := io.ReadAll(io.LimitReader(resp.Body, 16<<10))
 		return fmt.Errorf("probe: not ready (%s): %s", resp.Status, says)
 	}
 	return nil
