@@ -72,9 +72,6 @@ func (c *Config) LogClient(own *identity.Identity) (lc commitlog.Config, guest *
 // nextLog is where a log that is made anew would be: where the configuration file has it now. If the
 // file has a fault, it returns that, and the place of the present log.
 func (n *Node) nextLog() (commitlog.Config, error) {
-	if n.world.Config == nil {
-		return n.logClient, nil
-	}
 	file, err := n.world.Config()
 	if err != nil {
 		return n.logClient, err

@@ -21,9 +21,6 @@ func (n *Node) Reload() error {
 	default:
 	}
 	err := reload(n.ids...)
-	if n.world.Config == nil {
-		return err
-	}
 	file, bad := n.world.Config()
 	if bad != nil {
 		return bad // it has looked at the other files, too
@@ -60,9 +57,6 @@ func (n *Node) couldStart() error {
 	_, err := n.keepersInForce()
 	if _, bad := keeper.ReadCheck(n.checkFile()); !errors.Is(bad, os.ErrNotExist) {
 		err = errors.Join(err, bad)
-	}
-	if n.world.Config == nil {
-		return err
 	}
 	file, bad := n.world.Config()
 	if bad == nil {

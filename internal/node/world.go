@@ -31,7 +31,7 @@ type World struct {
 	Insecure bool
 	// Hangups are the signals to reload; nil has none.
 	Hangups <-chan os.Signal
-	// Config reads the configuration again at each of them; nil does not.
+	// Config reads the configuration again at each of them; with nil it stays as it is.
 	Config func() (Config, error)
 	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
 	LogKey, GossipKey, MemberKey dsv.Secret
@@ -48,6 +48,9 @@ type World struct {
 func (w World) withDefaults(c Config) World {
 	if w.Logger == nil {
 		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
+	}
+	if w.Config == nil {
+		w.Config = func() (Config, error) { return c, nil }
 	}
 	if w.Listen == nil {
 		w.Listen = net.Listen
