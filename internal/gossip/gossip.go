@@ -2,7 +2,10 @@ package gossip
 
 import (
 	"context"
+	"crypto/aes"
 	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log"
@@ -236,3 +239,23 @@ func (g *Gossip) Close() error {
 	g.wg.Wait()
 	return err
 }
+
+// newSeal makes the seal of States.
+func newSeal(logKey dsv.Secret) cipher.AEAD {
+	key, err := hkdf.Key(sha256.New, logKey.Reveal(), nil, "dsv gossip state v1", 32)
+	if err != nil {
+		panic(err) // the length is right
+	}
+	defer clear(key)
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		panic(err)
+	}
+	seal, err := cipher.NewGCMWithRandomNonce(block)
+	if err != nil {
+		panic(err)
+	}
+	return seal
+}
+
+func (g *Gossip) sealed(s *wire.State) []byte { return g.seal.Seal(nil, nil, wire.Marshal(s), nil) }

@@ -2,6 +2,11 @@ package gossip
 
 import (
 	"bytes"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -77,4 +82,124 @@ func (g *Gossip) alive() (to []member) {
 		}
 	}
 	return to
+}
+
+// maxSoftware is the most bytes of a State's software.
+const maxSoftware = 128
+
+// staleAfter is how long what is known of a member keeps out States that seem older. It may be forged: then it
+// would keep out the true ones for ever.
+const staleAfter = time.Minute
+
+// delegate is what memberlist calls. Some of its methods run under memberlist's
+// lock, so none of them calls memberlist.
+type delegate struct{ g *Gossip }
+
+var errStranger = errors.New("it is no member of this cluster")
+
+// NodeMeta is this node's metadata for its alive message.
+func (d *delegate) NodeMeta(int) []byte { return d.g.cfg.Incarnation[:] }
+
+// NotifyAlive refuses the alive messages of strangers.
+func (d *delegate) NotifyAlive(n *memberlist.Node) error {
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	if id := dsv.NodeID(n.Name); id != d.g.cfg.Self && d.g.members[id] == nil || len(n.Meta) != len(dsv.Incarnation{}) {
+		return errStranger
+	}
+	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 {
+		return errStranger // memberlist would join nobody any more
+	}
+	return nil
+}
+
+func (d *delegate) NotifyJoin(n *memberlist.Node) {
+	d.about(n.Name, func(m *member) {
+		if !bytes.Equal(m.said.GetIncarnation(), n.Meta) {
+			m.said, m.heard = &wire.State{Incarnation: n.Meta}, time.Now()
+		}
+		m.addr, m.alive, m.seen = n.FullAddress(), true, time.Now()
+	})
+}
+
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
+
+func (d *delegate) NotifyLeave(n *memberlist.Node) {
+	d.about(n.Name, func(m *member) { m.alive = false })
+}
+
+func (d *delegate) AckPayload() []byte { return nil }
+
+func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+	d.about(n.Name, func(m *member) { m.seen = time.Now() })
+}
+
+// about calls f under the lock, unless name is this node or a stranger.
+func (d *delegate) about(name string, f func(*member)) {
+	d.g.mu.Lock()
+	defer d.g.mu.Unlock()
+	if m := d.g.members[dsv.NodeID(name)]; m != nil {
+		f(m)
+	}
+}
+
+// NotifyMsg takes a State that another node has sent.
+func (d *delegate) NotifyMsg(b []byte) {
+	if b, err := d.g.seal.Open(nil, nil, b, nil); err == nil {
+		d.hear(b)
+	}
+}
+
+func (d *delegate) hear(b []byte) {
+	s := new(wire.State)
+	strange := func(r rune) bool { return r < ' ' || r > '~' }
+	if wire.Unmarshal(b, s, 0) != nil || len(s.Incarnation) != len(dsv.Incarnation{}) || len(s.Software) > maxSoftware || strings.ContainsFunc(s.Software, strange) {
+		return
+	}
+	d.about(s.Node, func(m *member) {
+		m.last = s.Incarnation
+		older := s.Counter <= m.said.GetCounter() || !bytes.Equal(m.said.GetIncarnation(), s.Incarnation)
+		if older && time.Since(m.heard) < staleAfter {
+			return
+		}
+		if bytes.Contains(s.To, d.g.cfg.Incarnation[:]) {
+			m.met = s.Incarnation
+		}
+		if m.said, m.heard = s, time.Now(); m.alive { // that it leaves may come late
+			m.seen = time.Now()
+		}
+	})
+}
+
+// GetBroadcasts has nothing to add to memberlist's packets: see tell.
+func (d *delegate) GetBroadcasts(int, int) [][]byte { return nil }
+
+// LocalState is this node's half of a push/pull.
+func (d *delegate) LocalState(bool) []byte { return d.g.state(nil) }
+
+// MergeRemoteState takes the other's half.
+func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }
+
+// logLines hands memberlist's log lines to slog. Its warnings and errors are
+// mostly about the packets of strangers, so at most one a second is logged.
+type logLines struct {
+	log *slog.Logger
+
+	mu   sync.Mutex
+	last time.Time
+}
+
+func (l *logLines) Write(b []byte) (int, error) {
+	prefix, line, _ := strings.Cut(string(bytes.TrimSpace(b)), " memberlist: ")
+	level, ok := map[string]slog.Level{"[DEBUG]": slog.LevelDebug, "[INFO]": slog.LevelInfo}[prefix]
+	if !ok {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if time.Since(l.last) < time.Second {
+			return len(b), nil
+		}
+		l.last, level = time.Now(), slog.LevelWarn
+	}
+	l.log.Log(context.Background(), level, "gossip: "+line)
+	return len(b), nil
 }
