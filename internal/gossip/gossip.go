@@ -93,12 +93,6 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	}
 }
 
-func (g *Gossip) toJoin() []string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.join
-}
-
 // Start opens the port and begins to spread and to join, until Close. The error
 // comes from the port or from an address that does not resolve. It is called once.
 func (g *Gossip) Start(ctx context.Context) error {
@@ -114,8 +108,8 @@ func (g *Gossip) Start(ctx context.Context) error {
 	if g.ml, err = memberlist.Create(mc); err != nil {
 		return errors.Join(err, mc.Transport.Shutdown())
 	}
-	g.wg.Go(g.joinLoop)
-	g.wg.Go(g.tellLoop)
+	g.wg.Go(func() { g.repeat(g.rejoin, rejoinEvery) })
+	g.wg.Go(func() { g.repeat(g.tell, tellEvery) })
 	return nil
 }
 
@@ -158,24 +152,33 @@ func hostPort(s string) (host string, port int, err error) {
 	return host, port, err
 }
 
-// joinLoop asks the addresses to join at whenever somebody is missing: at the
-// start, and after a cut so long that both sides gave the other up.
-func (g *Gossip) joinLoop() {
-	for wait := time.Duration(0); ; wait = rejoinEvery {
+// repeat calls f now, and again after each pause, until Close.
+func (g *Gossip) repeat(f func(), pause time.Duration) {
+	for {
+		f()
 		select {
-		case <-time.After(wait):
+		case <-time.After(pause):
 		case <-g.ctx.Done():
 			return
 		}
-		met := slices.DeleteFunc(g.alive(), func(m member) bool { return !m.current() }) // where no packet arrives, only this brings States
-		if join := g.toJoin(); len(met) < len(join) {
-			for _, addr := range join {
-				if _, err := g.ml.Join([]string{addr}); g.ctx.Err() != nil {
-					return
-				} else if err != nil {
-					g.cfg.Logger.Debug("gossip: join", "addr", addr, "err", err)
-				}
-			}
+	}
+}
+
+// rejoin asks the addresses to join at if somebody is missing: at the
+// start, and after a cut so long that both sides gave the other up.
+func (g *Gossip) rejoin() {
+	g.mu.Lock()
+	join := g.join
+	g.mu.Unlock()
+	met := slices.DeleteFunc(g.alive(), func(m member) bool { return !m.current() }) // where no packet arrives, only this brings States
+	if len(met) >= len(join) {
+		return
+	}
+	for _, addr := range join {
+		if _, err := g.ml.Join([]string{addr}); g.ctx.Err() != nil {
+			return
+		} else if err != nil {
+			g.cfg.Logger.Debug("gossip: join", "addr", addr, "err", err)
 		}
 	}
 }
@@ -201,18 +204,6 @@ func (g *Gossip) tell() {
 	for _, to := range g.alive() {
 		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
 			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)
-		}
-	}
-}
-
-func (g *Gossip) tellLoop() {
-	tick := time.Tick(tellEvery)
-	for {
-		select {
-		case <-tick:
-			g.tell()
-		case <-g.ctx.Done():
-			return
 		}
 	}
 }
