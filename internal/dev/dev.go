@@ -200,12 +200,18 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 	return nil
 }
 
-func (c *Cluster) configure(m setup.Node) (node.Config, node.World, error) {
-	if c.mem != nil {
-		return c.mem.node(&c.topo, m)
+// configure returns what a node is made from.
+func (c *Cluster) configure(n setup.Node) (cfg node.Config, w node.World, err error) {
+	m := c.mem
+	if m == nil {
+		cfg, err = node.LoadConfig(c.lay.NodeConfig(n.ID), nil)
+		return cfg, w, err
 	}
-	cfg, err := node.LoadConfig(c.lay.NodeConfig(m.ID), nil)
-	return cfg, node.World{}, err
+	w = node.World{LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}
+	if w.Identity, err = m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...); err == nil {
+		cfg, err = c.topo.NodeConfig(n.ID)
+	}
+	return cfg, w, err
 }
 
 // Close stops everything, nodes first.

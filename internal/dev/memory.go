@@ -8,7 +8,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -62,17 +61,6 @@ func (m *memory) issue(role identity.Role, name string, hosts ...string) (*ident
 	}
 	defer clear(key)
 	return identity.FromPEM(m.ca.PEM(), cert, key)
-}
-
-
-// node returns what a node is made from.
-func (m *memory) node(t *setup.Topology, n setup.Node) (node.Config, node.World, error) {
-	cfg, err := t.NodeConfig(n.ID)
-	if err != nil {
-		return node.Config{}, node.World{}, err
-	}
-	own, err := m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...)
-	return cfg, node.World{Identity: own, LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}, err
 }
 
 func clone(s dsv.Secret) dsv.Secret { return dsv.SecretOf(bytes.Clone(s.Reveal())) }

@@ -243,13 +243,9 @@ func checkFiles(f *Faults, path string, x identity.Files) {
 
 // checkName checks that v is 1 to limit characters of [a-z0-9-].
 func checkName(f *Faults, path, v string, limit int) {
-	switch {
-	case v == "":
-		f.Add(path, "is missing")
-	case len(v) > limit:
-		f.Add(path, "has %d characters: at most %d", len(v), limit)
-	case strings.Trim(v, "abcdefghijklmnopqrstuvwxyz0123456789-") != "":
-		f.Add(path, "%q has a character outside [a-z0-9-]", v)
+	required(f, path, v)
+	if len(v) > limit || strings.Trim(v, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+		f.Add(path, "%q must be at most %d of [a-z0-9-]", v, limit)
 	}
 }
 

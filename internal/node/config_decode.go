@@ -153,11 +153,9 @@ func kindName(v reflect.Value) string {
 		return "a size such as 1MiB, 512KiB or a number of bytes"
 	case time.Duration:
 		return "a duration such as 50ms or 4s"
-	}
-	switch v.Kind() {
-	case reflect.Bool:
+	case bool:
 		return "true or false"
-	case reflect.Int:
+	case int:
 		return "a whole number"
 	}
 	return "text"

@@ -73,9 +73,9 @@ func TestGoodConfig(t *testing.T) {
 func TestConfigFaults(t *testing.T) {
 	for _, c := range []struct{ name, old, new, want string }{
 		{"name missing", "name: prod", "name: \"\"", "cluster.name: is missing"},
-		{"name upper case", "name: prod", "name: Prod", `cluster.name: "Prod" has a character outside [a-z0-9-]`},
-		{"name long", "name: prod", "name: " + strings.Repeat("a", 64), "cluster.name: has 64 characters: at most 63"},
-		{"id with a slash", "id: 6f1d", "id: 6f/1d", `cluster.id: "6f/1d2c3b4a59687786950a1b2c3d4e5f" has a character outside [a-z0-9-]`},
+		{"name upper case", "name: prod", "name: Prod", `cluster.name: "Prod" must be at most 63 of [a-z0-9-]`},
+		{"name long", "name: prod", "name: " + strings.Repeat("a", 64), `cluster.name: "` + strings.Repeat("a", 64) + `" must be at most 63 of [a-z0-9-]`},
+		{"id with a slash", "id: 6f1d", "id: 6f/1d", `cluster.id: "6f/1d2c3b4a59687786950a1b2c3d4e5f" must be at most 64 of [a-z0-9-]`},
 		{"no cluster id", "  id: 6f1d2c3b4a59687786950a1b2c3d4e5f\n", "", "cluster.id: is missing"},
 		{"no node id", "  id: n1\n", "", "node.id: is missing: name this node's row in members"},
 		{"node id no member", "  id: n1\n", "  id: n9\n", `node.id: "n9" is not in members: add its row or use an id that is there`},

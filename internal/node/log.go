@@ -173,6 +173,7 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 	for {
 		err := o.rep.Ready()
 		if err == nil {
+			n.log.Info("this node follows the log")
 			return nil
 		}
 		n.waitFor(err)
@@ -290,13 +291,10 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 
 // keepHearing calls hear every second. The log may fall silent for this node alone, and a node that
 // knows more may answer later.
-func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica, followed <-chan struct{}) {
+func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica) {
 	tick := time.Tick(time.Second)
 	for {
 		select {
-		case <-followed:
-			n.log.Info("this node follows the log, and serves everything")
-			followed = nil
 		case <-ctx.Done():
 			return
 		case <-tick:

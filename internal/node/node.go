@@ -313,7 +313,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	if err := n.untilServing(ctx, o, followed); err != nil {
 		return err
 	}
-	n.wg.Go(func() { n.keepHearing(ctx, o.rep, followed) })
+	n.wg.Go(func() { n.keepHearing(ctx, o.rep) })
 	n.peers.Open(o.rep)
 	n.untilConnected(ctx)
 	n.hear(ctx, o.rep) // before this node trusts what it has read
