@@ -45,16 +45,14 @@ type ClientConfig struct {
 type Client struct {
 	cfg    ClientConfig // Keepers sorted by id
 	log    *slog.Logger
-	links  []*link
-	orders chan order // from Reshare to Run
+	links  []*link                    // in the order of cfg.Keepers
+	orders chan func(context.Context) // from Reshare to Run, which calls them with its context
 
 	mu     sync.Mutex
-	status []dsv.KeeperStatus
 	reason string
-	alarms []string // the last one of each keeper, or ""
-	split  *split   // nil before Obtain and after Close
-	next   *split   // the same key split for another threshold, nil but while that changes
-	given  *split   // from people, until Obtain takes it
+	split  *split // nil before Obtain and after Close
+	next   *split // the same key split for another threshold, nil but while that changes
+	given  *split // from people, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
 	dayZero  bool                // Obtain is at work for a new directory, and logs what it does by itself
@@ -76,40 +74,42 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	case (cfg.TLS == nil) != cfg.Insecure:
 		return nil, errors.New("keeper: TLS is needed towards keepers")
 	}
-	cfg.Keepers = byID(cfg.Keepers)
 	cfg.PollEvery = cmp.Or(cfg.PollEvery, DefaultPollEvery)
 	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultLimits)
-	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), reason: "no keeper was asked for the root key yet",
-		orders: make(chan order), alarms: make([]string, len(cfg.Keepers))}
-	c.connect(attemptTimeout)
+	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), orders: make(chan func(context.Context))}
+	c.reason = "no keeper was asked for the root key yet"
+	c.connect(cfg.Keepers, attemptTimeout)
 	return c, nil
 }
 
-// byID returns a sorted copy of list.
-func byID(list []dsv.KeeperAddress) []dsv.KeeperAddress {
-	return slices.SortedFunc(slices.Values(list), func(a, b dsv.KeeperAddress) int { return cmp.Compare(a.Keeper, b.Keeper) })
-}
-
-// connect makes the links anew and forgets what is known of the keepers. A request
-// may last for timeout.
-func (c *Client) connect(timeout time.Duration) {
+// connect makes list the keepers of this client, with new links on which a request may
+// last for timeout. It keeps what it knows of the keepers that stay.
+func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	was := map[dsv.KeeperAddress]*link{}
 	for _, l := range c.links {
 		l.http.CloseIdleConnections()
+		was[l.KeeperAddress] = l
 	}
-	c.links, c.status = nil, nil
-	for _, t := range c.cfg.Keepers {
-		c.links = append(c.links, newLink(t, c.cfg, timeout))
-		c.status = append(c.status, dsv.KeeperStatus{Keeper: t.Keeper, Addr: t.Addr, Problem: "has not answered yet"})
+	c.cfg.Keepers = slices.SortedFunc(slices.Values(list), func(a, b dsv.KeeperAddress) int { return cmp.Compare(a.Keeper, b.Keeper) })
+	c.links = make([]*link, len(list))
+	for i, k := range c.cfg.Keepers {
+		c.links[i] = newLink(k, c.cfg, timeout)
+		if old := was[k]; old != nil {
+			c.links[i].status, c.links[i].alarm = old.status, old.alarm
+		}
 	}
 }
 
 // Status is what is known of each keeper, sorted by id.
-func (c *Client) Status() []dsv.KeeperStatus {
+func (c *Client) Status() (list []dsv.KeeperStatus) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.Clone(c.status)
+	for _, l := range c.links {
+		list = append(list, l.status)
+	}
+	return list
 }
 
 // Set is the keepers in force. Between the steps of a change it is the new ones.
@@ -130,16 +130,21 @@ func (c *Client) Threshold() int {
 }
 
 // Alarms tell of the keepers that held a foreign share since the start.
-func (c *Client) Alarms() []string {
+func (c *Client) Alarms() (list []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(c.alarms), func(alarm string) bool { return alarm == "" })
+	for _, l := range c.links {
+		if l.alarm != "" {
+			list = append(list, l.alarm)
+		}
+	}
+	return list
 }
 
-func (c *Client) raise(i int, alarm string) {
+func (c *Client) raise(l *link, alarm string) {
 	c.mu.Lock()
-	known := c.alarms[i] == alarm
-	c.alarms[i] = alarm
+	known := l.alarm == alarm
+	l.alarm = alarm
 	c.mu.Unlock()
 	if !known {
 		c.log.Error(alarm)
@@ -178,16 +183,14 @@ func (c *Client) Close() {
 }
 
 // note records what was seen of a keeper and logs what changed.
-func (c *Client) note(i int, seen dsv.KeeperStatus) {
+func (c *Client) note(l *link, seen dsv.KeeperStatus) {
 	c.mu.Lock()
-	old := c.status[i]
-	seen.Keeper, seen.Addr = old.Keeper, old.Addr
+	old := l.status
+	seen.Keeper, seen.Addr, seen.LastSeen = l.Keeper, l.Addr, old.LastSeen
 	if seen.Reachable {
 		seen.LastSeen.Time = time.Now()
-	} else {
-		seen.LastSeen = old.LastSeen
 	}
-	c.status[i] = seen
+	l.status = seen
 	c.mu.Unlock()
 	switch {
 	case c.dayZero:

@@ -70,15 +70,12 @@ func TestGenerationsAreNotUsedUp(t *testing.T) {
 			w.obtain(w.client("n1"), w.old(check))
 
 			// The thief has the root key, and splits it as well.
-			thief, err := c.split.again(generation, 2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			thief := c.split.again(generation, 2)
 			defer thief.wipe()
 			for i, k := range w.k {
 				k.plant(t, "n1", 9, shareOf(thief, i))
 			}
-			err = w.sealed(w.client("n1"), w.old(check), time.Minute)
+			err := w.sealed(w.client("n1"), w.old(check), time.Minute)
 			if !strings.Contains(err.Error(), "generation that nobody") {
 				t.Errorf("the next start: %v", err)
 			}
@@ -99,10 +96,7 @@ func TestANewKeeperThatLies(t *testing.T) {
 			check, _, shares := w.dayZero()
 			c := w.of(few)
 			w.obtain(c, w.old(check))
-			ahead, err := c.split.again(check.Generation+maxAhead, 2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			ahead := c.split.again(check.Generation+maxAhead, 2)
 			defer ahead.wipe()
 			old := c.split.share(Place("k4"))
 			stop := w.run(c)

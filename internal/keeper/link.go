@@ -24,8 +24,13 @@ const attemptTimeout = 3 * time.Second
 // certificates and authorities count on both sides.
 const freshEvery = 10 * time.Second
 
-// link is a node's way to one keeper. Its callers send one request at a time.
+// link is a node's way to one keeper, and what it knows of that keeper. Its callers send
+// one request at a time.
 type link struct {
+	dsv.KeeperAddress
+	status dsv.KeeperStatus // under Client.mu
+	alarm  string           // the last one, or ""; under Client.mu
+
 	url     string
 	node    dsv.NodeID
 	timeout time.Duration
@@ -42,7 +47,7 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
-	l := &link{url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
+	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
@@ -54,6 +59,7 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
 	}}
+	l.status = dsv.KeeperStatus{Keeper: t.Keeper, Addr: t.Addr, Problem: "has not answered yet"}
 	if cfg.TLS != nil {
 		l.url, l.http.TLSClientConfig = "https://"+t.Addr+pathShare, cfg.TLS(t.Keeper)
 	}

@@ -46,10 +46,7 @@ func TestAHungConnectionIsGivenUp(t *testing.T) {
 				w := &world{memNet: newMemNet(), t: t, logs: &logBuffer{}}
 				ca, back := newPKI(t), time.Now().Add(time.Minute)
 				k1, k2, k3 := w.startTLS(ca, "k1"), w.startTLS(ca, "k2"), w.startTLS(ca, "k3")
-				s, err := newSplit("c1", "n1", 1, 2)
-				if err != nil {
-					t.Fatal(err)
-				}
+				s := newSplit("c1", "n1", 1, 2)
 				defer s.wipe()
 				k1.plant(t, "n1", 1, shareOf(s, 0))
 				k2.plant(t, "n1", 1, shareOf(s, 1))

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -51,15 +50,15 @@ func (c *Client) Obtain(ctx context.Context, opt ObtainOptions) (root *Root, fre
 	defer o.drop()
 	c.dayZero = opt.New()
 	if c.dayZero {
-		c.connect(c.cfg.Bootstrap.attempt())
+		c.connect(c.cfg.Keepers, c.cfg.Bootstrap.attempt())
 	}
 	for {
 		s, err := o.round(ctx)
-		if s == nil && err == nil {
-			s, err = o.take()
-		}
 		if err != nil {
 			return nil, false, err
+		}
+		if s == nil {
+			s = o.take()
 		}
 		if s != nil {
 			if fresh = o.mint == s; fresh {
@@ -94,7 +93,7 @@ type obtain struct {
 func (o *obtain) keep(ctx context.Context, s *split) {
 	if o.dayZero {
 		o.dayZero = false
-		o.connect(attemptTimeout)
+		o.connect(o.cfg.Keepers, attemptTimeout)
 	}
 	o.mu.Lock()
 	o.split.wipe()
@@ -120,29 +119,28 @@ func (o *obtain) round(ctx context.Context) (*split, error) {
 	defer o.begin()()
 	attempt, cancel := context.WithTimeoutCause(ctx, o.cfg.Bootstrap.attempt(), errTooSlow) // of all requests together
 	defer cancel()
-	s, err := o.bootstrap(attempt, views)
-	if s != nil || err != nil || ctx.Err() != nil {
-		return s, err
+	if s := o.bootstrap(attempt, views); s != nil || ctx.Err() != nil {
+		return s, nil
 	}
 	return nil, o.tally(views)
 }
 
 // bootstrap is a round for a new directory: it goes on to make a root key if there
 // is none, and leaves in views which keepers hindered that.
-func (o *obtain) bootstrap(ctx context.Context, views []view) (*split, error) {
+func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
 	if s := o.ask(ctx, views, (*link).get); s != nil || ctx.Err() != nil {
-		return s, nil
+		return s
 	}
 	if o.mint == nil {
 		if !sound(views) || !o.patient(views) {
-			return nil, nil
+			return nil
 		}
 		o.announce()
-		if s, err := o.reserve(ctx, views); s != nil || err != nil || o.mint == nil {
-			return s, err
+		if s := o.reserve(ctx, views); s != nil || o.mint == nil {
+			return s
 		}
 	}
-	return o.advance(ctx, views), nil
+	return o.advance(ctx, views)
 }
 
 // ask sends one request to every keeper and fills views. It stops early when
@@ -153,27 +151,26 @@ func (o *obtain) ask(parent context.Context, views []view, request func(*link, c
 		view
 	}
 	ctx, cancel := context.WithCancel(parent)
-	var asking sync.WaitGroup
-	replies := make(chan reply, len(o.links))
+	defer cancel()
+	replies := make(chan reply)
 	for i, l := range o.links {
-		asking.Go(func() {
+		go func() {
 			a, err := request(l, ctx)
 			end := context.Cause(parent)
 			replies <- reply{i, view{answer: a, err: err, asked: end == nil || end == errTooSlow}}
-		})
+		}()
 	}
 	have, need := 0, 0
 	for range o.links {
 		r := <-replies
+		if found != nil {
+			clear(r.body)
+			continue
+		}
 		views[r.i] = r.view
 		if found, have, need = o.judge(views); found != nil {
-			break
+			cancel()
 		}
-	}
-	cancel()
-	asking.Wait()
-	for len(replies) > 0 {
-		clear((<-replies).body)
 	}
 	reason := o.report(views, have, need)
 	if found != nil {
@@ -191,7 +188,7 @@ func (o *obtain) report(views []view, have, need int) string {
 	reason := o.lacks(views, have, need)
 	for i, v := range views {
 		if v.asked {
-			o.note(i, dsv.KeeperStatus{Reachable: v.err == nil, Holds: len(v.shares) > 0 && v.problem == "", Generation: v.generation, Problem: v.problem})
+			o.note(o.links[i], dsv.KeeperStatus{Reachable: v.err == nil, Holds: len(v.shares) > 0 && v.problem == "", Generation: v.generation, Problem: v.problem})
 		}
 		problem := o.Status()[i].Problem // where the round was cut short, what was known before
 		if problem == "" && v.generation == 0 {

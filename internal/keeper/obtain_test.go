@@ -112,10 +112,7 @@ func TestOldDirectoryStaysSealed(t *testing.T) {
 func TestReasonTellsTheThresholdOfTheKey(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		w := newWorld(t)
-		s, err := newSplit("c1", "n1", 1, 3)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := newSplit("c1", "n1", 1, 3)
 		defer s.wipe()
 		for i, k := range w.k[:2] {
 			k.plant(t, "n1", 1, shareOf(s, i))
@@ -237,10 +234,7 @@ func TestWrongSharesAreLeftOutAndPutRight(t *testing.T) {
 		return s.encode() // the last digest is right
 	}
 	foreign := func(node dsv.NodeID, cluster string, generation uint64) []byte {
-		s, err := newSplit(cluster, node, generation, 2)
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := newSplit(cluster, node, generation, 2)
 		defer s.wipe()
 		return shareOf(s, 0)
 	}
@@ -322,10 +316,7 @@ func TestFewKeepersCannotOfferAKeyOfTheirOwn(t *testing.T) {
 			w.k = append(w.k, w.start(t, id))
 		}
 		for range 2 {
-			s, err := newSplit("c1", "n1", 7, 2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := newSplit("c1", "n1", 7, 2)
 			defer s.wipe()
 			w.k[0].plant(t, "n1", 7, shareOf(s, 0))
 			w.k[1].plant(t, "n1", 7, shareOf(s, 1))

@@ -121,10 +121,7 @@ func TestBootstrapsCutShortNeverMakeTwoKeys(t *testing.T) {
 
 // What a bootstrap cut short left behind, and what the next one makes of it.
 func TestUnfinishedBootstrap(t *testing.T) {
-	s, err := newSplit("c1", "n1", 4, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newSplit("c1", "n1", 4, 2)
 	defer s.wipe()
 	for have := range 4 { // keepers that have their share of generation 4
 		bubble(t, func(t *testing.T) {
@@ -205,10 +202,7 @@ func TestAnotherKeyShowsAtTheClaim(t *testing.T) {
 	for have := 1; have <= 3; have++ {
 		bubble(t, func(t *testing.T) {
 			w := newWorld(t)
-			s, err := newSplit("c1", "n1", 1, 2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := newSplit("c1", "n1", 1, 2)
 			defer s.wipe()
 			w.at(http.MethodPost, func() {
 				for i, k := range w.k[:have] {

@@ -29,14 +29,6 @@ func check(s dsv.KeeperSet) error {
 // reshareTimeout bounds a change that the configuration asks for.
 const reshareTimeout = 4 * attemptTimeout
 
-// order is a call of Reshare that waits for Run.
-type order struct {
-	ctx  context.Context
-	to   dsv.KeeperSet
-	keep func() error
-	done chan error
-}
-
 // Reshare splits the same root key anew for other keepers or another threshold,
 // while Run runs. Three steps follow each other, so that the process may end at any
 // moment and the next one gets its key:
@@ -52,26 +44,24 @@ func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	if err := check(to); err != nil {
 		return err
 	}
-	o := order{ctx, to, keep, make(chan error, 1)}
+	done := make(chan error, 1)
+	order := func(running context.Context) {
+		both, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(running, cancel)()
+		done <- c.reshare(both, to, keep)
+	}
 	select {
-	case c.orders <- o:
-		return <-o.done
+	case c.orders <- order:
+		return <-done
 	case <-ctx.Done():
 		return errors.New("the node is busy with its keepers: try again")
 	}
 }
 
-// follow does what Reshare asks for, in Run. ctx is Run's context.
-func (c *Client) follow(ctx context.Context, o order) error {
-	both, cancel := context.WithCancel(o.ctx)
-	defer cancel()
-	defer context.AfterFunc(ctx, cancel)()
-	return c.reshare(both, o.to, o.keep)
-}
-
 func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
 	old := c.cfg.Keepers
-	c.use(to.Keepers)
+	c.connect(to.Keepers, attemptTimeout)
 	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
 	c.changing = false
@@ -83,7 +73,7 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 		c.next.wipe()
 		c.next = nil
 		c.mu.Unlock()
-		c.use(old)
+		c.connect(old, attemptTimeout)
 		return err
 	}
 	c.split.wipe()
@@ -100,10 +90,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 	if err := c.settle(ctx); err != nil { // all are there, and c.newest counts them in
 		return err
 	}
-	next, err := c.split.again(c.newest+1, threshold)
-	if err != nil {
-		return err
-	}
+	next := c.split.again(c.newest+1, threshold)
 	c.mu.Lock()
 	c.next = next
 	c.mu.Unlock()
@@ -111,16 +98,16 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 		return err
 	}
 	var held []share
-	for i, l := range c.links {
+	for _, l := range c.links {
 		a, err := l.get(ctx)
 		defer clear(a.body)
 		if err != nil {
-			return fmt.Errorf("keeper %s does not answer: %w", c.cfg.Keepers[i].Keeper, err)
+			return fmt.Errorf("keeper %s does not answer: %w", l.Keeper, err)
 		}
 		shares, _ := decodeShares(a.body)
 		shares = slices.DeleteFunc(shares, func(s share) bool { return !next.has(s) })
 		if len(shares) != 1 {
-			return fmt.Errorf("keeper %s gives back another share than it was given", c.cfg.Keepers[i].Keeper)
+			return fmt.Errorf("keeper %s gives back another share than it was given", l.Keeper)
 		}
 		held = append(held, shares[0])
 	}
@@ -148,23 +135,4 @@ func (c *Client) settle(ctx context.Context) error {
 		return errors.New(cmp.Or(strings.Join(faults, "; "), "the keepers are too slow"))
 	}
 	return nil
-}
-
-// use makes list the keepers of this client. It keeps what it knows of the keepers that stay.
-func (c *Client) use(list []dsv.KeeperAddress) {
-	was, status, alarms := c.cfg.Keepers, c.status, c.alarms
-	if slices.Equal(was, list) {
-		return
-	}
-	c.mu.Lock()
-	c.cfg.Keepers, c.alarms = byID(list), make([]string, len(list))
-	c.mu.Unlock()
-	c.connect(attemptTimeout)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for i, t := range c.cfg.Keepers {
-		if j := slices.Index(was, t); j >= 0 {
-			c.status[i], c.alarms[i] = status[j], alarms[j]
-		}
-	}
 }

@@ -1,13 +1,18 @@
 package keeper
 
 import (
+	"bytes"
 	"crypto/hkdf"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/shard"
 )
 
 // Root is a node's root key in locked memory. It is safe for concurrent use;
@@ -29,11 +34,7 @@ func (r *Root) Derive(label string) dsv.Secret {
 	if r.key == nil {
 		panic("keeper: Derive without a root key")
 	}
-	key, err := hkdf.Key(sha256.New, r.key.b, nil, deriveLabel+label, keySize)
-	if err != nil {
-		panic("keeper: " + err.Error()) // 32 bytes can always be had
-	}
-	return dsv.SecretOf(key)
+	return dsv.SecretOf(must(hkdf.Key(sha256.New, r.key.b, nil, deriveLabel+label, keySize)))
 }
 
 // Check is what to remember beside the store. It survives Wipe.
@@ -49,3 +50,90 @@ func (r *Root) Wipe() {
 
 // Format prints a mask.
 func (r *Root) Format(w fmt.State, _ rune) { _, _ = io.WriteString(w, "[root key]") }
+
+// Check tells one root key from all others without giving it away. A node
+// keeps it beside its store.
+type Check struct {
+	Generation uint64 // of the key, from 1
+	Value      [32]byte
+}
+
+const checkFormat = "dsv-root-check-1 %d %x"
+
+// line is the one line of a check file: the check and the start of its digest.
+func (c Check) line() []byte {
+	text := fmt.Appendf(nil, checkFormat, c.Generation, c.Value)
+	sum := sha256.Sum256(text)
+	return fmt.Appendf(text, " %x\n", sum[:4])
+}
+
+// WriteCheck writes c to a file of mode 0600, whole or not at all, and returns
+// when it is on disk.
+func WriteCheck(path string, c Check) error { return identity.WriteWhole(path, c.line(), 0o600) }
+
+// ReadCheck reads what WriteCheck wrote. A file that is not there is
+// fs.ErrNotExist; one that is damaged is an error of its own, never a guess.
+func ReadCheck(path string) (Check, error) {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return Check{}, fmt.Errorf("keeper: %w", err)
+	}
+	c, ok := parseCheck(b)
+	if !ok {
+		return Check{}, fmt.Errorf("keeper: %s is damaged: remove it and start again; a wrong root key shows when the store is opened", path)
+	}
+	return c, nil
+}
+
+func parseCheck(b []byte) (c Check, ok bool) {
+	var value []byte
+	if _, err := fmt.Sscanf(string(b), checkFormat, &c.Generation, &value); err != nil || copy(c.Value[:], value) != 32 {
+		return Check{}, false
+	}
+	return c, c.Generation > 0 && bytes.Equal(c.line(), b)
+}
+
+// Split makes shares of the root key for people, of 33 bytes each: any need of
+// them end a wait through Client.Unseal, fewer tell nothing. 2 <= need <= of <=
+// 255. Every call makes shares of its own. The caller wipes them.
+func (r *Root) Split(need, of int) ([][]byte, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.key == nil {
+		return nil, errors.New("keeper: the root key is wiped")
+	}
+	return shard.SplitKey(dsv.SecretOf(r.key.b), need, of)
+}
+
+// Unseal gives the root key to Obtain while that waits for the keepers. shares
+// are as many as Root.Split was asked to need. The key has to fit check.Value;
+// its shares for the keepers are of a generation after check.Generation.
+func (c *Client) Unseal(shares [][]byte, check Check) error {
+	key, err := shard.CombineKey(shares)
+	if err != nil {
+		return err
+	}
+	defer key.Wipe()
+	s := splitKey(key.Reveal(), head{generation: check.Generation + 1, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node})
+	if s.key != check.Value {
+		s.wipe()
+		return errors.New("keeper: these shares make another root key than the one that the node's data is under")
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.given.wipe()
+	c.given = s
+	return nil
+}
+
+// take returns the key that Unseal gave, nil if there is none. A keeper that has run all the time
+// may hold a later generation than the node remembers. The new split comes after that one.
+func (c *Client) take() (s *split) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s, c.given = c.given, nil; s == nil || s.generation > c.newest {
+		return s
+	}
+	defer s.wipe()
+	return s.again(min(c.newest, s.generation+maxSkip)+1, s.threshold)
+}

@@ -30,8 +30,8 @@ func (c *Client) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case o := <-c.orders:
-			o.done <- c.follow(ctx, o)
+		case order := <-c.orders:
+			order(ctx)
 		case <-time.After(jitter(c.cfg.PollEvery)):
 		}
 	}
@@ -42,7 +42,7 @@ func (c *Client) Run(ctx context.Context) {
 func (c *Client) tend(ctx context.Context) bool {
 	began := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
 	seen := make([]sight, len(c.links))
-	c.each(func(i int) { seen[i] = c.look(ctx, i) })
+	c.each(func(i int) { seen[i] = c.look(ctx, c.links[i]) })
 	if ctx.Err() != nil || c.yields(began, seen) {
 		return false
 	}
@@ -50,11 +50,11 @@ func (c *Client) tend(ctx context.Context) bool {
 	for i, s := range seen {
 		c.newest = max(c.newest, s.newest)
 		if s.own {
-			c.holders[c.cfg.Keepers[i].Keeper] = true
+			c.holders[c.links[i].Keeper] = true
 		}
 	}
 	full := make([]bool, len(c.links))
-	c.each(func(i int) { full[i] = c.fill(ctx, i, seen[i]) })
+	c.each(func(i int) { full[i] = c.fill(ctx, c.links[i], seen[i]) })
 	return !slices.Contains(full, false)
 }
 
@@ -69,35 +69,32 @@ func (c *Client) each(f func(i int)) {
 
 // sight is what a look at a keeper showed.
 type sight struct {
-	at         time.Time // when the answer came
-	err        error
-	generation uint64 // under which it holds something; 0 = it is empty
-	digest     string
-	trusts     string
-	refuses    bool     // its certificate files
-	holds      bool     // a share of this split
-	own        bool     // and it is the one of its place: it can have got any other from a keeper that leaves
-	foreign    string   // what it holds that this node never gave it, or ""
-	other      [32]byte // the check of another split that it holds
-	newest     uint64   // generation of the shares that it holds
+	answer            // its body is wiped
+	at      time.Time // when the answer came
+	err     error
+	holds   bool     // a share of this split
+	own     bool     // and it is the one of its place: it can have got any other from a keeper that leaves
+	foreign string   // what it holds that this node never gave it, or ""
+	other   [32]byte // the check of another split that it holds
+	newest  uint64   // generation of the shares that it holds
 }
 
 // look asks a keeper what it holds.
-func (c *Client) look(ctx context.Context, i int) sight {
-	due := c.due(i)
+func (c *Client) look(ctx context.Context, l *link) sight {
+	due := c.due(l)
 	defer clear(due)
-	a, err := c.links[i].head(ctx)
+	a, err := l.head(ctx)
 	if err == nil && a.generation > 0 && (due == nil || a.digest != digestOf(due)) {
-		a, err = c.links[i].get(ctx)
+		a, err = l.get(ctx)
 		defer clear(a.body)
 	}
-	s := sight{at: time.Now(), err: err, generation: a.generation, digest: a.digest, refuses: a.refuses, trusts: a.trusts}
+	s := sight{answer: a, at: time.Now(), err: err}
 	switch {
 	case err != nil || a.generation == 0:
 	case due != nil && a.digest == digestOf(due):
 		s.holds, s.own = true, c.next == nil
 	default:
-		c.inspect(&s, Place(c.cfg.Keepers[i].Keeper), a.body)
+		c.inspect(&s, Place(l.Keeper), a.body)
 	}
 	return s
 }
@@ -129,27 +126,26 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 // due is what a keeper has to hold: its share, and while the keepers change that of the next split too.
 // A keeper that comes gets none of a split that is to go: with those of keepers that leave, or of fewer
 // than the new threshold, it would make the key. The caller wipes it.
-func (c *Client) due(i int) []byte {
-	id := c.cfg.Keepers[i].Keeper
+func (c *Client) due(l *link) []byte {
 	var b []byte
-	if c.holders[id] || !c.changing && c.split.threshold >= c.cfg.Threshold {
-		b = c.split.share(Place(id))
+	if c.holders[l.Keeper] || !c.changing && c.split.threshold >= c.cfg.Threshold {
+		b = c.split.share(Place(l.Keeper))
 	}
 	if c.next == nil {
 		return b
 	}
-	next := c.next.share(Place(id))
+	next := c.next.share(Place(l.Keeper))
 	defer clear(next)
 	return append(b, next...) // there is room: see share.encode
 }
 
 // fill gives a keeper what it has to hold, and notes how it is. It reports
 // whether the keeper held that already.
-func (c *Client) fill(ctx context.Context, i int, s sight) (held bool) {
-	due := c.due(i)
+func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
+	due := c.due(l)
 	defer clear(due)
 	if s.err == nil && due == nil {
-		c.note(i, dsv.KeeperStatus{Reachable: true, Problem: "is new, and gets its share when all keepers answer"})
+		c.note(l, dsv.KeeperStatus{Reachable: true, Problem: "is new, and gets its share when all keepers answer"})
 		return true
 	}
 	held = s.err == nil && s.digest == digestOf(due)
@@ -158,29 +154,29 @@ func (c *Client) fill(ctx context.Context, i int, s sight) (held bool) {
 		if s.generation < maxGeneration { // else the keeper takes any
 			generation = max(generation, s.generation+1)
 		}
-		_, s.err = c.links[i].put(ctx, generation, "", due)
+		_, s.err = l.put(ctx, generation, "", due)
 	}
 	switch {
 	case ctx.Err() != nil:
 		return false
 	case errors.Is(s.err, errConflict):
-		c.note(i, dsv.KeeperStatus{Reachable: true, Holds: s.holds, Generation: s.generation,
+		c.note(l, dsv.KeeperStatus{Reachable: true, Holds: s.holds, Generation: s.generation,
 			Problem: "holds " + cmp.Or(s.foreign, "something else") + " and does not take this node's share: restart that keeper"})
 		return false
 	case s.err != nil:
-		c.note(i, dsv.KeeperStatus{Problem: "does not answer: " + s.err.Error()})
+		c.note(l, dsv.KeeperStatus{Problem: "does not answer: " + s.err.Error()})
 		return false
 	case s.foreign != "":
-		c.raise(i, fmt.Sprintf("keeper %s held %s; it was given the share of %s again: %s ran with another data directory, somebody else uses its identity, or that keeper is faulty",
-			c.cfg.Keepers[i].Keeper, s.foreign, c.cfg.Node, c.cfg.Node))
+		c.raise(l, fmt.Sprintf("keeper %s held %s; it was given the share of %s again: %s ran with another data directory, somebody else uses its identity, or that keeper is faulty",
+			l.Keeper, s.foreign, c.cfg.Node, c.cfg.Node))
 	case s.generation == 0:
-		c.log.Info("keeper held no share and was given its own", "keeper", c.cfg.Keepers[i].Keeper, "generation", c.split.generation)
+		c.log.Info("keeper held no share and was given its own", "keeper", l.Keeper, "generation", c.split.generation)
 	}
 	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation, Trusts: s.trusts}
 	if s.refuses {
 		seen.Problem = "cannot take its certificate files, and would not start again: its log says why"
 	}
-	c.note(i, seen)
+	c.note(l, seen)
 	return held
 }
 
@@ -196,3 +192,49 @@ func pause(ctx context.Context, d time.Duration) bool {
 
 // jitter shortens d by up to a half, so that not all nodes ask at once.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }
+
+// awayAfter is how long a process may be out of touch with its keepers and still overwrite the shares
+// of another process. Making a new key over the remains of an old key takes longer: see patient. If
+// the keepers have restarted, one missed poll counts as away.
+const awayAfter = 2 * attemptTimeout
+
+// yields reports whether the keepers have gone over to another split since this
+// process last saw them: a new machine of this node made a new root key, or had
+// the key split anew, while this process was paused or cut off. The shares of
+// the new machine stay. If the log confirms it, the replica ends this process.
+//
+// A process that was never away does not yield. It overwrites foreign shares: see fill.
+//
+// The answers speak of the time from began on: the process may have been paused since they came.
+func (c *Client) yields(began time.Time, seen []sight) bool {
+	var gap time.Duration // from c.met until another split was seen
+	votes, most, silent, away := map[[32]byte]int{}, 0, 0, awayAfter
+	for _, s := range seen {
+		switch {
+		case s.err != nil:
+			silent++
+		case s.other != [32]byte{}:
+			gap = max(gap, s.at.Sub(c.met))
+			votes[s.other]++
+			most = max(most, votes[s.other])
+			if s.generation <= c.split.generation { // it has restarted: else it takes no lower one
+				away = c.cfg.PollEvery * 5 / 4
+			}
+		}
+	}
+	if most+silent < c.split.threshold {
+		c.met, c.insist = began, false
+	}
+	if most < c.split.threshold || c.insist || gap < away {
+		return false
+	}
+	for i, s := range seen {
+		if s.err != nil || s.other == [32]byte{} {
+			continue
+		}
+		c.note(c.links[i], dsv.KeeperStatus{Reachable: true, Generation: s.generation, Problem: "holds the share of another process of " + string(c.cfg.Node)})
+		c.raise(c.links[i], fmt.Sprintf("keeper %s got a share from another process of %s while this one was away, and keeps it: stop this process if %s has a new machine, else run dsvctl keepers reshare",
+			c.links[i].Keeper, c.cfg.Node, c.cfg.Node))
+	}
+	return true
+}

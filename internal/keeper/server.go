@@ -6,11 +6,14 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"strconv"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crowd"
 )
 
@@ -21,6 +24,12 @@ const (
 	bodyTimeout   = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
 	closeTimeout  = 2 * time.Second
+
+	// These keep its connections within 64 MB.
+	maxStrangers = 64       // connections that have not shown a node's certificate yet
+	maxVisits    = maxNodes // connections of nodes, which need one each
+	maxHello     = 32 << 10 // bytes a stranger may send
+	maxRequest   = 4 << 10  // bytes of the head of a request, and of its body
 )
 
 // ServerConfig is what a keeper process needs: nothing about nodes or other
@@ -75,10 +84,14 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 			return nil, err
 		}
 	}
+	mux := http.NewServeMux()
+	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost} { // GET covers HEAD
+		mux.HandleFunc(method+" "+pathShare, s.serve)
+	}
 	var http1 http.Protocols
 	http1.SetHTTP1(true)
 	s.http = &http.Server{
-		Handler:           s.routes(),
+		Handler:           mux,
 		Protocols:         &http1,
 		ReadHeaderTimeout: headerTimeout,
 		ReadTimeout:       bodyTimeout,
@@ -114,4 +127,116 @@ func (s *Server) Run(ctx context.Context) error {
 		return fmt.Errorf("keeper: serve: %w", err)
 	}
 	return <-ended
+}
+
+// listener gives each stranger its limit.
+type listener struct{ net.Listener }
+
+func (l listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	v := &crowd.Metered{Conn: conn}
+	v.Allow(maxHello)
+	return v, nil
+}
+
+// watch follows the life of every connection. Its first request shows that the
+// handshake has ended.
+func (s *Server) watch(conn net.Conn, state http.ConnState) {
+	c, ok := conn.(*tls.Conn)
+	if !ok {
+		return // in simulations
+	}
+	v := c.NetConn().(*crowd.Metered)
+	switch state {
+	case http.StateNew:
+		host, _, _ := net.SplitHostPort(v.RemoteAddr().String())
+		s.strangers.Enter(v, host, maxStrangers)
+	case http.StateIdle:
+		v.Allow(maxRequest)
+	case http.StateActive:
+		if v.Allow(maxRequest); s.strangers.Leave(v) {
+			cs := c.ConnectionState()
+			id, _ := s.cfg.Caller(&cs)
+			s.nodes.Enter(v, id, maxVisits)
+		}
+	case http.StateClosed:
+		s.strangers.Leave(v)
+		s.nodes.Leave(v)
+	}
+}
+
+// serve finds out which node calls, as no one else comes in, and writes the answer.
+func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+	w.Header().Set("Cache-Control", "no-store")
+	node, err := s.caller(r)
+	if err != nil {
+		w.Header().Set("Connection", "close") // the next handshake may show a newer certificate
+		http.Error(w, errNotNode.why, errNotNode.status)
+		return
+	}
+	a, err := s.do(node, r)
+	defer clear(a.body)
+	if err != nil {
+		no, ok := errors.AsType[refusal](err)
+		if !ok {
+			no = refusal{http.StatusInternalServerError, "the share could not be kept"}
+			s.log.Error("a share could not be kept", "err", err)
+		}
+		http.Error(w, no.why, no.status)
+		return
+	}
+	w.Header().Set(headGeneration, strconv.FormatUint(a.generation, 10))
+	w.Header().Set(headClaimed, strconv.FormatUint(a.claimed, 10))
+	w.Header().Set(headClaim, a.claim)
+	w.Header().Set(headDigest, a.digest)
+	if id := s.cfg.Identity; id != nil {
+		w.Header().Set(headRefuses, strconv.FormatBool(id.Refuses()))
+		w.Header().Set(headTrusts, id.Trusts())
+	}
+	switch {
+	case a.stored:
+		w.WriteHeader(http.StatusCreated)
+	case len(a.body) == 0:
+		w.WriteHeader(http.StatusNoContent)
+	case r.Method != http.MethodHead:
+		w.Header().Set("Content-Type", "application/octet-stream")
+		_, _ = w.Write(a.body)
+	}
+}
+
+func (s *Server) caller(r *http.Request) (string, error) {
+	if s.cfg.TLS == nil {
+		node, err := dsv.ParseNodeID(r.Header.Get(headNode))
+		return string(node), err
+	}
+	return s.cfg.Caller(r.TLS)
+}
+
+// do follows the request of a node.
+func (s *Server) do(node string, r *http.Request) (answer, error) {
+	generation, err := strconv.ParseUint(r.Header.Get(headGeneration), 10, 64)
+	claim := r.Header.Get(headClaim)
+	switch {
+	case r.Method == http.MethodGet || r.Method == http.MethodHead:
+		return s.table.get(node)
+	case err != nil || generation == 0 || len(claim) > 64:
+		return answer{}, errMalformed
+	case r.Method == http.MethodPost && claim != "":
+		return s.table.claim(node, generation, claim)
+	case r.Method != http.MethodPut || r.ContentLength < 1 || r.ContentLength > MaxShare:
+		return answer{}, errMalformed
+	}
+	share := make([]byte, r.ContentLength)
+	defer clear(share)
+	if _, err := io.ReadFull(r.Body, share); err != nil {
+		return answer{}, errMalformed
+	}
+	a, err := s.table.put(node, generation, claim, share)
+	if a.stored {
+		s.log.Info("keeping a share", "node", node, "generation", generation)
+	}
+	return a, err
 }

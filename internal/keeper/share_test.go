@@ -17,10 +17,7 @@ import (
 
 func testSplit(t testing.TB, k int) *split {
 	t.Helper()
-	s, err := newSplit("cluster", "n1", 7, k)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newSplit("cluster", "n1", 7, k)
 	t.Cleanup(s.wipe)
 	return s
 }
@@ -53,10 +50,7 @@ func TestShareHasOneEncoding(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	long, err := newSplit(strings.Repeat("c", 255), dsv.NodeID(strings.Repeat("n", 64)), 1<<64-1, MaxKeepers)
-	if err != nil {
-		t.Fatal(err)
-	}
+	long := newSplit(strings.Repeat("c", 255), dsv.NodeID(strings.Repeat("n", 64)), 1<<64-1, MaxKeepers)
 	defer long.wipe()
 	if got, err := decodeShare(long.share(8)); err != nil || got.head != long.head || 2*len(long.share(8)) > MaxShare { // a keeper holds two while the threshold changes
 		t.Error("the longest share", err)
@@ -67,10 +61,7 @@ func TestShareHasOneEncoding(t *testing.T) {
 // twice.
 func TestTwoSharesAreOfTwoSplits(t *testing.T) {
 	s := testSplit(t, 2)
-	next, err := s.again(s.generation+1, 3)
-	if err != nil {
-		t.Fatal(err)
-	}
+	next := s.again(s.generation+1, 3)
 	defer next.wipe()
 	if next.key != s.key || next.check == s.check || !bytes.Equal(next.at(0), s.at(0)) {
 		t.Error("the next split is not one of the same key")
@@ -102,6 +93,19 @@ func TestShareNumbersAreChecked(t *testing.T) {
 	}
 }
 
+// subsets gives every k of list.
+func subsets(list []share, k int) (all [][]share) {
+	if k == 0 {
+		return [][]share{nil}
+	}
+	for i, s := range list {
+		for _, some := range subsets(list[:i], k-1) {
+			all = append(all, append(some, s))
+		}
+	}
+	return all
+}
+
 // Any threshold of shares in any order makes the same split; fewer, or one
 // wrong among them, make none.
 func TestCombine(t *testing.T) {
@@ -116,7 +120,7 @@ func TestCombine(t *testing.T) {
 			}
 			all = append(all, sh)
 		}
-		for some := range subsets(all, k) {
+		for _, some := range subsets(all, k) {
 			got := combine(some)
 			if got == nil || got.head != s.head || !bytes.Equal(got.mem.b, s.mem.b) {
 				t.Fatalf("%d of %d: another split", k, n)

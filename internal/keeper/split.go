@@ -5,8 +5,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
-	"iter"
 	"math/bits"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
@@ -15,52 +15,49 @@ import (
 
 // split is a root key and all that it takes to make each of its shares, in
 // locked memory: the key, then the shares at 1, 2 and so on up to the
-// threshold.
+// threshold, in the form of package shard.
 type split struct {
 	head
 	mem *buffer
 }
 
 // newSplit draws a root key and splits it.
-func newSplit(cluster string, node dsv.NodeID, generation uint64, threshold int) (*split, error) {
+func newSplit(cluster string, node dsv.NodeID, generation uint64, threshold int) *split {
 	key := identity.NewKey()
 	defer key.Wipe()
 	return splitKey(key.Reveal(), head{generation: generation, threshold: threshold, cluster: cluster, node: node})
 }
 
 // again splits the same key anew, as a later generation.
-func (s *split) again(generation uint64, threshold int) (*split, error) {
+func (s *split) again(generation uint64, threshold int) *split {
 	return splitKey(s.at(0), head{generation: generation, threshold: threshold, cluster: s.cluster, node: s.node})
 }
 
-func splitKey(key []byte, h head) (*split, error) {
-	parts, err := shard.SplitKey(dsv.SecretOf(key), h.threshold, h.threshold)
-	if err != nil {
-		return nil, err
-	}
+// splitKey splits key, and adds the checks to h. Its threshold was checked by NewClient or Reshare.
+func splitKey(key []byte, h head) *split {
+	parts := must(shard.SplitKey(dsv.SecretOf(key), h.threshold, h.threshold))
 	defer wipeAll(parts)
-	s, err := splitOf(h, parts)
-	if err == nil {
-		s.key, s.check = s.checkValues()
-	}
-	return s, err
+	s := splitOf(h, parts)
+	s.key, s.check = s.checkValues()
+	return s
 }
 
-// combine finds the root key of shares that have one head and different x,
-// trying every subset of a threshold; nil if there is none. Only the check
-// value says that a key is right.
+// combine finds the root key of shares that have one head, trying every subset
+// of a threshold; nil if there is none. Only the check values say that a key is right.
 func combine(shares []share) *split {
-	if len(shares) == 0 {
-		return nil
-	}
-	for subset := range subsets(shares, shares[0].threshold) {
-		parts := make([][]byte, len(subset))
-		for i, sh := range subset {
-			parts[i] = keyShare(sh.x, sh.y)
+	for subset := range uint(1) << len(shares) { // a bit for each share
+		if subset == 0 || bits.OnesCount(subset) != shares[0].threshold {
+			continue
 		}
-		s, err := splitOf(subset[0].head, parts)
+		var parts [][]byte
+		for i, sh := range shares {
+			if subset&(1<<i) != 0 {
+				parts = append(parts, keyShare(sh.x, sh.y))
+			}
+		}
+		s := splitOf(shares[0].head, parts)
 		wipeAll(parts)
-		if err != nil {
+		if s == nil {
 			continue
 		}
 		if key, check := s.checkValues(); key == s.key && check == s.check {
@@ -71,49 +68,26 @@ func combine(shares []share) *split {
 	return nil
 }
 
-// splitOf works out the key and the first shares from a threshold of shares.
-func splitOf(h head, parts [][]byte) (*split, error) {
+// splitOf works out the key and the first shares from a threshold of shares; nil if
+// two of them lie at one place.
+func splitOf(h head, parts [][]byte) *split {
 	key, err := shard.CombineKey(parts)
 	if err != nil {
-		return nil, err
+		return nil
 	}
 	defer key.Wipe()
-	s := &split{head: h, mem: newBuffer((1 + h.threshold) * keySize)}
+	s := &split{head: h, mem: newBuffer((1 + h.threshold) * shard.KeyShareSize)}
 	copy(s.at(0), key.Reveal())
 	for x := 1; x <= h.threshold; x++ {
-		b, err := shard.KeyShareAt(parts, byte(x))
-		if err != nil {
-			s.wipe()
-			return nil, err
-		}
-		copy(s.at(x), b)
-		clear(b)
+		part := must(shard.KeyShareAt(parts, byte(x)))
+		copy(s.mem.b[x*shard.KeyShareSize:], part)
+		clear(part)
 	}
-	return s, nil
-}
-
-// subsets yields every k of list.
-func subsets(list []share, k int) iter.Seq[[]share] {
-	return func(yield func([]share) bool) {
-		for mask := range uint(1) << len(list) {
-			if bits.OnesCount(mask) != k {
-				continue
-			}
-			some := make([]share, 0, k)
-			for i, s := range list {
-				if mask&(1<<i) != 0 {
-					some = append(some, s)
-				}
-			}
-			if !yield(some) {
-				return
-			}
-		}
-	}
+	return s
 }
 
 // at is the key (0), or the value of the share at x, up to the threshold.
-func (s *split) at(x int) []byte { return s.mem.b[x*keySize:][:keySize] }
+func (s *split) at(x int) []byte { return s.mem.b[x*shard.KeyShareSize:][:keySize] }
 
 // checkValues tell this key, and this split of it, from every other one: see the
 // package comment.
@@ -127,7 +101,9 @@ func (s *split) checkValues() (key, check [32]byte) {
 	mac.Reset()
 	_, _ = mac.Write(binary.BigEndian.AppendUint64([]byte("dsv root key split 1"), s.generation))
 	_, _ = mac.Write(names)
-	_, _ = mac.Write(s.mem.b[keySize : s.threshold*keySize])
+	for x := 1; x < s.threshold; x++ {
+		_, _ = mac.Write(s.at(x))
+	}
 	mac.Sum(check[:0])
 	return key, check
 }
@@ -135,15 +111,8 @@ func (s *split) checkValues() (key, check [32]byte) {
 // share is the encoded share at x, the same bytes each time. The caller wipes
 // it.
 func (s *split) share(x byte) []byte {
-	parts := make([][]byte, s.threshold)
-	defer wipeAll(parts)
-	for i := range parts {
-		parts[i] = keyShare(byte(i+1), s.at(i+1))
-	}
-	y, err := shard.KeyShareAt(parts, x)
-	if err != nil {
-		panic("keeper: " + err.Error()) // x is never 0
-	}
+	parts := slices.Collect(slices.Chunk(s.mem.b, shard.KeyShareSize))
+	y := must(shard.KeyShareAt(parts[1:], x)) // x is never 0
 	defer clear(y)
 	return share{s.head, x, y[:keySize]}.encode()
 }
@@ -180,4 +149,12 @@ func wipeAll(list [][]byte) {
 	for _, b := range list {
 		clear(b)
 	}
+}
+
+// must is for calls that fail only on arguments which this package never passes.
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic("keeper: " + err.Error())
+	}
+	return v
 }

@@ -2,8 +2,18 @@ package keeper
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/subtle"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync"
+
+	"github.com/dsvault/dsv/internal/identity"
 )
 
 // table is the memory of a keeper: one row for each node that wrote to it, by
@@ -12,7 +22,6 @@ type table struct {
 	mu      sync.Mutex
 	mem     *buffer // nil once closed
 	rows    map[string]*row
-	most    int                                                      // rows
 	persist func(node string, generation uint64, share []byte) error // nil: memory only
 }
 
@@ -24,7 +33,7 @@ type row struct {
 }
 
 func newTable(nodes int) *table {
-	return &table{mem: newBuffer(nodes * MaxShare), rows: make(map[string]*row), most: nodes}
+	return &table{mem: newBuffer(nodes * MaxShare), rows: make(map[string]*row)}
 }
 
 // get tells what is held for the node, with a copy of the share.
@@ -107,7 +116,7 @@ func (t *table) row(node string) (*row, error) {
 		return r, nil
 	}
 	n := len(t.rows)
-	if n >= t.most {
+	if n*MaxShare >= len(t.mem.b) {
 		return nil, errFull
 	}
 	r := &row{share: t.mem.b[n*MaxShare : n*MaxShare : (n+1)*MaxShare]}
@@ -121,4 +130,49 @@ func (t *table) close() {
 	defer t.mu.Unlock()
 	t.mem.free()
 	t.mem, t.rows = nil, nil
+}
+
+const persistSuffix = ".share"
+
+// persistTo loads the shares that lie in dir and makes t write every later one
+// there. A file is named after the node's ID, escaped, and is the generation in
+// eight bytes and the share. See ServerConfig.InsecurePersistDir.
+func (t *table) persistTo(dir string) error {
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return fmt.Errorf("keeper: %w", err)
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("keeper: %w", err)
+	}
+	for _, e := range entries {
+		if err := t.load(dir, e.Name()); err != nil {
+			return fmt.Errorf("keeper: %s: %w", filepath.Join(dir, e.Name()), err)
+		}
+	}
+	t.persist = func(node string, generation uint64, share []byte) error {
+		b := append(binary.BigEndian.AppendUint64(make([]byte, 0, 8+MaxShare), generation), share...)
+		defer clear(b)
+		return identity.WriteWhole(filepath.Join(dir, url.PathEscape(node)+persistSuffix), b, 0o600)
+	}
+	return nil
+}
+
+// load reads a file, if it is one that persistTo writes.
+func (t *table) load(dir, name string) error {
+	escaped, ok := strings.CutSuffix(name, persistSuffix)
+	if !ok {
+		return nil
+	}
+	node, err1 := url.PathUnescape(escaped)
+	b, err2 := os.ReadFile(filepath.Join(dir, name))
+	defer clear(b)
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	if len(b) <= 8 || len(b) > 8+MaxShare || binary.BigEndian.Uint64(b) == 0 {
+		return errors.New("it is damaged")
+	}
+	_, err := t.put(node, binary.BigEndian.Uint64(b), "", b[8:])
+	return err
 }

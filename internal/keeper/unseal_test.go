@@ -126,7 +126,7 @@ func TestPausedInALook(t *testing.T) {
 		own := sight{at: time.Now(), holds: true}
 		time.Sleep(time.Minute)
 		c.yields(own.at, []sight{own, own, own})
-		other := sight{at: time.Now(), other: [32]byte{1}, generation: 1}
+		other := sight{at: time.Now(), other: [32]byte{1}, answer: answer{generation: 1}}
 		if !c.yields(other.at, []sight{other, other, other}) {
 			t.Error("it does not yield")
 		}

@@ -59,10 +59,7 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 			if restart {
 				generation = 1
 			}
-			s, err := newSplit("c1", "n1", generation, 2)
-			if err != nil {
-				t.Fatal(err)
-			}
+			s := newSplit("c1", "n1", generation, 2)
 			defer s.wipe()
 			for i := range w.k {
 				if restart {
