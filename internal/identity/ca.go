@@ -1,17 +1,18 @@
 package identity
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
 	"path/filepath"
+	"slices"
 	"time"
 )
 
@@ -40,30 +41,35 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	if !validCluster(cluster) {
 		return nil, fmt.Errorf("identity: cluster %q is not 1 to 63 characters of [a-z0-9-]", cluster)
 	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	now := time.Now()
 	t := &x509.Certificate{
-		Subject:               pkix.Name{Organization: []string{"DSV"}, CommonName: "DSV CA " + cluster},
-		URIs:                  []*url.URL{{Scheme: "spiffe", Host: cluster}},
-		NotBefore:             now.Add(-backdate),
-		NotAfter:              now.Add(validity),
-		KeyUsage:              x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
-		BasicConstraintsValid: true,
-		IsCA:                  true,
-		MaxPathLenZero:        true,
+		Subject:        pkix.Name{Organization: []string{"DSV"}, CommonName: "DSV CA " + cluster},
+		URIs:           []*url.URL{{Scheme: "spiffe", Host: cluster}},
+		NotAfter:       time.Now().Add(validity),
+		KeyUsage:       x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
+		IsCA:           true,
+		MaxPathLenZero: true,
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, t, key.Public(), key)
-	if err != nil {
-		return nil, err
-	}
-	cert, err := x509.ParseCertificate(der)
+	cert, key, err := certify(t, nil)
 	if err != nil {
 		return nil, err
 	}
 	return &CA{cluster: cluster, cert: cert, key: key}, nil
+}
+
+// certify draws a key and makes its certificate from t. If by is nil, the key signs it itself.
+func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	by = cmp.Or(by, &CA{cert: t, key: key})
+	t.NotBefore, t.BasicConstraintsValid = time.Now().Add(-backdate), true
+	der, err := x509.CreateCertificate(rand.Reader, t, by.cert, key.Public(), by.key)
+	if err != nil {
+		return nil, nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return cert, key, err
 }
 
 // Cluster is the name of the cluster that this CA issues for.
@@ -98,27 +104,16 @@ func (ca *CA) WithoutOthers() *CA { return &CA{cluster: ca.cluster, cert: ca.cer
 // servers, valid for the hosts (DNS names and IP addresses) until validity
 // from now or until the CA ends, whichever is first. The key is PKCS #8.
 func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Duration) (cert, key []byte, err error) {
-	id, err := NewID(ca.cluster, ca.cluster, role, name)
+	id, err := ParseID(ID{ca.cluster, ca.cluster, role, name}.String())
 	if err != nil {
 		return nil, nil, err
-	}
-	priv, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
-	now := time.Now()
-	end := now.Add(validity)
-	if end.After(ca.cert.NotAfter) {
-		end = ca.cert.NotAfter
 	}
 	t := &x509.Certificate{
-		Subject:               pkix.Name{Organization: []string{"DSV"}, OrganizationalUnit: []string{string(role)}, CommonName: name},
-		URIs:                  []*url.URL{id.url()},
-		NotBefore:             now.Add(-backdate),
-		NotAfter:              end,
-		KeyUsage:              x509.KeyUsageDigitalSignature,
-		ExtKeyUsage:           []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
-		BasicConstraintsValid: true,
+		Subject:     pkix.Name{Organization: []string{"DSV"}, OrganizationalUnit: []string{string(role)}, CommonName: name},
+		URIs:        []*url.URL{id.url()},
+		NotAfter:    slices.MinFunc([]time.Time{time.Now().Add(validity), ca.cert.NotAfter}, time.Time.Compare),
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	}
 	if role == RoleKeeper { // else curl would take its name for that of a host
 		t.Subject.CommonName = "keeper " + name
@@ -130,12 +125,12 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, t, ca.cert, priv.Public(), ca.key)
+	leaf, priv, err := certify(t, ca)
 	if err != nil {
 		return nil, nil, fmt.Errorf("identity: issue %s: %w", id, err)
 	}
 	key, err = keyPEM(priv)
-	return certPEM(der), key, err
+	return certPEM(leaf.Raw), key, err
 }
 
 // Save writes the CA into an existing directory and replaces one that is there. If it is cut
@@ -151,13 +146,10 @@ func (ca *CA) Save(dir string) error {
 
 // LoadCA reads what Save wrote and checks that the parts fit.
 func LoadCA(dir string) (*CA, error) {
-	certs, err := readCerts("CA certificate", filepath.Join(dir, CACertFile))
-	if err != nil {
-		return nil, err
-	}
-	keyPath := filepath.Join(dir, CAKeyFile)
-	keys, err := readKeys(keyPath)
-	if err != nil {
+	certPath, keyPath := filepath.Join(dir, CACertFile), filepath.Join(dir, CAKeyFile)
+	certs, err1 := readCerts("CA certificate", certPath)
+	keys, err2 := readKeys(keyPath)
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}
 	ca := new(CA)
@@ -170,11 +162,9 @@ func LoadCA(dir string) (*CA, error) {
 	}
 	switch {
 	case ca.cert == nil:
-		return nil, fmt.Errorf("identity: %s is not the key of %s", keyPath, filepath.Join(dir, CACertFile))
-	case !ca.cert.IsCA:
-		return nil, errors.New("identity: " + filepath.Join(dir, CACertFile) + " is not the certificate of a CA")
-	case len(ca.cert.URIs) != 1 || ca.cert.URIs[0].Scheme != "spiffe" || !validCluster(ca.cert.URIs[0].Host):
-		return nil, errors.New("identity: " + filepath.Join(dir, CACertFile) + " names no cluster")
+		return nil, fmt.Errorf("identity: %s is not the key of %s", keyPath, certPath)
+	case !ca.cert.IsCA || len(ca.cert.URIs) != 1 || ca.cert.URIs[0].Scheme != "spiffe" || !validCluster(ca.cert.URIs[0].Host):
+		return nil, fmt.Errorf("identity: %s is not the certificate of a CA that names a cluster", certPath)
 	}
 	ca.cluster = ca.cert.URIs[0].Host
 	return ca, nil

@@ -94,16 +94,13 @@ func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
 	defer clear(old)
 	both := slices.Concat(key, old)
 	defer clear(both)
-	for _, w := range []struct {
-		path string
-		data []byte
-		mode fs.FileMode
-	}{{keyPath, both, 0o600}, {certPath, cert, 0o644}, {keyPath, key, 0o600}} {
-		if err := WriteWhole(w.path, w.data, w.mode); err != nil {
-			return err
-		}
+	if err := WriteWhole(keyPath, both, 0o600); err != nil {
+		return err
 	}
-	return nil
+	if err := WriteWhole(certPath, cert, 0o644); err != nil {
+		return err
+	}
+	return WriteWhole(keyPath, key, 0o600)
 }
 
 // WriteWhole writes a file, or replaces the one that is there. The file is whole at any
@@ -174,13 +171,9 @@ func readCerts(what, path string) ([]*x509.Certificate, error) {
 	return parseCerts(what, path, text)
 }
 
-func parseCerts(what, path string, rest []byte) ([]*x509.Certificate, error) {
-	var certs []*x509.Certificate
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+func parseCerts(what, path string, text []byte) (certs []*x509.Certificate, err error) {
+	block, rest := pem.Decode(text)
+	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
 			continue
 		}
@@ -209,12 +202,8 @@ func readKeys(path string) ([]crypto.Signer, error) {
 }
 
 // parseKeys reads all private keys of a file: there are two for a moment, see WriteFiles.
-func parseKeys(path string, rest []byte) (keys []crypto.Signer, err error) {
-	for {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
+func parseKeys(path string, text []byte) (keys []crypto.Signer, err error) {
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		defer clear(block.Bytes)
 		var key any
 		switch block.Type {
@@ -224,8 +213,6 @@ func parseKeys(path string, rest []byte) (keys []crypto.Signer, err error) {
 			key, err = x509.ParseECPrivateKey(block.Bytes)
 		case "RSA PRIVATE KEY":
 			key, err = x509.ParsePKCS1PrivateKey(block.Bytes)
-		default:
-			err = errors.New("a PEM block of type " + block.Type)
 		}
 		signer, ok := key.(crypto.Signer)
 		if err != nil || !ok {

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"slices"
-	"strings"
+	"regexp"
 
 	"github.com/dsvault/dsv"
 )
@@ -22,8 +21,6 @@ const (
 	RoleBroker   Role = "broker"
 )
 
-var roles = []Role{RoleNode, RoleKeeper, RoleOperator, RoleBroker}
-
 // Why a peer is refused. Errors of handshakes and of PeerID wrap one of these.
 var (
 	ErrNoCertificate = errors.New("identity: the peer showed no certificate")
@@ -33,7 +30,7 @@ var (
 	ErrNotAllowed    = errors.New("identity: the peer is not allowed here")
 )
 
-// ID is a SPIFFE ID of DSV. An ID that ParseID or NewID made is well-formed;
+// ID is a SPIFFE ID of DSV. An ID that ParseID made is well-formed;
 // the zero value is nobody.
 type ID struct {
 	TrustDomain string
@@ -42,33 +39,21 @@ type ID struct {
 	Name        string
 }
 
-// NewID checks the parts of an ID: the trust domain is 1 to 255 of [a-z0-9._-],
-// the cluster 1 to 63 of [a-z0-9-], the role one of the roles, the name 1 to 64
-// of [a-z0-9-]. The error is a KindInvalid error that names the field.
-func NewID(trustDomain, cluster string, role Role, name string) (ID, error) {
-	if !validTrustDomain(trustDomain) {
-		return ID{}, dsv.Invalid("trust domain", "is not 1 to 255 characters of [a-z0-9._-]")
-	}
-	if !validCluster(cluster) {
-		return ID{}, dsv.Invalid("cluster", "is not 1 to 63 characters of [a-z0-9-]")
-	}
-	if !slices.Contains(roles, role) {
-		return ID{}, dsv.Invalid("role", "is not node, keeper, operator or broker")
-	}
-	if _, err := dsv.ParseNodeID(name); err != nil {
-		return ID{}, dsv.Invalid("name", "is not 1 to 64 characters of [a-z0-9-]")
-	}
-	return ID{trustDomain, cluster, role, name}, nil
-}
+const clusterForm = `[a-z0-9-]{1,63}`
 
-// ParseID reads the form that String writes, and nothing else.
+var (
+	validCluster = regexp.MustCompile(`^` + clusterForm + `$`).MatchString
+	idForm       = regexp.MustCompile(`^spiffe://([a-z0-9._-]{1,255})/dsv/(` + clusterForm + `)/(node|keeper|operator|broker)/([a-z0-9-]{1,64})$`)
+)
+
+// ParseID reads the form that String writes, and nothing else. The error is of KindInvalid.
 func ParseID(s string) (ID, error) {
-	rest, ok := strings.CutPrefix(s, "spiffe://")
-	parts := strings.Split(rest, "/")
-	if !ok || len(parts) != 5 || parts[1] != "dsv" {
-		return ID{}, dsv.Invalid("spiffe id", "is not spiffe://TRUST-DOMAIN/dsv/CLUSTER/ROLE/NAME")
+	part := idForm.FindStringSubmatch(s)
+	if part == nil {
+		return ID{}, dsv.Invalid("spiffe id", "is not spiffe://TRUST-DOMAIN/dsv/CLUSTER/ROLE/NAME, with node, keeper, operator or broker as ROLE, "+
+			"and 1 to 63 characters of [a-z0-9-] as CLUSTER and 1 to 64 as NAME")
 	}
-	return NewID(parts[0], parts[2], Role(parts[3]), parts[4])
+	return ID{part[1], part[2], Role(part[3]), part[4]}, nil
 }
 
 // String is the URI.
@@ -84,14 +69,6 @@ func (i ID) NodeID() dsv.NodeID { return dsv.NodeID(i.Name) }
 
 func (i ID) url() *url.URL {
 	return &url.URL{Scheme: "spiffe", Host: i.TrustDomain, Path: "/dsv/" + i.Cluster + "/" + string(i.Role) + "/" + i.Name}
-}
-
-func validTrustDomain(s string) bool {
-	return s != "" && len(s) <= 255 && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789._-") == ""
-}
-
-func validCluster(s string) bool {
-	return s != "" && len(s) <= 63 && strings.Trim(s, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
 }
 
 // certID is the one SPIFFE ID of a certificate. As the X.509-SVID standard

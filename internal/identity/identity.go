@@ -162,7 +162,7 @@ func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *
 	case now.Before(leaf.NotBefore):
 		faults = append(faults, fmt.Errorf("identity: certificate %s is not valid before %s: set the clock of this machine", f.Cert, leaf.NotBefore.Format(time.RFC3339)))
 	default:
-		if err := verifyChain(m.roots, certs, x509.ExtKeyUsageAny, grace); err != nil {
+		if err := VerifyChain(m.roots, certs, x509.ExtKeyUsageAny, grace); err != nil {
 			faults = append(faults, fmt.Errorf("%w (certificate %s, CA %s)", err, f.Cert, f.CA))
 		}
 	}
@@ -179,9 +179,12 @@ const (
 	maxChainBytes = 16 << 10
 )
 
-// verifyChain checks a chain as of now. A leaf that ended within grace is judged
+// VerifyChain checks a chain as of now. A leaf that ended within grace is judged
 // as of its last moment, when its authority was valid too.
-func verifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.ExtKeyUsage, grace time.Duration) error {
+func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.ExtKeyUsage, grace time.Duration) error {
+	if len(certs) == 0 {
+		return ErrNoCertificate
+	}
 	between, size := x509.NewCertPool(), len(certs[0].Raw)
 	for _, c := range certs[1:] {
 		between.AddCert(c)

@@ -32,13 +32,11 @@ const (
 type source struct {
 	read func() (ID, *material, error) // nil: there is nothing to read again
 
-	mu  sync.Mutex // held while now is replaced
-	now atomic.Pointer[material]
-
+	now     atomic.Pointer[material]
 	refused atomic.Bool // the last Reload had an error
 
-	seenMu sync.Mutex
-	seen   map[ID]sighting
+	mu   sync.Mutex // guards seen, and is held while now is replaced
+	seen map[ID]sighting
 }
 
 // sighting is a peer's certificate that was found good.
@@ -50,8 +48,8 @@ type sighting struct {
 // saw notes the certificate of a peer when its connection is checked again. During the handshake
 // the peer has not proved its key yet, and anybody can show an old certificate.
 func (s *source) saw(id ID, cs tls.ConnectionState) {
-	s.seenMu.Lock()
-	defer s.seenMu.Unlock()
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if cs.HandshakeComplete {
 		s.seen[id] = sighting{cs.PeerCertificates[0], time.Now()}
 	}
@@ -206,7 +204,7 @@ func (e End) Warning() string {
 func (i *Identity) Ends() []End {
 	s := i.source
 	var peers []End
-	s.seenMu.Lock()
+	s.mu.Lock()
 	for id, x := range s.seen {
 		if time.Since(x.at) > forgetSeen {
 			delete(s.seen, id)
@@ -214,7 +212,7 @@ func (i *Identity) Ends() []End {
 		}
 		peers = append(peers, endOf(x.cert))
 	}
-	s.seenMu.Unlock()
+	s.mu.Unlock()
 	slices.SortFunc(peers, func(a, b End) int { return cmp.Compare(a.Who, b.Who) })
 	if own := s.now.Load().own(); !own.At.IsZero() {
 		peers = append([]End{own}, peers...)

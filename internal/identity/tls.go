@@ -31,20 +31,15 @@ func (i *Identity) ServerTLS(allow func(ID) error) *tls.Config {
 		GetCertificate:         i.show,
 		ClientAuth:             tls.RequireAnyClientCert, // the chain is checked below, with a reason
 		SessionTicketsDisabled: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			id, err := i.verifyPeer(&cs, x509.ExtKeyUsageClientAuth)
-			if err != nil {
-				return err
-			}
+		VerifyConnection: i.verifier(x509.ExtKeyUsageClientAuth, func(id ID) error {
 			if allow == nil {
 				return fmt.Errorf("%w: %s", ErrNotAllowed, id)
 			}
 			if err := allow(id); err != nil {
 				return fmt.Errorf("%w: %s: %w", ErrNotAllowed, id, err)
 			}
-			i.source.saw(id, cs)
 			return nil
-		},
+		}),
 	}
 }
 
@@ -57,17 +52,12 @@ func (i *Identity) ClientTLS(want ID) *tls.Config {
 		GetClientCertificate:   i.showClient,
 		InsecureSkipVerify:     true, // no host name: VerifyConnection checks the chain and the ID
 		SessionTicketsDisabled: true,
-		VerifyConnection: func(cs tls.ConnectionState) error {
-			id, err := i.verifyPeer(&cs, x509.ExtKeyUsageServerAuth)
-			if err != nil {
-				return err
-			}
+		VerifyConnection: i.verifier(x509.ExtKeyUsageServerAuth, func(id ID) error {
 			if id != want {
 				return fmt.Errorf("%w: it is %s, not %s", ErrWrongPeer, id, want)
 			}
-			i.source.saw(id, cs)
 			return nil
-		},
+		}),
 	}
 }
 
@@ -79,21 +69,24 @@ func (i *Identity) showClient(*tls.CertificateRequestInfo) (*tls.Certificate, er
 	return i.show(nil)
 }
 
-func (i *Identity) verifyPeer(cs *tls.ConnectionState, usage x509.ExtKeyUsage) (ID, error) {
-	if len(cs.PeerCertificates) == 0 {
-		return ID{}, ErrNoCertificate
+// verifier checks that the peer is of this cluster, and lets accept decide about its ID.
+func (i *Identity) verifier(usage x509.ExtKeyUsage, accept func(ID) error) func(tls.ConnectionState) error {
+	return func(cs tls.ConnectionState) error {
+		if err := VerifyChain(i.source.now.Load().roots, cs.PeerCertificates, usage, i.grace); err != nil {
+			return err
+		}
+		id, err := certID(cs.PeerCertificates[0])
+		if err != nil {
+			return err
+		}
+		if id.TrustDomain != i.id.TrustDomain || id.Cluster != i.id.Cluster {
+			return fmt.Errorf("%w: %s is of another cluster than %s", ErrUntrusted, id, i.id)
+		}
+		if err = accept(id); err == nil {
+			i.source.saw(id, cs)
+		}
+		return err
 	}
-	if err := verifyChain(i.source.now.Load().roots, cs.PeerCertificates, usage, i.grace); err != nil {
-		return ID{}, err
-	}
-	id, err := certID(cs.PeerCertificates[0])
-	if err != nil {
-		return ID{}, err
-	}
-	if id.TrustDomain != i.id.TrustDomain || id.Cluster != i.id.Cluster {
-		return ID{}, fmt.Errorf("%w: %s is of another cluster than %s", ErrUntrusted, id, i.id)
-	}
-	return id, nil
 }
 
 // PeerID is the SPIFFE ID of the peer of a finished handshake. It reads the
@@ -138,13 +131,10 @@ func (i *Identity) BrokerTLS(host string) *tls.Config {
 		GetClientCertificate: i.showClient,
 		InsecureSkipVerify:   true, // VerifyConnection checks the chain and the host, each time anew
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			if len(cs.PeerCertificates) == 0 {
-				return ErrNoCertificate
-			}
-			leaf := cs.PeerCertificates[0]
-			if err := verifyChain(i.source.now.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
+			if err := VerifyChain(i.source.now.Load().roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, 0); err != nil {
 				return err
 			}
+			leaf := cs.PeerCertificates[0]
 			if err := leaf.VerifyHostname(host); err != nil {
 				return fmt.Errorf("%w: %w", ErrWrongPeer, err)
 			}
