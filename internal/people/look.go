@@ -57,14 +57,14 @@ func (k *Key) Look(ctx context.Context, give bool) []Look {
 // share that was sealed to this person, which the caller wipes.
 func (k *Key) look(ctx context.Context, n Node, give []byte) (l Look, share []byte) {
 	l = Look{Node: n.ID, API: n.API}
-	a, ended, err := k.ask(ctx, n, give)
+	a, ends, err := k.ask(ctx, n, give)
 	if err != nil {
 		l.Problem = err.Error()
 		return l, nil
 	}
 	l.Reached, l.Sealed, l.Given, l.Missing, l.Problem = true, a.Sealed, a.Given, a.Missing, a.Problem
-	if !ended.IsZero() {
-		l.Warning = "its certificate ended at " + ended.UTC().Format(time.RFC3339)
+	if time.Now().After(ends) {
+		l.Warning = "its certificate ended at " + ends.UTC().Format(time.RFC3339)
 	}
 	switch {
 	case a.Cluster != k.Cluster.ID:
@@ -85,19 +85,18 @@ const maxAnswer = 64 << 10
 // askTime bounds a conversation, so that a node that hangs keeps no other from its share.
 var askTime = talkTime
 
-// ask has one conversation. ended is when the node's certificate ended, zero if it has
-// not.
-func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ended time.Time, err error) {
+// ask has one conversation. ends is when the node's certificate ends.
+func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends time.Time, err error) {
 	conf, err := k.Cluster.TLS(n.ID, Protocol)
 	if err != nil {
-		return a, ended, err
+		return a, ends, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	d := tls.Dialer{Config: conf}
 	conn, err := d.DialContext(ctx, "tcp", n.API)
 	if err != nil {
-		return a, ended, fmt.Errorf("it does not answer: %w", err)
+		return a, ends, fmt.Errorf("it does not answer: %w", err)
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
@@ -108,12 +107,9 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ended ti
 		err = json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(&a)
 	}
 	if err != nil {
-		return a, ended, fmt.Errorf("it does not answer: %w", err)
+		return a, ends, fmt.Errorf("it does not answer: %w", err)
 	}
-	if at := conn.(*tls.Conn).ConnectionState().PeerCertificates[0].NotAfter; time.Now().After(at) {
-		ended = at
-	}
-	return a, ended, nil
+	return a, conn.(*tls.Conn).ConnectionState().PeerCertificates[0].NotAfter, nil
 }
 
 // TLS demands the certificate of that node, from the cluster's authority, for a protocol that is
@@ -128,14 +124,7 @@ func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 		MinVersion: tls.VersionTLS13, NextProtos: []string{protocol},
 		InsecureSkipVerify: true, // no host name: VerifyConnection checks the chain and the ID
 		VerifyConnection: func(cs tls.ConnectionState) error {
-			certs, between, at := cs.PeerCertificates, x509.NewCertPool(), time.Now()
-			for _, x := range certs[1:] {
-				between.AddCert(x)
-			}
-			if end := certs[0].NotAfter; at.After(end) && !at.After(end.Add(identity.Grace)) {
-				at = end
-			}
-			if _, err := certs[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: between, CurrentTime: at}); err != nil {
+			if err := identity.VerifyChain(roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, identity.Grace); err != nil {
 				return fmt.Errorf("its certificate is not of the authority that the person's file names; if the cluster has a new one, add --cluster FILE with people/cluster.yaml of its directory: %w", err)
 			}
 			id, err := identity.PeerID(&cs)

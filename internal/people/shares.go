@@ -65,11 +65,9 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 	if err != nil {
 		return false, err
 	}
-	defer func() {
-		for _, part := range parts {
-			clear(part)
-		}
-	}()
+	for _, part := range parts {
+		defer clear(part)
+	}
 	var list []Share
 	for i, p := range g.People {
 		digest := sha256.Sum256(parts[i])
