@@ -22,8 +22,8 @@
 // all brokers at once loses acknowledged records. No node compresses, and a
 // compressed batch in the log stops its partition; with compression.type=uncompressed
 // the broker unpacks it, or refuses it because it is too large then. A setting that a
-// broker does not report counts as right (the embedded broker syncs every batch and
-// knows no flush.messages). Init makes topics so, Open refuses any other.
+// broker does not report counts as right (the embedded broker syncs every batch, whatever
+// flush.messages says). Init makes topics so, Open refuses any other.
 //
 // # The value of a Kafka record
 //

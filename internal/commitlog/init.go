@@ -48,7 +48,7 @@ func Init(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("commitlog: the Kafka cluster has %d of its brokers in reach: a log needs at least %d, or a cluster of one", n, replicas)
 	}
 	for _, topic := range st.missing {
-		if err := create(ctx, adm, cfg, topic, st.brokers); err != nil {
+		if err := create(ctx, adm, cfg, topic, len(st.brokers) > 1); err != nil {
 			return err
 		}
 	}
@@ -92,44 +92,16 @@ func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState)
 	return true
 }
 
-// knownSettings tells which broker settings the brokers report at all; nil is all of them:
-// Kafka knows all of them, but reports them only to authorized clients.
-func knownSettings(ctx context.Context, adm *kadm.Client, broker int32) (map[string]bool, error) {
-	rcs, err := adm.DescribeBrokerConfigs(ctx, broker)
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	known := map[string]bool{}
-	for _, rc := range rcs {
-		for _, c := range rc.Configs {
-			known[c.Key] = true
-		}
-	}
-	return known, nil
-}
-
-func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, brokers kadm.BrokerDetails) error {
-	known, err := knownSettings(ctx, adm, brokers[0].NodeID) // one speaks for all
-	if err != nil {
-		return err
-	}
-	settings, replicated := map[string]*string{}, len(brokers) > 1
+func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, replicated bool) error {
+	settings := map[string]*string{}
 	for _, w := range wantedSettings(replicated) {
-		if w.probe == "" || known == nil || known[w.probe] {
-			settings[w.name] = kadm.StringPtr(w.value)
-		}
+		settings[w.name] = kadm.StringPtr(w.value)
 	}
 	parts, reps := int32(cfg.partitionsOf(topic)), int16(1)
 	if replicated {
 		reps = replicas
 	}
 	resp, err := adm.CreateTopic(ctx, parts, reps, settings, topic)
-	if err == nil {
-		err = resp.Err
-	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return notAllowed("Create on topic " + topic)
 	}

@@ -26,8 +26,7 @@ const (
 type wanted struct {
 	name  string
 	value string
-	least int64  // a number from this one on is right too; 0: only value is
-	probe string // a broker setting that tells whether brokers know this one; "" is known to all
+	least int64 // a number from this one on is right too; 0: only value is
 }
 
 // judge reports whether the setting may be as it was found, and tells in words how it must be.
@@ -48,15 +47,15 @@ func wantedSettings(replicated bool) []wanted {
 		{name: "retention.ms", value: "-1"},
 		{name: "retention.bytes", value: "-1"},
 		{name: "max.message.bytes", value: "1048588", least: maxBatchBytes},
-		{name: "compression.type", value: "uncompressed"},                          // a compressed batch would stop its partition
-		{name: "flush.messages", value: "1", probe: "log.flush.interval.messages"}, // replicas do not help when all lose power
+		{name: "compression.type", value: "uncompressed"}, // a compressed batch would stop its partition
+		{name: "flush.messages", value: "1"},              // replicas do not help when all lose power
 	}
 	if !replicated {
 		return ws
 	}
 	return append(ws,
 		wanted{name: "min.insync.replicas", value: strconv.Itoa(minISR), least: minISR},
-		wanted{name: "unclean.leader.election.enable", value: "false", probe: "unclean.leader.election.enable"})
+		wanted{name: "unclean.leader.election.enable", value: "false"})
 }
 
 // topicState is what the brokers say of the two topics.
@@ -112,10 +111,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		return nil, err
 	}
 	for _, name := range found {
-		rc, err := rcs.On(name, nil)
-		if err == nil {
-			err = rc.Err
-		}
+		rc, err := rcs.On(name, func(rc *kadm.ResourceConfig) error { return rc.Err })
 		if err != nil {
 			return nil, fmt.Errorf("settings of topic %s: %w", name, err)
 		}

@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,21 +85,12 @@ func (l *Log) verify(p dsv.Partition, cur Cursor) (at int64, reason string, err 
 // verifyEpoch asks the leader where the epoch of the last record read ended.
 func (l *Log) verifyEpoch(ctx context.Context, p dsv.Partition, cur Cursor) (string, error) {
 	topic, part, _ := l.cfg.topic(p)
-	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
-	req.ReplicaID = -1
-	rp := kmsg.OffsetForLeaderEpochRequestTopicPartition{Partition: part, CurrentLeaderEpoch: -1, LeaderEpoch: cur.Epoch}
-	req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{rp}}}
-	resp, err := req.RequestWith(ctx, l.cl)
-	if err != nil {
-		return "", err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return "", errNoAnswer
-	}
-	end := resp.Topics[0].Partitions[0]
-	switch err := kerr.ErrorForCode(end.ErrorCode); {
-	case err != nil:
-		return "", err
+	ends, err := l.adm.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: {part: cur.Epoch}})
+	switch end, ok := ends[topic][part]; {
+	case !ok:
+		return "", errors.Join(errNoAnswer, err)
+	case end.Err != nil:
+		return "", end.Err
 	case end.EndOffset < 0:
 		return fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), nil
 	case end.EndOffset < cur.Next:
@@ -160,12 +151,8 @@ func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, e
 		if err == nil {
 			return l.First() + at, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !pause(ctx, retryPause/5) {
 			return 0, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
-		case <-l.life.Done():
-			return 0, ErrClosed
-		case <-time.After(retryPause / 5):
 		}
 	}
 }
