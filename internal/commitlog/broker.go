@@ -7,21 +7,18 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/dsvault/dsv/internal/crowd"
-	"github.com/dsvault/dsv/internal/disk"
 )
 
 // BrokerConfig is what an embedded broker needs. Exactly one of DataDir and
@@ -53,13 +50,11 @@ type Broker struct {
 	unlock  func() error
 	once    sync.Once
 
+	conns     sync.Map // its keys are the open *brokerConn
 	strangers crowd.Crowd
 	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
 	lax       atomic.Bool  // take batches that nodes cannot read; for tests
 	odd       atomic.Bool  // serve append times as create times; for tests
-
-	mu    sync.Mutex
-	conns map[*brokerConn]struct{}
 }
 
 // StartBroker starts an embedded broker and returns when it takes connections.
@@ -75,7 +70,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if cfg.NetListen == nil {
 		cfg.NetListen = net.Listen
 	}
-	b := &Broker{cfg: cfg, unlock: func() error { return nil }, conns: map[*brokerConn]struct{}{}}
+	b := &Broker{cfg: cfg, unlock: func() error { return nil }}
 	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(b.listen)}
 	if cfg.DataDir != "" {
 		err := os.MkdirAll(cfg.DataDir, 0o700)
@@ -119,11 +114,8 @@ func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
 
 // CutConnections closes every connection; answers under way are lost.
 func (b *Broker) CutConnections() {
-	b.mu.Lock()
-	conns := slices.Collect(maps.Keys(b.conns))
-	b.mu.Unlock()
-	for _, c := range conns {
-		_ = c.Close()
+	for c := range b.conns.Range {
+		_ = c.(*brokerConn).Close()
 	}
 }
 

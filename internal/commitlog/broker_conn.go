@@ -127,15 +127,13 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	l.broker.strangers.Enter(conn, from, maxStrangers)
-	c := &brokerConn{Conn: conn, wire: conn, broker: l.broker, fetches: map[int32]int16{}}
+	c := &brokerConn{Conn: conn, wire: conn, broker: l.broker}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(conn, conf)
 		c.Conn = checked(c.secure, conf)
 	}
 	c.in = bufio.NewReaderSize(c.Conn, 16<<10)
-	l.broker.mu.Lock()
-	l.broker.conns[c] = struct{}{}
-	l.broker.mu.Unlock()
+	l.broker.conns.Store(c, nil)
 	return c, nil
 }
 
@@ -153,15 +151,13 @@ func (l *brokerListener) Addr() net.Addr {
 // batches in their answers.
 type brokerConn struct {
 	net.Conn
-	wire   net.Conn  // below TLS
-	secure *tls.Conn // nil without TLS
-	known  sync.Once // it leaves the strangers
-	broker *Broker
-	in     *bufio.Reader
-	left   int // of the request being read
-
-	mu      sync.Mutex
-	fetches map[int32]int16 // version, by correlation id
+	wire    net.Conn  // below TLS
+	secure  *tls.Conn // nil without TLS
+	known   sync.Once // it leaves the strangers
+	broker  *Broker
+	in      *bufio.Reader
+	left    int      // of the request being read
+	fetches sync.Map // int16, the version of each that is not answered, by correlation id
 }
 
 var errRequest = errors.New("commitlog: not a Kafka request")
@@ -196,9 +192,7 @@ func (c *brokerConn) next() error {
 		return errRequest
 	}
 	if kmsg.Key(key) == kmsg.Fetch {
-		c.mu.Lock()
-		c.fetches[int32(binary.BigEndian.Uint32(head[8:]))] = version
-		c.mu.Unlock()
+		c.fetches.Store(binary.BigEndian.Uint32(head[8:]), version)
 	}
 	c.left = 4 + int(size)
 	c.known.Do(func() { c.broker.strangers.Leave(c.wire) })
@@ -214,13 +208,9 @@ func (c *brokerConn) manages() bool {
 // Write gets one whole answer; kfake writes no other way.
 func (c *brokerConn) Write(b []byte) (int, error) {
 	if len(b) >= 8 {
-		corr := int32(binary.BigEndian.Uint32(b[4:]))
-		c.mu.Lock()
-		version, ok := c.fetches[corr]
-		delete(c.fetches, corr)
-		c.mu.Unlock()
+		version, ok := c.fetches.LoadAndDelete(binary.BigEndian.Uint32(b[4:]))
 		if ok && !c.broker.odd.Load() {
-			markFetch(b[8:], version)
+			markFetch(b[8:], version.(int16))
 		}
 	}
 	return c.Conn.Write(b)
@@ -247,9 +237,7 @@ func markFetch(b []byte, version int16) {
 }
 
 func (c *brokerConn) Close() error {
-	c.broker.mu.Lock()
-	delete(c.broker.conns, c)
-	c.broker.mu.Unlock()
+	c.broker.conns.Delete(c)
 	c.broker.strangers.Leave(c.wire)
 	return c.Conn.Close()
 }

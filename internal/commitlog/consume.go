@@ -192,11 +192,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		if fetches.IsClientClosed() {
 			return Batch{}, ErrClosed
 		}
-		select {
-		case <-ctx.Done():
-		case <-l.life.Done():
-		case <-time.After(errorPause):
-		}
+		pause(ctx, errorPause)
 	}
 }
 

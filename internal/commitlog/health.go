@@ -50,10 +50,9 @@ type health struct {
 
 // brokerHealth is what is known of one broker.
 type brokerHealth struct {
-	addr   string
-	heard  time.Time // last answer; zero if none
-	asked  time.Time // last probe
-	asking bool      // a probe is under way
+	addr  string
+	heard time.Time // last answer; zero if none
+	asked time.Time // last probe
 }
 
 // leadership is the broker that leads a partition, -1 if none is known, and since
@@ -156,30 +155,17 @@ func (h *health) quiet() []int32 {
 			continue
 		}
 		b := h.broker(lead.broker)
-		if !b.asking && time.Since(b.heard) >= probeAfter && time.Since(b.asked) >= probePause {
-			b.asking, b.asked = true, time.Now()
+		if time.Since(b.heard) >= probeAfter && time.Since(b.asked) >= probePause {
+			b.asked = time.Now()
 			ask = append(ask, lead.broker)
 		}
 	}
 	return ask
 }
 
-func (h *health) asked(id int32) {
-	h.mu.Lock()
-	h.broker(id).asking = false
-	h.mu.Unlock()
-}
-
 // probe keeps the leaders known and asks those that are quiet, until Close.
 func (l *Log) probe() {
-	tick := time.NewTicker(probeEvery)
-	defer tick.Stop()
-	for down := false; ; {
-		select {
-		case <-l.life.Done():
-			return
-		case <-tick.C:
-		}
+	for down := false; pause(l.life, probeEvery); {
 		l.health.look()
 		l.learnLeaders()
 		for _, id := range l.health.quiet() {
@@ -213,7 +199,6 @@ func (l *Log) learnLeaders() {
 // ask sends one broker the cheapest request there is. The answer is noted by
 // OnBrokerRead, in time or late.
 func (l *Log) ask(id int32) {
-	defer l.health.asked(id)
 	ctx, cancel := context.WithTimeout(l.life, silentAfter/2)
 	defer cancel()
 	_, err := l.cl.Broker(int(id)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
