@@ -2,12 +2,21 @@ package commitlog
 
 import (
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
+	"strings"
 	"time"
 
+	"github.com/dsvault/dsv"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
 )
 
 const (
@@ -106,4 +115,114 @@ func (l clientLog) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 		to = slog.LevelWarn
 	}
 	l.log.Log(context.Background(), to, "kafka client: "+msg, keyvals...)
+}
+
+// dialer dials in bounded time, and speaks TLS if cfg says so.
+func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) {
+	dial := cfg.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		tcp, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := dial(tcp, network, addr)
+		if err != nil || cfg.TLS == nil {
+			return conn, err
+		}
+		host, _, err := net.SplitHostPort(addr)
+		if err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
+		hs, cancel := context.WithTimeout(ctx, tlsTimeout)
+		defer cancel()
+		tc := cfg.TLS(host)
+		secure := tls.Client(conn, tc)
+		if err := secure.HandshakeContext(hs); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
+		return checked(secure, tc), nil
+	}
+}
+
+// checkEvery is how often a connection that is in use is checked again: certificates
+// end, and authorities are dropped, while it lives.
+const checkEvery = 10 * time.Second
+
+// checkedConn is a connection that fails when the other side is not trusted any more.
+type checkedConn struct {
+	*tls.Conn
+	verify func(tls.ConnectionState) error
+	last   time.Time
+}
+
+// checked checks conn as its handshake did, if c has VerifyConnection.
+func checked(conn *tls.Conn, c *tls.Config) net.Conn {
+	if c.VerifyConnection == nil {
+		return conn
+	}
+	return &checkedConn{Conn: conn, verify: c.VerifyConnection, last: time.Now()}
+}
+
+func (c *checkedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil || time.Since(c.last) < checkEvery {
+		return n, err
+	}
+	c.last = time.Now()
+	if err := c.verify(c.ConnectionState()); err != nil {
+		clear(b[:n])
+		_ = c.Close()
+		return 0, fmt.Errorf("commitlog: the connection ends: %w", err)
+	}
+	return n, nil
+}
+
+// The SASL mechanisms of Login.
+const (
+	Plain       = "PLAIN"
+	ScramSHA256 = "SCRAM-SHA-256"
+	ScramSHA512 = "SCRAM-SHA-512"
+)
+
+// Login is who logs in to the brokers by SASL, and how. Use it with TLS only.
+type Login struct {
+	Mechanism string
+	User      string
+	Password  func() (dsv.Secret, error) // asked for at each login, and wiped after it
+	From      string                     // the file of the password, for errors
+}
+
+func (l Login) mechanism() sasl.Mechanism {
+	password := func() (string, error) {
+		p, err := l.Password()
+		defer p.Wipe()
+		return string(p.Reveal()), err
+	}
+	if l.Mechanism == Plain {
+		return plain.Plain(func(context.Context) (plain.Auth, error) {
+			p, err := password()
+			return plain.Auth{User: l.User, Pass: p}, err
+		})
+	}
+	auth := func(context.Context) (scram.Auth, error) {
+		p, err := password()
+		return scram.Auth{User: l.User, Pass: p}, err
+	}
+	if l.Mechanism == ScramSHA256 {
+		return scram.Sha256(auth)
+	}
+	return scram.Sha512(auth)
+}
+
+// loginRefused reports whether err is the brokers' refusal of a login.
+func loginRefused(err error) bool {
+	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
+}
+
+// notAllowed is the error for rights that no ACL gives, each with its topic.
+func notAllowed(rights ...string) error {
+	return fmt.Errorf("%w: no ACL allows %s; docs/OPERATIONS.md lists what DSV needs", ErrRefused, strings.Join(rights, ", nor "))
 }
