@@ -44,51 +44,48 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 		return dsv.Secret{}, bad, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
 	}
 	good = good[:q.K] // ascending: data rows come first and need no decoding
-	if value, err = open(q, b, good); err != nil {
-		return value, bad, err
+	text, err := gather(q, good, digests)
+	if err == nil {
+		value, err = open(b, good, text)
 	}
-	if err = agree(q, good, digests); err != nil {
-		value.Wipe()
-		return dsv.Secret{}, bad, err
-	}
-	return value, bad, nil
+	return value, bad, err
 }
 
-// agree computes the shards of all other ranks from k shards, and checks them against their digests.
-// Otherwise the writer of the version could make different sets of k holders give different values.
-func agree(q dsv.Quorum, good []Shard, digests [][]byte) error {
-	rows, want := make([][]byte, q.N), make([]bool, q.N)
+// gather puts the ciphertext together from exactly k checked shards of one share set. It also computes
+// the shards of all other ranks, and checks them against their digests. Otherwise the writer of the
+// version could make different sets of k holders give different values.
+func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
+	set, padded := good[0].Set, good[0].padded
+	given := make([][]byte, q.N)
 	for _, s := range good {
-		rows[s.Rank] = s.Fragment
+		if s.padded != padded {
+			return nil, fmt.Errorf("%w: two padded sizes", ErrCorrupt)
+		}
+		given[s.Rank] = s.Fragment
 	}
-	others := make([][]byte, q.N)
-	defer wipeAll(others)
-	for rank := range q.N {
-		if rows[rank] != nil {
+	fragments := slices.Clone(given)
+	if err := codeOf(q).Reconstruct(fragments); err != nil {
+		return nil, fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
+	}
+	other := make([]byte, EncodedSize(padded, q.K))
+	defer clear(other)
+	for rank, fragment := range fragments {
+		if given[rank] != nil {
 			continue
 		}
-		out := make([]byte, headerSize+len(good[0].Fragment))
-		putHeader(out, good[0].Set, rank, q, good[0].padded)
 		share, err := keyOfShards(good, placeOf(rank))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		copy(out[offKeyShare:], share)
+		putHeader(other, set, rank, q, padded)
+		copy(other[offKeyShare:], share)
 		clear(share)
-		others[rank], rows[rank], want[rank] = out, out[headerSize:headerSize], true // an empty row with room is decoded into
-	}
-	if err := codeOf(q).ReconstructSome(rows, want); err != nil {
-		return fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
-	}
-	for rank, out := range others {
-		if out == nil {
-			continue
-		}
-		if sum := Digest(out); !bytes.Equal(sum[:], digests[rank]) {
-			return fmt.Errorf("%w: the shard of rank %d was made of something else", ErrCorrupt, rank)
+		copy(other[headerSize:], fragment)
+		if sum := Digest(other); !bytes.Equal(sum[:], digests[rank]) {
+			return nil, fmt.Errorf("%w: the shard of rank %d was made of something else", ErrCorrupt, rank)
 		}
 	}
-	return nil
+	return slices.Concat(fragments[:q.K]...)[:padded+tagSize], nil
 }
 
 // sift returns the good shards by ascending rank, and what is wrong with the
@@ -113,12 +110,8 @@ func sift(q dsv.Quorum, set dsv.ShareSet, digests [][]byte, shards map[int][]byt
 	return good, bad
 }
 
-// open rebuilds the value from exactly k checked shards of one share set.
-func open(q dsv.Quorum, b Binding, good []Shard) (dsv.Secret, error) {
-	text, err := gather(q, good)
-	if err != nil {
-		return dsv.Secret{}, err
-	}
+// open decrypts text, in place, with the key that the shards give.
+func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 	key, err := keyOfShards(good, 0)
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w: key shares: %w", ErrCorrupt, err)
@@ -144,32 +137,4 @@ func keyOfShards(good []Shard, x byte) ([]byte, error) {
 		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
 	}
 	return valueAt(xs, ys, x)
-}
-
-// gather puts the ciphertext together.
-func gather(q dsv.Quorum, good []Shard) ([]byte, error) {
-	padded := good[0].padded
-	size := fragmentSize(padded, q.K)
-	text := make([]byte, q.K*size)
-	rows := make([][]byte, q.N) // a row that is empty but has room is decoded into
-	for rank := range q.K {
-		rows[rank] = text[rank*size : rank*size : (rank+1)*size]
-	}
-	decode := false
-	for _, s := range good {
-		if s.padded != padded {
-			return nil, fmt.Errorf("%w: two padded sizes", ErrCorrupt)
-		}
-		if s.Rank < q.K {
-			rows[s.Rank] = append(rows[s.Rank], s.Fragment...)
-			continue
-		}
-		rows[s.Rank], decode = s.Fragment, true
-	}
-	if decode {
-		if err := codeOf(q).ReconstructData(rows); err != nil {
-			return nil, fmt.Errorf("%w: decode: %w", ErrCorrupt, err)
-		}
-	}
-	return text[:padded+tagSize], nil
 }
