@@ -2,14 +2,12 @@ package txn
 
 import (
 	"context"
-	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/shard"
 )
 
 // silenceCheck is how often an attempt checks whether the log still answers.
@@ -21,8 +19,7 @@ type ackMsg struct {
 	err  error
 }
 
-// attempt runs one transaction under one txid. Only the goroutine of run changes its fields, except
-// for users.
+// attempt runs one transaction under one txid. Only the goroutine of run changes its fields.
 type attempt struct {
 	r        *Runner
 	req      *Request
@@ -32,9 +29,8 @@ type attempt struct {
 	holders  []dsv.NodeID
 	heirs    []dsv.NodeID // by rank: who is to take over; their acknowledgements do not count
 	need     int
-	sealed   []shard.Sealed
-	users    atomic.Int32 // of the shards: by run, and by the stage at this node
-	forget   []func()     // gives up the answers of other nodes
+	shards   [][][]byte // by operation and rank
+	forget   []func()   // gives up the answers of other nodes
 
 	acks    chan ackMsg   // has room for each holder, since holders can answer after the end
 	log     chan error    // what it said of the TICK of askLog
@@ -117,19 +113,6 @@ func (a *attempt) stageAll() {
 	for rank, h := range a.heirs {
 		if h != "" {
 			a.stage(h, rank, func(*metapb.Ack, error) {})
-		}
-	}
-}
-
-// release ends one use of the shards. After the last one it wipes them, since any k shards
-// give the value.
-func (a *attempt) release() {
-	if a.users.Add(-1) > 0 {
-		return
-	}
-	for _, s := range a.sealed {
-		for _, b := range s.Shards {
-			clear(b)
 		}
 	}
 }

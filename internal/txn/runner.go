@@ -1,12 +1,12 @@
 package txn
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"time"
-
-	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"google.golang.org/protobuf/proto"
 )
 
 // Runner runs transactions for one node.
@@ -117,43 +118,30 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	}
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
-	a.users.Add(1)
-	defer a.release()
-	if err := a.seal(); err != nil {
-		return Result{}, err
-	}
-	if err := a.describe(epoch); err != nil {
+	defer func() { wipe(slices.Concat(a.shards...)) }()
+	if err := a.seal(epoch); err != nil {
 		return Result{}, err
 	}
 	return a.run(ctx)
 }
 
-// seal encrypts every value and splits it into shards.
-func (a *attempt) seal() error {
-	a.sealed = make([]shard.Sealed, len(a.req.Ops))
-	for i, o := range a.req.Ops {
-		if !meta.HasShards(o.Kind) {
-			continue
-		}
-		b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: dsv.Path{NS: a.req.NS, Key: o.Key}, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
-		var err error
-		if a.sealed[i], err = shard.Seal(a.r.rep.Quorum(), b, o.Value); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// describe makes PREPARE, which stays the same for all holders and for the log.
-func (a *attempt) describe(epoch uint64) error {
+// seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
+// holders and for the log.
+func (a *attempt) seal(epoch uint64) error {
 	p := &metapb.Prepare{
 		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
 		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: epoch, Checks: a.req.Checks,
 	}
+	a.shards = make([][][]byte, len(a.req.Ops))
 	for i, o := range a.req.Ops {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
-		if s := a.sealed[i]; s.Shards != nil {
-			op.PaddedSize = uint32(s.PaddedSize)
+		if meta.HasShards(o.Kind) {
+			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: dsv.Path{NS: a.req.NS, Key: o.Key}, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
+			s, err := shard.Seal(a.r.rep.Quorum(), b, o.Value)
+			if err != nil {
+				return err
+			}
+			a.shards[i], op.PaddedSize = s.Shards, uint32(s.PaddedSize)
 			for j := range s.Digests {
 				op.Digests = append(op.Digests, s.Digests[j][:])
 			}
@@ -171,19 +159,27 @@ func (a *attempt) describe(epoch uint64) error {
 // stage sends one node the part of a rank and calls done with the answer, once at most. It does not block.
 func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) {
 	r := a.r
-	q := replica.StageRequest{Prepare: a.prepare, From: r.rep.Node(), Shards: make([][]byte, len(a.sealed))}
-	for i, s := range a.sealed {
-		if s.Shards != nil {
-			q.Shards[i] = s.Shards[rank]
+	q := replica.StageRequest{Prepare: a.prepare, From: r.rep.Node(), Shards: make([][]byte, len(a.shards))}
+	for i, shards := range a.shards {
+		if shards != nil {
+			q.Shards[i] = bytes.Clone(shards[rank]) // the stage at this node can outlast the attempt
 		}
 	}
-	if to != r.rep.Node() {
-		a.forget = append(a.forget, r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)) // it has copied the shards
-		return
+	send := func() (forget func()) {
+		defer wipe(q.Shards)
+		return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
 	}
-	a.users.Add(1)
-	if !r.tasks.Go(func() { defer a.release(); r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done) }) {
-		a.release()
+	if to != r.rep.Node() {
+		a.forget = append(a.forget, send())
+	} else if !r.tasks.Go(func() { send() }) {
+		wipe(q.Shards)
 		done(nil, replica.ErrStopped)
+	}
+}
+
+// wipe overwrites shards, since any k of them give the value.
+func wipe(shards [][]byte) {
+	for _, s := range shards {
+		clear(s)
 	}
 }
