@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -156,9 +157,8 @@ func (m *mux) readRequest(h header) error {
 		m.handling.Add(-1)
 		return err
 	}
-	j := job{m: m, id: h.id, payload: buf}
-	if m.r.Buffered() > 0 || !m.pool.serveNow(j) { // with more to read, several goroutines are faster
-		m.pool.wg.Go(func() { m.pool.serve(j) })
+	if m.r.Buffered() > 0 || !m.serveNow(h.id, buf) { // with more to read, several goroutines are faster
+		m.pool.wg.Go(func() { m.serve(h.id, buf) })
 	}
 	return nil
 }
@@ -234,4 +234,58 @@ func (m *mux) discard(size int) error {
 		size -= n
 	}
 	return nil
+}
+
+// serveNow answers a fetch on the goroutine that reads the connection, so that no other
+// has to be woken first. That goroutine must not wait, so the handler gets a context that
+// has ended. After false another goroutine has to serve the request, also one that failed here.
+func (m *mux) serveNow(id uint64, req []byte) bool {
+	kind, _, body := splitRequest(req)
+	if kind != kindFetch || m.hasQueued() { // an answer may wait for what is queued
+		return false
+	}
+	resp, err := m.handle(ended, kind, body)
+	if err != nil {
+		return false
+	}
+	m.finish(id, req, resp, nil)
+	return true
+}
+
+var ended = func() context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	return ctx
+}()
+
+func (m *mux) serve(id uint64, req []byte) {
+	kind, left, body := splitRequest(req)
+	ctx := m.ctx
+	if left > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, left)
+		defer cancel()
+	}
+	resp, err := m.handle(ctx, kind, body)
+	m.finish(id, req, resp, err)
+}
+
+// finish answers a request that m.handling and m.held count, and wipes it.
+func (m *mux) finish(id uint64, req, resp []byte, err error) {
+	m.answer(id, resp, err)
+	clear(resp)
+	m.held.Add(-int64(len(req)))
+	clear(req)
+}
+
+func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
+	p, from := m.pool, m.remote.id
+	if p.cfg.Handler == nil {
+		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node answers no peers")
+	}
+	resp, err := p.cfg.Handler(ctx, from, kind, body)
+	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal {
+		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
+	}
+	return resp, err
 }
