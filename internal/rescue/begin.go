@@ -5,8 +5,12 @@ import (
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"slices"
 	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -106,18 +110,39 @@ func Filled(made meta.Config, key ed25519.PrivateKey) *auth.Setting {
 func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
 	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: cfg.Incarnation[:]}
 	auth.SignAs(auth.Operator, key, cfg.ClusterID, s)
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+	return Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control)
+}
+
+// Append appends a tool's record to some partitions at once, and returns when all have it.
+func Append(ctx context.Context, l *commitlog.Log, rec *metapb.Record, to ...dsv.Partition) error {
+	body, err := meta.Encode(rec)
 	if err != nil {
 		return err
 	}
+	var g errgroup.Group
+	for _, p := range to {
+		g.Go(func() error { return appendOne(ctx, l, body, p) })
+	}
+	return g.Wait()
+}
+
+// appendOne tries again while the log does not answer, until ctx ends.
+func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
 	done := make(chan error, 1)
-	if err := l.Append(commitlog.Control, body, func(_ int64, err error) { done <- err }); err != nil {
-		return err
+	for {
+		err := l.Append(p, body, func(_ int64, err error) { done <- err })
+		if err == nil {
+			break
+		}
+		if !errors.Is(err, commitlog.ErrSilent) || ctx.Err() != nil {
+			return err
+		}
+		time.Sleep(100 * time.Millisecond)
 	}
 	select {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
-		return ctx.Err()
+		return fmt.Errorf("partition %d did not acknowledge: %w", p, ctx.Err())
 	}
 }

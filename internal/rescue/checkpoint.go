@@ -96,7 +96,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	}
 	agree := map[string]map[string]bool{} // members, by what they confirm
 	next := map[dsv.Partition][]byte{}    // sum of the next piece of the state that is read
-	err = read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < ends[p] {
 			idle.Reset(searchFor)

@@ -89,7 +89,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation}
 	var want []byte
 	filled := false // the operator has said so
-	err = read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
 		}
@@ -126,14 +126,18 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 
 const (
 	answerTime = 10 * time.Second // for each answer of Kafka
-	goneAfter  = 5 * time.Second  // how often read looks whether the topics that it reads are still there
+	goneAfter  = 5 * time.Second  // how often Read looks whether the topics that it reads are still there
 	maxMark    = 256              // bytes; marks come before the CONFIGs that tell whose they are
 )
 
 var errStalled = errors.New("no more records come from the log")
 
-// read calls each with every record that is in the log, until that returns true, or none has come for patience.
-func read(ctx context.Context, l *commitlog.Log, patience time.Duration, each func(commitlog.Record, *metapb.Record) (bool, error)) error {
+// ErrUnreadable means that a partition has lost records while it was read.
+var ErrUnreadable = errors.New("cannot be read")
+
+// Read calls each with every record that is in the log, until that returns true, or none has come for patience.
+// The message of a void record is nil.
+func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each func(commitlog.Record, *metapb.Record) (bool, error)) error {
 	if err := l.Start(l.FromOldest()); err != nil {
 		return err
 	}
@@ -142,7 +146,7 @@ func read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 		b, err := l.Poll(wait)
 		cancel()
 		if topics := l.Gone(); topics != "" {
-			return fmt.Errorf("the new log is gone, too: %s was deleted or made anew", topics)
+			return fmt.Errorf("the log is gone: %s was deleted or made anew while it was read", topics)
 		}
 		if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
 			continue
@@ -151,13 +155,10 @@ func read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 			return err
 		}
 		for _, d := range b.Diverged {
-			return fmt.Errorf("partition %d of the new log cannot be read: %s", d.Partition, d.Reason)
+			return fmt.Errorf("partition %d of the log %w: %s", d.Partition, ErrUnreadable, d.Reason)
 		}
 		for _, rec := range b.Records {
-			m, err := meta.Decode(rec.Body)
-			if err != nil {
-				m = nil // void
-			}
+			m, _ := meta.Decode(rec.Body)
 			if done, err := each(rec, m); done || err != nil {
 				return err
 			}
@@ -308,7 +309,7 @@ func (t *taking) pieces(cfg commitlog.Config, each func(dsv.Partition, *metapb.S
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	err = read(t.ctx, l, searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(t.ctx, l, searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rest, ok := meta.NextPiece(m.GetState(), want[p]); ok {
 			if err := each(p, m.GetState()); err != nil {

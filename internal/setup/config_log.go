@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // known returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
@@ -57,33 +58,35 @@ func (r *run) remember(all []*metapb.Config) error {
 type configLog struct {
 	*commitlog.Log
 	r       *run
-	w       logWork
+	w       *logWork
 	found   *surveyed
 	command string // that has opened it, for people
 }
 
 // openLog opens the log and looks what it has. The caller closes it.
 func (r *run) openLog(ctx context.Context, command string) (*configLog, error) {
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		return nil, err
 	}
 	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
-	l := &configLog{r: r, w: logWork{LogOptions: o, say: r.say}, command: command}
-	if l.Log, err = l.read(ctx); err != nil {
-		o.Key.Wipe()
+	l := &configLog{r: r, w: w, command: command}
+	if err := l.read(ctx); err != nil {
+		l.close()
 		return nil, err
 	}
 	return l, nil
 }
 
 // read opens the newest log and looks what its control topic has now. It refuses a log in which no CONFIG may
-// follow. The caller closes it.
-func (l *configLog) read(ctx context.Context) (*commitlog.Log, error) {
+// follow.
+func (l *configLog) read(ctx context.Context) error {
 	log, found, err := l.w.open(ctx, commitlog.Control)
 	if err != nil {
-		return nil, err
+		return err
 	}
+	closeIfOpen(l.Log)
+	l.Log, l.found = log, found
 	switch known := l.w.known; {
 	case found.config.Closed:
 		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it")
@@ -94,16 +97,17 @@ func (l *configLog) read(ctx context.Context) (*commitlog.Log, error) {
 	case found.config.Epoch > known.Epoch:
 		l.w.known, err = found.config, l.r.remember(found.configs)
 	}
-	if err != nil {
-		_ = log.Close()
-		return nil, err
+	return err
+}
+
+func closeIfOpen(l *commitlog.Log) {
+	if l != nil {
+		_ = l.Close()
 	}
-	l.found = found
-	return log, nil
 }
 
 func (l *configLog) close() {
-	_ = l.Close()
+	closeIfOpen(l.Log)
 	l.w.Key.Wipe()
 }
 
@@ -131,7 +135,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	if err := appendSetting(ctx, l.Log, claim); err != nil {
 		return err
 	}
-	if err := l.reread(ctx); err != nil {
+	if err := l.read(ctx); err != nil {
 		return err
 	}
 	if l.found.config.Sum == before.Sum {
@@ -145,7 +149,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 		if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
 			return err
 		}
-		if err := l.reread(ctx); err != nil {
+		if err := l.read(ctx); err != nil {
 			return err
 		}
 	}
@@ -160,15 +164,6 @@ func salt(key ed25519.PrivateKey, before meta.Config) []byte {
 	h := hmac.New(sha256.New, key)
 	h.Write(before.Sum[:])
 	return h.Sum(nil)[:16]
-}
-
-// reread looks what the control topic has now.
-func (l *configLog) reread(ctx context.Context) error {
-	again, err := l.read(ctx)
-	if err == nil {
-		_ = again.Close()
-	}
-	return err
 }
 
 // spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that
@@ -198,10 +193,9 @@ func (l *configLog) agree(ctx context.Context) error {
 	for _, pb := range l.found.configs[:len(l.found.configs)-1] {
 		before, _ = meta.Accept(before, pb)
 	}
-	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record) (bool, error) {
-		m, err := meta.Decode(rec.Body)
-		if err != nil || m.GetConfig() == nil {
-			return false, nil // void
+	return scan(ctx, again, dataPartitions(again), func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+		if m.GetConfig() == nil {
+			return false, nil
 		}
 		next, void := meta.Accept(before, m.GetConfig())
 		counts := void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
@@ -214,14 +208,7 @@ func (l *configLog) agree(ctx context.Context) error {
 }
 
 func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Config{Config: pb}})
-	if err == nil {
-		err = appendAll(ctx, l, body, to...)
-	}
-	if err != nil {
-		return logError("CONFIG", err)
-	}
-	return nil
+	return logError("CONFIG", rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, to...))
 }
 
 func dataPartitions(l *commitlog.Log) []dsv.Partition {

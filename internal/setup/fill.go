@@ -50,10 +50,8 @@ func (r *run) used() (int, error) {
 }
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
-	if l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used); err != nil {
-		return logError("topics", err)
-	}
-	return nil
+	l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used)
+	return logError("topics", err)
 }
 
 // fill writes the state of all partitions. The control topic comes last: with it the log is
@@ -104,11 +102,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 		if _, err := replica.JudgeState(p, piece, l.configs, l.now); err != nil {
 			return err
 		}
-		body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
-		if err != nil {
-			return err
-		}
-		return appendOne(ctx, l.Log, body, p)
+		return rescue.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: piece}}, p)
 	})
 }
 

@@ -114,13 +114,12 @@ func snapshot(t *testing.T, dir string) map[string]string {
 func readLog(t *testing.T, l Layout) map[string]*metapb.Record {
 	t.Helper()
 	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	w := logWork{LogOptions: o}
 	cfg, err := w.logConfig(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -212,4 +211,18 @@ func toolOf(cluster string) *run {
 	r := new(run)
 	r.t.Cluster.ID, r.t.Quorum.K = cluster, 3
 	return r
+}
+
+// appendOne appends any bytes, as a stranger would.
+func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
+	done := make(chan error, 1)
+	if err := l.Append(p, body, func(_ int64, err error) { done <- err }); err != nil {
+		return err
+	}
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

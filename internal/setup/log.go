@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -9,8 +10,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"sync"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -31,8 +30,6 @@ type LogOptions struct {
 	Operator ed25519.PrivateKey // signs the first tokens
 	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger   *slog.Logger
-
-	known meta.Config // see run.known
 }
 
 // InitLog makes the topics and the first records of a new cluster, without any file. It
@@ -61,14 +58,13 @@ func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
 
 // log does the same with the files of a directory.
 func (r *run) log(ctx context.Context) error {
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		return err
 	}
-	defer o.Key.Wipe()
-	o.Operator = r.firstOperator()
-	defer clear(o.Operator)
-	w := logWork{LogOptions: o, say: r.say, first: r.firstTokens, progressAt: r.lay.progress()}
+	defer w.Key.Wipe()
+	w.Operator, w.progressAt = r.firstOperator(), r.lay.progress()
+	defer clear(w.Operator)
 	if w.before, err = r.progress(); err != nil {
 		return err
 	}
@@ -88,25 +84,20 @@ func (r *run) firstOperator() ed25519.PrivateKey {
 	return nil
 }
 
-// logOptions reads the keys from the directory. The caller wipes Key.
-func (r *run) logOptions() (LogOptions, error) {
-	_, known, err := r.known()
-	if err != nil {
-		return LogOptions{}, err
+// logWork reads from the directory what it takes to reach the log. The caller wipes Key.
+func (r *run) logWork() (w *logWork, err error) {
+	w = &logWork{LogOptions: LogOptions{Topology: r.t, Dial: r.Dial, Logger: r.Logger}, say: r.say, first: r.firstTokens}
+	w.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
+	if _, w.known, err = r.known(); err != nil {
+		return nil, err
 	}
-	key, err := identity.ReadKeyFile(r.lay.LogKey())
-	if err != nil {
-		return LogOptions{}, err
+	if r.t.Log.TLS {
+		if w.Identity, err = identity.Load(Identity(r.lay.Operator())); err != nil {
+			return nil, err
+		}
 	}
-	o := LogOptions{Topology: r.t, Key: key, Dial: r.Dial, Logger: r.Logger, known: known}
-	o.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
-	if !r.t.Log.TLS {
-		return o, nil
-	}
-	if o.Identity, err = identity.Load(Identity(r.lay.Operator())); err != nil {
-		key.Wipe()
-	}
-	return o, err
+	w.Key, err = identity.ReadKeyFile(r.lay.LogKey())
+	return w, err
 }
 
 // logWork makes the topics and appends those of the first records that are missing.
@@ -117,17 +108,18 @@ type logWork struct {
 	// log, "" if there is none. If ok is false, no token is needed. The caller wipes them.
 	first func(founder string) (f firstTokens, ok bool, err error)
 
-	progressAt string   // the progress file; "" for none
-	before     progress // what that file said when this run began
+	known      meta.Config // see run.known
+	progressAt string      // the progress file; "" for none
+	before     progress    // what that file said when this run began
 }
 
 func (w *logWork) do(ctx context.Context) error {
-	if err := w.checkTopics(ctx); err != nil {
-		return err
-	}
 	t := &w.Topology
 	cfg, err := w.logConfig(ctx)
 	if err != nil {
+		return err
+	}
+	if err := w.checkTopics(ctx, cfg); err != nil {
 		return err
 	}
 	if err := commitlog.Init(ctx, cfg); err != nil {
@@ -208,14 +200,10 @@ func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 // configure appends CONFIG where it is missing: first of all in the control topic, whose
 // settings are judged by it.
 func (w *logWork) configure(ctx context.Context, l *commitlog.Log, found *surveyed) error {
-	first, err := w.Topology.config()
-	if err != nil {
-		return err
-	}
 	made := 0
 	for _, ps := range [][]dsv.Partition{{commitlog.Control}, dataPartitions(l)} {
 		missing := slices.DeleteFunc(ps, func(p dsv.Partition) bool { return found.configured[p] })
-		if err := appendConfig(ctx, l, first, missing...); err != nil {
+		if err := appendConfig(ctx, l, found.first, missing...); err != nil {
 			return err
 		}
 		made += len(missing)
@@ -227,45 +215,9 @@ func (w *logWork) configure(ctx context.Context, l *commitlog.Log, found *survey
 	return nil
 }
 
-// appendAll appends body to each partition and waits for all of them.
-func appendAll(ctx context.Context, l *commitlog.Log, body []byte, ps ...dsv.Partition) error {
-	var wg sync.WaitGroup
-	errs := make([]error, len(ps))
-	for i, p := range ps {
-		wg.Go(func() { errs[i] = appendOne(ctx, l, body, p) })
-	}
-	wg.Wait()
-	return errors.Join(errs...)
-}
-
-// appendOne returns when the record is in the log. It tries again while the log does not
-// answer, until ctx ends.
-func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
-	done := make(chan error, 1)
-	for {
-		err := l.Append(p, body, func(_ int64, err error) { done <- err })
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, commitlog.ErrSilent) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("partition %d did not acknowledge: %w", p, ctx.Err())
-	}
-}
-
 // surveyed says which of the first records are in the log already.
 type surveyed struct {
+	first      *metapb.Config // that each partition is to begin with
 	configured map[dsv.Partition]bool
 	founder    string           // id of the first token, even if it was removed since
 	made       map[string]bool  // by id: tokens that the log has had
@@ -279,17 +231,17 @@ type surveyed struct {
 // refuses the log of another cluster.
 func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv.Partition) (*surveyed, error) {
 	first, _ := meta.Accept(meta.Config{}, want)
-	s := &surveyed{configured: map[dsv.Partition]bool{}, made: map[string]bool{},
+	s := &surveyed{first: want, configured: map[dsv.Partition]bool{}, made: map[string]bool{},
 		chain: meta.Chain{ClusterID: first.ClusterID, Generation: int(l.First() / dsv.LogPlaces)}}
-	return s, scan(ctx, l, ps, func(rec commitlog.Record) (bool, error) {
-		err := s.take(rec, want)
+	return s, scan(ctx, l, ps, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+		err := s.take(rec, m)
 		return s.configured[rec.Partition] && rec.Partition != commitlog.Control, err
 	})
 }
 
 // scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
 // enough of it.
-func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record) (enough bool, err error)) error {
+func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record, *metapb.Record) (enough bool, err error)) error {
 	left := map[dsv.Partition]int64{} // partitions to read on, and their ends
 	for _, p := range ps {
 		begin, err1 := l.Begin(ctx, p)
@@ -304,43 +256,26 @@ func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(c
 	if len(left) == 0 {
 		return nil
 	}
-	if err := l.Start(l.FromOldest()); err != nil {
-		return logError("read", err)
-	}
-	for len(left) > 0 {
-		b, err := l.Poll(ctx)
-		if err != nil {
-			return logError("read", err)
-		}
-		for _, d := range b.Diverged {
-			return gone(fmt.Sprintf("partition %d cannot be read: %s", d.Partition, d.Reason))
-		}
-		for _, rec := range b.Records {
-			end, reading := left[rec.Partition]
-			if !reading {
-				continue
-			}
-			enough, err := take(rec)
-			if err != nil {
-				return err
-			}
-			if enough || rec.Offset+1 >= end {
+	var refused error // by take
+	err := rescue.Read(ctx, l, DefaultTimeout, func(rec commitlog.Record, m *metapb.Record) (enough bool, _ error) {
+		if end, reading := left[rec.Partition]; reading {
+			if enough, refused = take(rec, m); enough || rec.Offset+1 >= end {
 				delete(left, rec.Partition)
 			}
 		}
-	}
-	return nil
+		return len(left) == 0, refused
+	})
+	return cmp.Or(refused, logError("read", err))
 }
 
 // take judges one record on the way.
-func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
+func (s *surveyed) take(rec commitlog.Record, m *metapb.Record) error {
 	ours := s.configured[rec.Partition] || rec.Offset >= dsv.LogPlaces // then what others write there is void
 	if rec.Body == nil && !ours {
 		return conflict("the log", fmt.Sprintf("partition %d, offset %d: a record that this cluster's key does not open: the topics are another cluster's; "+
 			"use another cluster name, or the directory that the cluster was made in", rec.Partition, rec.Offset))
 	}
-	m, err := meta.Decode(rec.Body)
-	if err != nil {
+	if m == nil {
 		return nil // void to every node as well
 	}
 	if rec.Partition == commitlog.Control {
@@ -350,10 +285,10 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 	}
 	c := m.GetConfig()
 	if !s.configured[rec.Partition] {
-		if _, void := meta.Accept(meta.Config{}, c); void != "" || ours && !proto.Equal(c, want) {
+		if _, void := meta.Accept(meta.Config{}, c); void != "" || ours && !proto.Equal(c, s.first) {
 			return nil // like all before CONFIG
 		}
-		if !proto.Equal(c, want) {
+		if !proto.Equal(c, s.first) {
 			return conflict("the log", fmt.Sprintf("partition %d has another CONFIG than this directory: its topics are another cluster's", rec.Partition))
 		}
 		s.configured[rec.Partition] = true
@@ -369,16 +304,20 @@ func (s *surveyed) take(rec commitlog.Record, want *metapb.Config) error {
 	return err
 }
 
+// logError says what an error of the log means to the operator. It is nil for nil.
 func logError(what string, err error) error {
-	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
+	switch _, wrong := errors.AsType[*commitlog.SettingsError](err); {
+	case err == nil:
+		return nil
+	case errors.Is(err, rescue.ErrUnreadable):
+		return gone(err.Error())
+	case errors.Is(err, rescue.ErrOther):
+		return conflict(what, rescue.ErrOther.Error())
+	case wrong:
+		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err, Detail: "the topics are not as they must be and cannot be made so"}
+	}
+	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
 		Detail: "the log does not work as it should; run the command again once it does"}
-	if _, wrong := errors.AsType[*commitlog.SettingsError](err); wrong {
-		e.Kind, e.Code, e.Detail = dsv.KindConflict, dsv.CodeExists, "the topics are not as they must be and cannot be made so"
-	}
-	if errors.Is(err, rescue.ErrOther) {
-		e.Kind, e.Code, e.Detail, e.Err = dsv.KindConflict, dsv.CodeExists, rescue.ErrOther.Error(), nil
-	}
-	return e
 }
 
 func exists(path string) bool { _, err := os.Stat(path); return err == nil }

@@ -56,13 +56,9 @@ func (w *logWork) reached(p progress) error {
 
 // checkTopics refuses a log that had its first records and now lacks a topic. It must run
 // before the topics are made, since that would make an empty one.
-func (w *logWork) checkTopics(ctx context.Context) error {
+func (w *logWork) checkTopics(ctx context.Context, cfg commitlog.Config) error {
 	if w.before == begun {
 		return nil
-	}
-	cfg, err := w.logConfig(ctx)
-	if err != nil {
-		return err
 	}
 	l, err := commitlog.Open(ctx, cfg)
 	if err == nil {

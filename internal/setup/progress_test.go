@@ -105,11 +105,10 @@ func TestStoppedRunIsCompleted(t *testing.T) {
 func logConfig(t *testing.T, l Layout) commitlog.Config {
 	t.Helper()
 	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := logWork{LogOptions: o}
 	cfg, err := w.logConfig(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -157,11 +156,10 @@ func TestTrimmedLog(t *testing.T) {
 	l, b := beginWithBroker(t)
 	do(t, Options{Dir: l.Dir})
 	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := logWork{LogOptions: o}
 	lg, _, err := w.open(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -49,12 +49,11 @@ type rebuilding struct {
 }
 
 func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuilding) error {
-	o, err := r.logOptions()
+	w, err := r.logWork()
 	if err != nil {
 		return err
 	}
-	defer o.Key.Wipe()
-	w := logWork{LogOptions: o, say: r.say}
+	defer w.Key.Wipe()
 	nodes, err := r.nodes(key)
 	if err != nil {
 		return err
@@ -106,11 +105,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 	if err := r.sameLog(r.answered(nodes)); err != nil {
 		return err
 	}
-	defer func() {
-		if l.Log != nil {
-			_ = l.Close()
-		}
-	}()
+	defer func() { closeIfOpen(l.Log) }()
 	if how.closing {
 		if err := r.mayClose(nodes, how.newest); err != nil {
 			return err
@@ -159,7 +154,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 	pb, err := next.Sign(key, l.now)
 	if err == nil && restored {
 		if err = appendConfig(ctx, l.Log, pb, commitlog.Control); err == nil {
-			w.first, w.Operator = r.firstTokens, key
+			w.Operator = key
 			err = w.tokens(ctx, l.Log, &surveyed{}, next.ID())
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // firstTokens are the tokens that a cluster begins with: one signs changes, the other is for every day.
@@ -74,14 +74,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 }
 
 func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) error {
-	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
-	if err == nil {
-		err = appendOne(ctx, l, body, commitlog.Control)
-	}
-	if err != nil {
-		return logError("setting", err)
-	}
-	return nil
+	return logError("setting", rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control))
 }
 
 // firstTokens returns the first tokens and keeps them in files. These are written before the
