@@ -130,6 +130,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
+	out := judged{conn, func() error { return from.judge(conn, q) }}
 	switch q.Want {
 	case wantReport:
 		r, fault := from.Report()
@@ -138,11 +139,11 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		list, fault := from.NextBrokers()
 		err = answer(conn, Report{Brokers: list}, fault)
 	case wantState:
-		err = from.sendState(steady{conn}, q.Partition)
+		err = from.sendState(out, q.Partition)
 	case wantBackup:
 		select {
 		case from.Backups <- struct{}{}:
-			err = from.sendBackup(judged{steady{conn}, func() error { return from.judge(conn, q) }})
+			err = from.sendBackup(out)
 			<-from.Backups
 		default:
 			err = answer(conn, Report{}, errors.New("this node gives other backups just now: try again later"))
@@ -163,14 +164,9 @@ func (s steady) Read(b []byte) (int, error) {
 	return s.Conn.Read(b)
 }
 
-func (s steady) Write(b []byte) (int, error) {
-	_ = s.SetDeadline(time.Now().Add(talkTime))
-	return s.Conn.Write(b)
-}
-
-// judged writes only as long as the receiver's key counts.
+// judged is steady for the node that sends, and writes only as long as the receiver's key counts.
 type judged struct {
-	to    io.Writer
+	to    *tls.Conn
 	judge func() error
 }
 
@@ -178,6 +174,7 @@ func (j judged) Write(b []byte) (int, error) {
 	if err := j.judge(); err != nil {
 		return 0, err
 	}
+	_ = j.to.SetDeadline(time.Now().Add(talkTime))
 	return j.to.Write(b)
 }
 

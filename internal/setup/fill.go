@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -154,19 +153,15 @@ func (r *run) checkBrokers(ctx context.Context, nodes []*reported, closing bool)
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	faults := make([]string, len(nodes))
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		wg.Go(func() {
-			switch has, err := n.NextBrokers(ctx); {
-			case err != nil:
-				faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
-			case slices.ContainsFunc(has, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
-				faults[i] = fmt.Sprintf("\n  %s: its %s names %s, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
-					n.ID, configFile, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","))
-			}
-		})
-	}
-	wg.Wait()
+	atOnce(nodes, func(i int, n *reported) {
+		switch has, err := n.NextBrokers(ctx); {
+		case err != nil:
+			faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
+		case slices.ContainsFunc(has, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
+			faults[i] = fmt.Sprintf("\n  %s: its %s names %s, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
+				n.ID, configFile, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","))
+		}
+	})
 	if all := strings.Join(faults, ""); all != "" && closing {
 		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "nothing was done, since not all nodes could follow the log. Mend this, and run the command again:"+all)
 	} else if all != "" {

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -281,29 +280,6 @@ func (r *run) dropMember(old dsv.NodeID) error {
 	}
 	r.say("%s is no member any more, and its process stops. When dsvctl status says HEALTHY, delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
 	return nil
-}
-
-// look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
-func (r *run) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() {
-			if n.Report, n.err = n.Node.Report(ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
-				n.err = errors.New("has not read the newest CONFIG yet")
-			}
-		})
-	}
-	wg.Wait()
-	return nodes
-}
-
-func wholeOf(nodes []*reported) (out []dsv.NodeID) {
-	for _, n := range nodes {
-		if n.err == nil && n.Whole {
-			out = append(out, n.ID)
-		}
-	}
-	return out
 }
 
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.

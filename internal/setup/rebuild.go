@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -239,11 +238,8 @@ func (r *run) closeLog(ctx context.Context, nodes []*reported, configs []*metapb
 		return nil
 	}
 	errs := make([]error, len(follow))
-	var wg sync.WaitGroup
-	for i, n := range follow { // all at once: if this run broke off, one alone could have it and keep it for later
-		wg.Go(func() { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
-	}
-	wg.Wait()
+	// All at once: if this run broke off, one alone could have it and keep it for later.
+	atOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range follow {
 		if errs[i] != nil {
 			r.say("%s  has not closed the log: %v", n.ID, errs[i])

@@ -45,19 +45,15 @@ func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 
 // ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
 func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
-	var wg sync.WaitGroup
-	for _, n := range nodes {
-		wg.Go(func() {
-			for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
-				n.Report, n.err = n.Node.Report(ctx)
-				wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
-				if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
-					return
-				}
+	atOnce(nodes, func(_ int, n *reported) {
+		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
+			n.Report, n.err = n.Node.Report(ctx)
+			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
+			if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
+				return
 			}
-		})
-	}
-	wg.Wait()
+		}
+	})
 	for _, n := range nodes {
 		if n.err != nil {
 			r.say("%s  %v", n.ID, n.err)
@@ -95,4 +91,32 @@ func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int)
 		}
 	}
 	return nil
+}
+
+// look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
+func (r *run) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
+	atOnce(nodes, func(_ int, n *reported) {
+		if n.Report, n.err = n.Node.Report(ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
+			n.err = errors.New("has not read the newest CONFIG yet")
+		}
+	})
+	return nodes
+}
+
+func wholeOf(nodes []*reported) (out []dsv.NodeID) {
+	for _, n := range nodes {
+		if n.err == nil && n.Whole {
+			out = append(out, n.ID)
+		}
+	}
+	return out
+}
+
+// atOnce calls ask for all nodes at the same time, and waits for them.
+func atOnce(nodes []*reported, ask func(i int, n *reported)) {
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { ask(i, n) })
+	}
+	wg.Wait()
 }
