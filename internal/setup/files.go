@@ -89,16 +89,14 @@ func (r *run) takeBack(path string) error {
 	if exists(path) {
 		return nil
 	}
-	older := false // the folders are from before there were people
 	for _, n := range r.t.Nodes {
 		text, err := os.ReadFile(filepath.Join(r.lay.Node(n.ID), filepath.Base(path)))
 		if err == nil {
 			defer clear(text)
 			return r.write(path, text, 0o600)
 		}
-		older = older || path == r.lay.People() && exists(r.lay.NodeConfig(n.ID))
 	}
-	if p, err := r.progress(); err != nil || p == begun || older {
+	if p, err := r.progress(); err != nil || p == begun {
 		return err
 	}
 	return conflict(path, "is missing, and the nodes do not know a new one: copy "+filepath.Base(path)+" of a node here, which has it beside its "+configFile)

@@ -85,9 +85,11 @@ func (t *Topology) config() (*metapb.Config, error) {
 	return pb, nil
 }
 
-// found makes the first CONFIG and the keys that it names, once for ever.
+// found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
+// has that CONFIG, and gets only new keys for its nodes.
 func (r *run) found() error {
-	if r.t.Cluster.ID != "" {
+	restoring := len(r.Restore) > 0
+	if r.t.Cluster.ID != "" && !restoring {
 		return nil
 	}
 	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}}
@@ -97,6 +99,9 @@ func (r *run) found() error {
 		if k.Members[n.ID], err = r.ownKey(r.lay.MemberKey(n.ID)); err != nil {
 			return err
 		}
+	}
+	if restoring {
+		return nil
 	}
 	for i := range k.Operators {
 		if k.Operators[i], err = r.ownKey(r.lay.OperatorKey(i + 1)); err != nil {

@@ -30,14 +30,10 @@ func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
 // ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. "" is the zero quorum, which
 // Check replaces by the default or refuses.
 func ParseQuorum(s string) (q node.QuorumConfig, err error) {
-	parts := strings.Split(cmp.Or(s, "0,0,0"), ",")
-	n := make([]int, len(parts))
-	for i, part := range parts {
-		if n[i], err = strconv.Atoi(strings.TrimSpace(part)); err != nil || len(n) != 3 {
-			return q, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
-		}
+	if _, err := fmt.Sscanf(cmp.Or(s, "0,0,0"), "%d,%d,%d\n", &q.N, &q.K, &q.W); err != nil {
+		return node.QuorumConfig{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
 	}
-	return node.QuorumConfig{N: n[0], K: n[1], W: n[2]}, nil
+	return q, nil
 }
 
 func parseList[T any](flag, s string, entry func(id dsv.NodeID, host string, port int) T) (out []T, err error) {

@@ -213,16 +213,7 @@ func (r *run) copyPeople(id dsv.NodeID) error {
 	if err != nil {
 		return local(r.lay.People(), err)
 	}
-	path := filepath.Join(r.lay.Node(id), peopleFile)
-	made := r.made
-	if err := r.write(path, text, 0o600); err != nil || r.made == made { // it had them already
-		return err
-	}
-	config := r.lay.NodeConfig(id)
-	if text, err := os.ReadFile(config); err == nil && !strings.Contains(string(text), peopleFile) {
-		r.say("%s does not name it yet: add `people: %s` under `keys`, there and on the machine", config, peopleFile)
-	}
-	return nil
+	return r.write(filepath.Join(r.lay.Node(id), peopleFile), text, 0o600)
 }
 
 // tellPeople says where each private key belongs that still lies here.

@@ -105,18 +105,6 @@ func (r *run) sameShape(path string, h rescue.Header) error {
 	return nil
 }
 
-// newMembers makes new keys for the nodes, which have none of the old ones.
-func (r *run) newMembers() error {
-	for _, n := range r.t.Nodes {
-		key, err := r.ownKey(r.lay.MemberKey(n.ID))
-		if err != nil {
-			return err
-		}
-		key.Wipe()
-	}
-	return nil
-}
-
 // tellRestore notes that the log had its first records, so that nobody makes them again, and says
 // what to do now. The backups stay where they are: here they would lie side by side, and with the
 // people's keys that is every secret.

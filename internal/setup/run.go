@@ -68,11 +68,6 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		return err
 	}
 	defer r.unlock()
-	if len(o.Restore) > 0 {
-		if err := r.newMembers(); err != nil {
-			return err
-		}
-	}
 	if err := r.files(); err != nil {
 		return err
 	}
