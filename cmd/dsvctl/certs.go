@@ -37,19 +37,14 @@ func (d *days) Set(s string) (err error) {
 
 // certsCommand works on the directory that init made, not on a running cluster.
 func certsCommand(a *app) *cobra.Command {
-	var dir string
 	var life time.Duration
-	local := func(use, short, long string, run func() error) *cobra.Command {
-		return &cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0), RunE: func(*cobra.Command, []string) error {
-			if dir == "" {
-				return usage("--dir is missing: it names the directory that dsvctl init made")
-			}
-			return run()
-		}}
+	local := func(use, short, long string, run func(*setup.Runner) error) *cobra.Command {
+		return a.local(&cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
+			func(r *setup.Runner, _ []string) error { return run(r) })
 	}
 	certs := local("certs", "Show when certificates end; renew them, change their authority",
-		"Show when each certificate ends that dsvctl init made. docs/OPERATIONS.md tells how to renew them and how to\nchange the authority that signs them.", func() error {
-			list, err := setup.Certificates(dir)
+		"Show when each certificate ends that dsvctl init made. docs/OPERATIONS.md tells how to renew them and how to\nchange the authority that signs them.", func(r *setup.Runner) error {
+			list, err := r.Certificates()
 			if err != nil {
 				return err
 			}
@@ -60,21 +55,18 @@ func certsCommand(a *app) *cobra.Command {
 				}
 			})
 		})
-	certs.PersistentFlags().StringVar(&dir, "dir", "", "directory of the cluster")
 	renew := local("renew", "Give every process a new key and certificate",
 		"Give every process and the operator a new key and certificate. Carry the folders to their machines: processes\nthat run notice by themselves.",
-		func() error { return setup.Renew(dir, life, a.stdout) })
+		func(r *setup.Runner) error { return r.Renew(life) })
 	lifeFlag(renew.Flags(), &life)
 	certs.AddCommand(renew, group("authority", "Change the authority that signs certificates",
-		local("add", "Make a second authority: everybody trusts both, and renew signs with the new one", "", func() error {
-			if err := setup.AddAuthority(dir, a.stdout); err != nil {
+		local("add", "Make a second authority: everybody trusts both, and renew signs with the new one", "", func(r *setup.Runner) error {
+			if err := r.AddAuthority(); err != nil {
 				return err
 			}
 			a.note("Carry ca.crt to every machine and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
 			return nil
 		}),
-		local("drop", "Take the older authority out, when no certificate needs it any more", "", func() error {
-			return setup.DropAuthority(dir, a.stdout)
-		})))
+		local("drop", "Take the older authority out, when no certificate needs it any more", "", (*setup.Runner).DropAuthority)))
 	return certs
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 
 	"github.com/spf13/cobra"
 
@@ -9,9 +10,8 @@ import (
 )
 
 func logCommand(a *app) *cobra.Command {
-	var newest, closing bool
-	var keep []string
-	c := signed(&cobra.Command{
+	var how setup.Rebuilding
+	c := a.asOperator(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
 		Short: "Make the log anew from what the nodes have, after its topics were lost",
 		Long: "After the topics in Kafka were deleted, emptied or cut short, make new ones and write into them what the nodes\n" +
@@ -19,13 +19,13 @@ func logCommand(a *app) *cobra.Command {
 			"Run it on the machine that has the directory of dsvctl init; FILE has a key of the operator.",
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
-		return setup.RebuildLog(ctx, dir, with, newest, closing, keep, a.stdout)
+	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		return r.RebuildLog(ctx, key, how)
 	})
-	c.Flags().BoolVar(&newest, "newest", false, "go on although some nodes do not answer, or fewer than k have the newest state: what only the others know is lost")
-	c.Flags().BoolVar(&closing, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
-	c.Flags().StringSliceVar(&keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that go on working; all others are revoked for good")
-	upgrade := signed(&cobra.Command{
+	c.Flags().BoolVar(&how.Newest, "newest", false, "go on although some nodes do not answer, or fewer than k have the newest state: what only the others know is lost")
+	c.Flags().BoolVar(&how.Close, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
+	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that go on working; all others are revoked for good")
+	upgrade := a.asOperator(&cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",
 		Short: "Let the nodes write records that only this version and later ones understand",
 		Long: "While a cluster is upgraded node by node, the new version writes nothing that the old one does not understand. Run\n" +
@@ -33,11 +33,11 @@ func logCommand(a *app) *cobra.Command {
 			"It refuses while a node does not understand the new records, or does not answer, and says which.",
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
-		return setup.UpgradeLog(ctx, dir, with, a.stdout)
+	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		return r.UpgradeLog(ctx, key)
 	})
 	var brokers []string
-	move := signed(&cobra.Command{
+	move := a.asOperator(&cobra.Command{
 		Use:   "move --brokers LIST --dir DIR --with FILE",
 		Short: "Move the log to another Kafka while the cluster runs",
 		Long: "Close the log with a last record, so that nothing can be lost, and go on with a new one on other brokers. Reads go\n" +
@@ -45,8 +45,8 @@ func logCommand(a *app) *cobra.Command {
 			"nothing. The command changes nothing until every node has them there and reaches them.",
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
-	}, "a key of the operator", func(ctx context.Context, dir, with string, _ []string) error {
-		return setup.MoveLog(ctx, dir, with, brokers, a.stdout)
+	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
+		return r.MoveLog(ctx, key, brokers)
 	})
 	move.Flags().StringSliceVar(&brokers, "brokers", nil, "the new brokers: HOST:PORT, separated by commas")
 	_ = move.MarkFlagRequired("brokers")

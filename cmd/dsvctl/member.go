@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"io"
 
@@ -45,7 +46,7 @@ func memberCommand(a *app) *cobra.Command {
 // memberChange is a command that changes the members. Its arguments are who leaves, if one does, and who comes, if one does.
 func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 	var ch setup.MemberChange
-	signed(c, "a key of the operator", func(ctx context.Context, dir, with string, list []string) error {
+	a.asOperator(c, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
 		if leaves {
 			ch.Old, list = dsv.NodeID(list[0]), list[1:]
 		}
@@ -56,7 +57,7 @@ func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 			}
 			ch.New = nodes[0]
 		}
-		return setup.ChangeMembers(ctx, dir, with, ch, a.stdout)
+		return r.ChangeMembers(ctx, key, ch)
 	})
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only say what would move, and how many nodes could be lost on the way")
 	if leaves {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"io"
 	"slices"
@@ -96,7 +97,7 @@ func (a *app) tell(node string, why []string, err error) error {
 }
 
 func nodesNewKey(a *app) *cobra.Command {
-	return signed(&cobra.Command{
+	return a.asOperator(&cobra.Command{
 		Use:   "new-key ID --dir DIR --with FILE",
 		Short: "Replace the key of a node whose folder or machine was stolen",
 		Long: "Make a new key for a node, and sign it with a key of the operator, which FILE holds. From then on nobody can take\n" +
@@ -104,7 +105,10 @@ func nodesNewKey(a *app) *cobra.Command {
 			"so do this for one node at a time.",
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(1, 1),
-	}, "a key of the operator", func(ctx context.Context, dir, with string, list []string) error {
-		return setup.ReplaceMember(ctx, dir, dsv.NodeID(list[0]), with, a.stdout)
+	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {
+		if list[0] == "" { // that would replace a key of the operator
+			return dsv.Invalid("ID", "is empty")
+		}
+		return r.ReplaceKey(ctx, key, dsv.NodeID(list[0]))
 	})
 }

@@ -119,22 +119,13 @@ func peopleCommand(a *app) *cobra.Command {
 }
 
 func peopleSet(a *app) *cobra.Command {
-	var dir string
-	c := &cobra.Command{
+	return a.local(&cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the people", Args: args(1, 1),
 		Long: "Change who can open the nodes after everything was off, in the directory that init made. N people are needed.\n" +
 			"A name that is there keeps its key, a new one gets one. FILE.pub instead of a name is the public key of\n" +
 			"somebody who made it with dsvctl people key. N/M stands for M people named person-1, person-2 and so on.",
 		Example: "  dsvctl people set --dir prod 2/alice,bob,carol.pub",
-		RunE: func(_ *cobra.Command, list []string) error {
-			if dir == "" {
-				return usage("--dir is missing: it names the directory of the cluster")
-			}
-			return setup.SetPeople(dir, list[0], a.stdout)
-		},
-	}
-	c.Flags().StringVar(&dir, "dir", "", "directory of the cluster, made by dsvctl init")
-	return c
+	}, func(r *setup.Runner, list []string) error { return r.SetPeople(list[0]) })
 }
 
 func peopleKey(a *app) *cobra.Command {

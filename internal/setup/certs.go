@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,24 +31,19 @@ type Certificate struct {
 
 // Certificates lists the authorities of a cluster, the one in force first, and then the
 // certificates of all processes and of the operator.
-func Certificates(dir string) ([]Certificate, error) {
-	r, err := existing(dir, nil)
-	if err != nil {
-		return nil, err
-	}
-	defer r.unlock()
+func (r *Runner) Certificates() ([]Certificate, error) {
 	var list []Certificate
 	add := func(path string) error {
 		ends, err := identity.ReadEnds(path)
 		if err != nil {
-			return conflict(dir, err.Error())
+			return conflict(r.Dir, err.Error())
 		}
 		for _, e := range ends {
 			list = append(list, Certificate{Who: e.Who, Path: path, Ends: dsv.Time{Time: e.At}, State: e.State()})
 		}
 		return nil
 	}
-	err = add(r.lay.CACert())
+	err := add(r.lay.CACert())
 	for _, o := range r.owners() {
 		if path := Identity(o.dir).Cert; exists(path) {
 			err = errors.Join(err, add(path))
@@ -61,14 +55,8 @@ func Certificates(dir string) ([]Certificate, error) {
 }
 
 // Renew gives every process and the operator a new key and certificate, signed by the
-// newest authority and valid for life, and writes a line to out for each. Processes that run
-// notice.
-func Renew(dir string, life time.Duration, out io.Writer) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
+// newest authority and valid for life. Processes that run notice.
+func (r *Runner) Renew(life time.Duration) error {
 	r.CertificateLife = life
 	ca, err := r.authority()
 	if err != nil {
@@ -84,10 +72,10 @@ func Renew(dir string, life time.Duration, out io.Writer) error {
 
 // AddAuthority makes a second authority. Everybody trusts both from then on, and the next
 // Renew signs with the new one.
-func AddAuthority(dir string, out io.Writer) error {
+func (r *Runner) AddAuthority() error {
 	const done = "has two authorities already, so nothing was done: end that change with dsvctl certs renew and certs authority drop. " +
 		"It keeps the present ca.key: if a key was seen since it began, change the authority once more then"
-	return changeAuthority(dir, out, done, func(r *run, ca *identity.CA) (*identity.CA, error) {
+	return r.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
 		if !ca.Alone() {
 			return ca, nil
 		}
@@ -97,9 +85,9 @@ func AddAuthority(dir string, out io.Writer) error {
 
 // DropAuthority takes the older authority out, so that nobody trusts it any more. It refuses
 // while a certificate in the directory is signed by that one.
-func DropAuthority(dir string, out io.Writer) error {
+func (r *Runner) DropAuthority() error {
 	const done = "has one authority: to change it, run dsvctl certs authority add first"
-	return changeAuthority(dir, out, done, func(r *run, ca *identity.CA) (*identity.CA, error) {
+	return r.changeAuthority(done, func(ca *identity.CA) (*identity.CA, error) {
 		next := ca.WithoutOthers()
 		for _, o := range r.owners() {
 			f := Identity(o.dir)
@@ -117,17 +105,12 @@ func DropAuthority(dir string, out io.Writer) error {
 
 // changeAuthority replaces the authorities and gives everybody the new ca.crt. Run again, it
 // completes what was cut short. If there is nothing to do, it refuses with done.
-func changeAuthority(dir string, out io.Writer, done string, change func(*run, *identity.CA) (*identity.CA, error)) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
+func (r *Runner) changeAuthority(done string, change func(*identity.CA) (*identity.CA, error)) error {
 	old, err := r.authority()
 	if err != nil {
 		return err
 	}
-	ca, err := change(r, old)
+	ca, err := change(old)
 	if err != nil {
 		return err
 	}
@@ -151,20 +134,6 @@ func changeAuthority(dir string, out io.Writer, done string, change func(*run, *
 	return nil
 }
 
-// existing opens and locks the directory of a cluster that init has made.
-func existing(dir string, out io.Writer) (*run, error) {
-	r := &run{Options: Options{Dir: dir}, lay: Layout{dir}, out: out}
-	t, err := readStored(r.lay)
-	if err != nil {
-		return nil, err
-	}
-	if t == nil {
-		return nil, conflict(dir, "is not the directory of a cluster: dsvctl init makes one")
-	}
-	r.t = *t
-	return r, r.lockDir()
-}
-
 // owner is a process, or the operator, that has a certificate.
 type owner struct {
 	dir   string
@@ -173,7 +142,7 @@ type owner struct {
 	hosts []string
 }
 
-func (r *run) owners() []owner {
+func (r *Runner) owners() []owner {
 	var list []owner
 	for _, n := range r.t.Nodes {
 		list = append(list, owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)})
@@ -186,7 +155,7 @@ func (r *run) owners() []owner {
 }
 
 // authority loads the certificate authority.
-func (r *run) authority() (*identity.CA, error) {
+func (r *Runner) authority() (*identity.CA, error) {
 	dir := r.lay.CA()
 	ca, err := identity.LoadCA(dir)
 	if err != nil {
@@ -199,7 +168,7 @@ func (r *run) authority() (*identity.CA, error) {
 }
 
 // issue gives an owner a new key and certificate.
-func (r *run) issue(ca *identity.CA, o owner) error {
+func (r *Runner) issue(ca *identity.CA, o owner) error {
 	life := cmp.Or(r.CertificateLife, DefaultCertificateLife)
 	if life < time.Second {
 		return dsv.Invalid("certificate life", "must be at least 1s")
@@ -221,7 +190,7 @@ func (r *run) issue(ca *identity.CA, o owner) error {
 }
 
 // keystore writes the brokers' key and certificate in the form that Apache Kafka reads.
-func (r *run) keystore() error {
+func (r *Runner) keystore() error {
 	f := Identity(r.lay.Broker())
 	key, err1 := os.ReadFile(f.Key)
 	cert, err2 := os.ReadFile(f.Cert)

@@ -26,7 +26,7 @@ import (
 // known returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
 // none before such a command. With the first CONFIG alone, a command would take the log of somebody who has a key
 // that was replaced, and sign a second CONFIG for an epoch that the log has lost.
-func (r *run) known() (all []*metapb.Config, now meta.Config, err error) {
+func (r *Runner) known() (all []*metapb.Config, now meta.Config, err error) {
 	text, err := os.ReadFile(r.lay.known())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, now, nil
@@ -45,7 +45,7 @@ func (r *run) known() (all []*metapb.Config, now meta.Config, err error) {
 }
 
 // remember stores what known returns.
-func (r *run) remember(all []*metapb.Config) error {
+func (r *Runner) remember(all []*metapb.Config) error {
 	list, err := meta.WriteChain(all)
 	text, err2 := json.MarshalIndent(list, "", " ")
 	if err := errors.Join(err, err2); err != nil {
@@ -57,14 +57,14 @@ func (r *run) remember(all []*metapb.Config) error {
 // configLog is the log of a cluster, for changes of CONFIG.
 type configLog struct {
 	*commitlog.Log
-	r       *run
+	r       *Runner
 	w       *logWork
 	found   *surveyed
 	command string // that has opened it, for people
 }
 
 // openLog opens the log and looks what it has. The caller closes it.
-func (r *run) openLog(ctx context.Context, command string) (*configLog, error) {
+func (r *Runner) openLog(ctx context.Context, command string) (*configLog, error) {
 	w, err := r.logWork()
 	if err != nil {
 		return nil, err

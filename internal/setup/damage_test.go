@@ -43,7 +43,7 @@ func eachPiece(n *core.Node, each func(*metapb.State) error) {
 }
 
 // closeCore closes the log, and returns the tool and what it says.
-func closeCore(c *core.Cluster) (*run, *strings.Builder) {
+func closeCore(c *core.Cluster) (*Runner, *strings.Builder) {
 	configs, _, err := toolOf(c.Config().ClusterID).closedChain(reportsOf(c), c.Operator)
 	c.Must(err)
 	for _, p := range []dsv.Partition{0, commitlog.Control} {
@@ -51,7 +51,7 @@ func closeCore(c *core.Cluster) (*run, *strings.Builder) {
 	}
 	time.Sleep(20 * time.Second)
 	out := new(strings.Builder)
-	r := &run{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+	r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
 	r.t.Cluster.ID = c.Config().ClusterID
 	for _, n := range c.Nodes {
 		r.t.Nodes = append(r.t.Nodes, Node{ID: n.ID})
@@ -225,7 +225,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 // Of four backups one is old, and a node with a new one is late. The old one must not decide unasked.
 func TestRestoreWaitsForAllBackups(t *testing.T) {
 	top, first, _ := signedConfigs(t)
-	r := &run{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true,
+	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true,
 		t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 3), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
 	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {

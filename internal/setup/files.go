@@ -17,7 +17,7 @@ import (
 )
 
 // files makes all files that are missing.
-func (r *run) files() error {
+func (r *Runner) files() error {
 	ca, err := r.ca()
 	if err != nil {
 		return err
@@ -47,7 +47,7 @@ func (r *run) files() error {
 }
 
 // tell says where each file belongs, and what cannot be done without it.
-func (r *run) tell() error {
+func (r *Runner) tell() error {
 	r.tellMachines()
 	r.tellOperators()
 	return r.tellPeople()
@@ -55,7 +55,7 @@ func (r *run) tell() error {
 
 // ca loads the certificate authority or makes it. Its folder is complete as soon as it is
 // there.
-func (r *run) ca() (*identity.CA, error) {
+func (r *Runner) ca() (*identity.CA, error) {
 	dir := r.lay.CA()
 	if exists(dir) {
 		return r.authority()
@@ -85,7 +85,7 @@ func (r *run) ca() (*identity.CA, error) {
 
 // takeBack restores a deleted file that all nodes share from the folder of a node. If no folder has it
 // and the log has had its first records, it fails: the nodes would not know a new file.
-func (r *run) takeBack(path string) error {
+func (r *Runner) takeBack(path string) error {
 	if exists(path) {
 		return nil
 	}
@@ -103,7 +103,7 @@ func (r *run) takeBack(path string) error {
 }
 
 // key makes sure that a key which all nodes share is there.
-func (r *run) key(path string) error {
+func (r *Runner) key(path string) error {
 	if err := r.takeBack(path); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (r *run) key(path string) error {
 }
 
 // ownKey reads a key, and makes it first if it is missing.
-func (r *run) ownKey(path string) (dsv.Secret, error) {
+func (r *Runner) ownKey(path string) (dsv.Secret, error) {
 	if !exists(path) {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 			return dsv.Secret{}, local(path, err)
@@ -128,7 +128,7 @@ func (r *run) ownKey(path string) (dsv.Secret, error) {
 	return identity.ReadKeyFile(path)
 }
 
-func (r *run) node(n Node) error {
+func (r *Runner) node(n Node) error {
 	dir := r.lay.Node(n.ID)
 	for _, from := range []string{r.lay.LogKey(), r.lay.GossipKey()} {
 		if err := r.copyKey(from, filepath.Join(dir, filepath.Base(from))); err != nil {
@@ -159,7 +159,7 @@ func (r *run) node(n Node) error {
 }
 
 // copyKey copies a shared key to a node's folder. It refuses a folder with another key.
-func (r *run) copyKey(from, to string) error {
+func (r *Runner) copyKey(from, to string) error {
 	key, err := identity.ReadKeyFile(from)
 	if err != nil {
 		return err
@@ -184,7 +184,7 @@ func (r *run) copyKey(from, to string) error {
 }
 
 // identity makes the certificate and the key of an owner, if they are missing or it has a new address.
-func (r *run) identity(ca *identity.CA, o owner) error {
+func (r *Runner) identity(ca *identity.CA, o owner) error {
 	f := Identity(o.dir)
 	switch {
 	case !exists(f.Cert):

@@ -28,7 +28,7 @@ import (
 type newLog struct {
 	*commitlog.Log
 	generation int
-	used       int              // see run.used
+	used       int              // see Runner.used
 	configs    []*metapb.Config // that have counted
 	now        meta.Config      // the newest of them
 }
@@ -36,7 +36,7 @@ type newLog struct {
 // used returns the highest number of a log for which this directory has signed a CONFIG, 0 for none. No number is
 // taken twice, even if its topics are gone: with the CONFIG of a run that broke off, a node could open the new log
 // before old tokens are revoked there.
-func (r *run) used() (int, error) {
+func (r *Runner) used() (int, error) {
 	text, err := os.ReadFile(r.lay.used())
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
@@ -149,7 +149,7 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 
 // checkBrokers names the nodes that would not find a new log where this run makes it. If the old one is to be
 // closed, that is an error: writes wait until the nodes follow the new log.
-func (r *run) checkBrokers(ctx context.Context, nodes []*reported, closing bool) error {
+func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, closing bool) error {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	faults := make([]string, len(nodes))
@@ -172,7 +172,7 @@ func (r *run) checkBrokers(ctx context.Context, nodes []*reported, closing bool)
 
 // spoiled reports whether somebody has deleted records of a complete log that no node follows yet, so that none
 // can. Then this directory forgets the CONFIG of that log.
-func (r *run) spoiled(ctx context.Context, cfg commitlog.Config, generation int) (bool, error) {
+func (r *Runner) spoiled(ctx context.Context, cfg commitlog.Config, generation int) (bool, error) {
 	empty := store.OpenMemory()
 	defer func() { _ = empty.Close() }()
 	cfg.Generation = generation

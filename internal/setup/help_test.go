@@ -2,7 +2,9 @@ package setup
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
+	"io"
 	"io/fs"
 	"net"
 	"os"
@@ -113,7 +115,7 @@ func snapshot(t *testing.T, dir string) map[string]string {
 // readLog is every record of the log by its place.
 func readLog(t *testing.T, l Layout) map[string]*metapb.Record {
 	t.Helper()
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	r := &Runner{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
 	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)
@@ -207,7 +209,7 @@ func edit(t *testing.T, path, old, new string) {
 }
 
 // toolOf is a command for a cluster, in a directory that remembers nothing.
-func toolOf(cluster string) *run {
+func toolOf(cluster string) *Runner {
 	r := new(run)
 	r.t.Cluster.ID, r.t.Quorum.K = cluster, 3
 	return r
@@ -225,4 +227,42 @@ func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partiti
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// signedIn runs a command as dsvctl does, with the operator's key in the file with.
+func signedIn(dir, with string, out io.Writer, command func(*Runner, ed25519.PrivateKey) error) error {
+	key, err := OperatorKey(with)
+	if err != nil {
+		return err
+	}
+	return in(dir, out, func(r *Runner) error { return command(r, key) })
+}
+
+func in(dir string, out io.Writer, command func(*Runner) error) error {
+	r, err := Open(dir, out)
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return command(r)
+}
+
+func changeMembers(ctx context.Context, dir, with string, ch MemberChange, out io.Writer) error {
+	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.ChangeMembers(ctx, key, ch) })
+}
+
+func replaceOperator(ctx context.Context, dir, with string, out io.Writer) error {
+	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.ReplaceKey(ctx, key, "") })
+}
+
+func replaceMember(ctx context.Context, dir string, id dsv.NodeID, with string, out io.Writer) error {
+	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.ReplaceKey(ctx, key, id) })
+}
+
+func moveLog(ctx context.Context, dir, with string, brokers []string, out io.Writer) error {
+	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.MoveLog(ctx, key, brokers) })
+}
+
+func setPeople(dir, asked string, out io.Writer) error {
+	return in(dir, out, func(r *Runner) error { return r.SetPeople(asked) })
 }

@@ -26,12 +26,12 @@ func noFault(t *testing.T, err error) {
 	}
 }
 
-func commandIn(t *testing.T, l Layout, out io.Writer) *run {
-	return &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: out}
+func commandIn(t *testing.T, l Layout, out io.Writer) *Runner {
+	return &Runner{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: out}
 }
 
 // interrupt does enforce up to and including remember: the append of the CONFIG fails.
-func interrupt(t *testing.T, l Layout, command string, change func(*run, meta.Config) meta.Config) {
+func interrupt(t *testing.T, l Layout, command string, change func(*Runner, meta.Config) meta.Config) {
 	r := commandIn(t, l, io.Discard)
 	key, err := OperatorKey(l.OperatorKey(1))
 	noFault(t, err)
@@ -49,7 +49,7 @@ func interrupt(t *testing.T, l Layout, command string, change func(*run, meta.Co
 	noFault(t, r.remember(append(slices.Clip(log.found.configs), pb)))
 }
 
-func nodeOfTheFirstDay(r *run) []*reported {
+func nodeOfTheFirstDay(r *Runner) []*reported {
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	return []*reported{{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}}
 }
@@ -96,14 +96,14 @@ func TestRunAgain(t *testing.T) {
 			if anew {
 				makeAnew(t, l)
 			}
-			noFault(t, ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard)) // the log works
+			noFault(t, replaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard)) // the log works
 			n6 := Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}
-			interrupt(t, l, "dsvctl member add n6", func(r *run, c meta.Config) meta.Config {
+			interrupt(t, l, "dsvctl member add n6", func(r *Runner, c meta.Config) meta.Config {
 				c = c.Add("n6", nil)
 				noFault(t, r.addMember(&c, n6))
 				return c
 			})
-			if err := ChangeMembers(t.Context(), l.Dir, l.OperatorKey(1), MemberChange{New: n6}, io.Discard); err != nil {
+			if err := changeMembers(t.Context(), l.Dir, l.OperatorKey(1), MemberChange{New: n6}, io.Discard); err != nil {
 				t.Errorf("run again: %v", err)
 			}
 		})
@@ -115,7 +115,7 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
 	ch := MemberChange{Old: "n1", New: Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}, Gone: true}
-	interrupt(t, l, ch.command(), func(r *run, c meta.Config) meta.Config {
+	interrupt(t, l, ch.command(), func(r *Runner, c meta.Config) meta.Config {
 		next, _, err := plan(c, ch)
 		noFault(t, err)
 		noFault(t, r.addMember(&next, ch.New))
@@ -137,7 +137,7 @@ func TestInitOnAnEmptiedLaterLog(t *testing.T) {
 	l, b := beginWithBroker(t)
 	do(t, Options{Dir: l.Dir})
 	makeAnew(t, l)
-	noFault(t, ReplaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard))
+	noFault(t, replaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard))
 	noFault(t, errors.Join(b.Fake().DeleteTopic("prod.log"), b.Fake().DeleteTopic("prod.control"))) // as OPERATIONS.md says
 	noFault(t, errors.Join(faults.Recreate(b, "prod.log.1"), faults.Recreate(b, "prod.control.1")))
 	var out strings.Builder

@@ -32,7 +32,7 @@ func (t *Topology) checkKafka() error {
 }
 
 // copyKafka copies the files that dir lacks. Existing files stay, because dir may have its own.
-func (r *run) copyKafka(dir string) error {
+func (r *Runner) copyKafka(dir string) error {
 	from, to := r.t.Log.Kafka, kafkaIn(dir, r.t.Log.Kafka)
 	for i, p := range to.Files() {
 		if *p == "" || exists(*p) {

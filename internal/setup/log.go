@@ -57,7 +57,7 @@ func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
 }
 
 // log does the same with the files of a directory.
-func (r *run) log(ctx context.Context) error {
+func (r *Runner) log(ctx context.Context) error {
 	w, err := r.logWork()
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (r *run) log(ctx context.Context) error {
 
 // firstOperator returns a key of the operator that lies in the directory and that the first CONFIG names, nil if
 // there is none. Once the log has its tokens, these keys belong into safes.
-func (r *run) firstOperator() ed25519.PrivateKey {
+func (r *Runner) firstOperator() ed25519.PrivateKey {
 	pb, _ := r.t.config() // the caller finds any fault
 	first, _ := meta.Accept(meta.Config{}, pb)
 	for i := range (Keys{}).Operators {
@@ -85,7 +85,7 @@ func (r *run) firstOperator() ed25519.PrivateKey {
 }
 
 // logWork reads from the directory what it takes to reach the log. The caller wipes Key.
-func (r *run) logWork() (w *logWork, err error) {
+func (r *Runner) logWork() (w *logWork, err error) {
 	w = &logWork{LogOptions: LogOptions{Topology: r.t, Dial: r.Dial, Logger: r.Logger}, say: r.say, first: r.firstTokens}
 	w.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
 	if _, w.known, err = r.known(); err != nil {
@@ -108,7 +108,7 @@ type logWork struct {
 	// log, "" if there is none. If ok is false, no token is needed. The caller wipes them.
 	first func(founder string) (f firstTokens, ok bool, err error)
 
-	known      meta.Config // see run.known
+	known      meta.Config // see Runner.known
 	progressAt string      // the progress file; "" for none
 	before     progress    // what that file said when this run began
 }

@@ -26,7 +26,7 @@ type losses struct {
 }
 
 // compare reads each other state that nodes have of a partition, and finds the changes that the state of base lacks.
-func (r *run) compare(ctx context.Context, base *reported, nodes []*reported, i int) (l losses) {
+func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported, i int) (l losses) {
 	p := rescue.PartitionAt(i, r.t.Log.Partitions)
 	nodes = those(nodes, func(n *reported) bool { return n.Places[i] != base.Places[i] && n.Places[i].Next > 0 }) // 0: outvoted
 	if len(nodes) == 0 {

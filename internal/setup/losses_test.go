@@ -94,7 +94,7 @@ func TestRebuildComparesRows(t *testing.T) {
 		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{"rests on the word of n1 alone", "if that word is true"}, true},
 	} {
 		out := new(strings.Builder)
-		r := &run{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
 		r.t.Cluster.ID = as.Cluster
 		var nodes []*reported
 		for i, rows := range c.rows {
@@ -133,7 +133,7 @@ func TestLiarBeyondAClosedPartition(t *testing.T) {
 func TestRefusedMoveKeepsTheTopology(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
-	err := MoveLog(t.Context(), l.Dir, l.OperatorKey(1), []string{"elsewhere:9094"}, io.Discard)
+	err := moveLog(t.Context(), l.Dir, l.OperatorKey(1), []string{"elsewhere:9094"}, io.Discard)
 	text, _ := os.ReadFile(l.Topology())
 	if dsv.KindOf(err) != dsv.KindConflict || strings.Contains(string(text), "elsewhere") {
 		t.Errorf("%v:\n%s", err, text)

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -44,17 +43,13 @@ func (ch MemberChange) command() string {
 	return strings.Join(words, " ")
 }
 
-// ChangeMembers changes who the members of a cluster are. with is the file of a key of the operator.
+// ChangeMembers changes who the members of a cluster are.
 //
 // A node that replaces another first becomes its heir: it gets the shards of new versions, and
 // rebuilds the shards of old versions. The old node keeps working until the heir has them all, so no
 // secret ever has fewer shards than before. The call can be stopped and run again at any time.
-func ChangeMembers(ctx context.Context, dir, with string, ch MemberChange, out io.Writer) error {
+func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
 	ch.Gone = ch.Gone || ch.Stolen
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.changeMembers(ctx, key, ch) })
-}
-
-func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
 	l, err := r.openLog(ctx, ch.command())
 	if err != nil {
 		return err
@@ -137,7 +132,7 @@ func (r *run) changeMembers(ctx context.Context, key ed25519.PrivateKey, ch Memb
 
 // knowsMembers refuses a directory whose topology lacks a member of c, but for the one that is being added. A
 // command would not ask that node, and so misjudge what the cluster has.
-func (r *run) knowsMembers(c meta.Config, adding dsv.NodeID) error {
+func (r *Runner) knowsMembers(c meta.Config, adding dsv.NodeID) error {
 	for _, a := range c.Addresses {
 		if a.Member != adding && !slices.Contains(r.t.members(), a.Member) {
 			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, whose API is at %s, so nothing was done. It was added from another copy of this directory, or that command was interrupted: "+
@@ -148,13 +143,13 @@ func (r *run) knowsMembers(c meta.Config, adding dsv.NodeID) error {
 }
 
 // trusted returns the nodes to ask. It leaves out a stolen node, which must not delay its own removal.
-func (r *run) trusted(key ed25519.PrivateKey, ch MemberChange) ([]*reported, error) {
+func (r *Runner) trusted(key ed25519.PrivateKey, ch MemberChange) ([]*reported, error) {
 	nodes, err := r.nodes(key)
 	return slices.DeleteFunc(nodes, func(n *reported) bool { return ch.Stolen && n.ID == ch.Old }), err
 }
 
 // finishRemoval finishes an earlier run that has already removed the old member.
-func (r *run) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
+func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChange, key ed25519.PrivateKey) error {
 	switch {
 	case ch.Stolen && !slices.Contains(l.found.config.Stolen, ch.Old):
 		return conflict(string(ch.Old), "was removed before without --stolen, and the cluster cannot tell any more what thieves have: give new values to all secrets that matter")
@@ -201,7 +196,7 @@ func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.Nod
 }
 
 // withNode puts a node, if it has an ID, into the topology in memory, and checks that.
-func (r *run) withNode(n Node) error {
+func (r *Runner) withNode(n Node) error {
 	if n.ID != "" {
 		r.without(n.ID)
 		r.t.Nodes = append(r.t.Nodes, n)
@@ -210,12 +205,12 @@ func (r *run) withNode(n Node) error {
 }
 
 // without takes a node out of the topology in memory.
-func (r *run) without(id dsv.NodeID) {
+func (r *Runner) without(id dsv.NodeID) {
 	r.t.Nodes = slices.DeleteFunc(r.t.Nodes, func(n Node) bool { return n.ID == id })
 }
 
 // addMember makes the files of a new member, and puts its key and addresses into CONFIG.
-func (r *run) addMember(c *meta.Config, n Node) error {
+func (r *Runner) addMember(c *meta.Config, n Node) error {
 	if n.ID == "" {
 		return nil
 	}
@@ -270,7 +265,7 @@ func (r *run) addMember(c *meta.Config, n Node) error {
 }
 
 // dropMember takes a removed node out of the topology.
-func (r *run) dropMember(old dsv.NodeID) error {
+func (r *Runner) dropMember(old dsv.NodeID) error {
 	r.without(old)
 	if err := r.writeTopology(); err != nil {
 		return err
@@ -283,7 +278,7 @@ func (r *run) dropMember(old dsv.NodeID) error {
 }
 
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
-func (r *run) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
+func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
 	for said := ""; len(heirs) > 0; {
 		var wait []string
 		for _, n := range r.look(ctx, nodes, c.Epoch) {

@@ -33,7 +33,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	change := func(ch MemberChange) (string, error) {
 		var out strings.Builder
-		err := ChangeMembers(t.Context(), l.Dir, l.OperatorKey(1), ch, &out)
+		err := changeMembers(t.Context(), l.Dir, l.OperatorKey(1), ch, &out)
 		return out.String(), err
 	}
 	n6 := Node{ID: "n6", Host: "127.0.0.1", Ports: Ports{API: 7600}}
@@ -70,7 +70,7 @@ func TestMembersComeAndGo(t *testing.T) {
 	if _, err := change(MemberChange{New: n6}); err != nil || inForce(t, l, "0").Epoch != 2 {
 		t.Errorf("run again: %v", err)
 	}
-	if err := ChangeMembers(t.Context(), older, l.OperatorKey(1), MemberChange{Old: "n1", Dry: true}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "lacks n6") {
+	if err := changeMembers(t.Context(), older, l.OperatorKey(1), MemberChange{Old: "n1", Dry: true}, io.Discard); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "lacks n6") {
 		t.Errorf("from an older copy of the directory: %v", err)
 	}
 	if _, err := change(MemberChange{New: Node{ID: "n6", Host: "127.0.0.6", Ports: n6.Ports}}); dsv.KindOf(err) != dsv.KindConflict {
@@ -109,7 +109,7 @@ func TestMembersComeAndGo(t *testing.T) {
 // lastStep removes n1, as a run does that ends right behind that.
 func lastStep(t *testing.T, l Layout) {
 	t.Helper()
-	r, err := existing(l.Dir, io.Discard)
+	r, err := Open(l.Dir, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"encoding/base64"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"strings"
@@ -87,7 +86,7 @@ func (t *Topology) config() (*metapb.Config, error) {
 
 // found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
 // has that CONFIG, and gets only new keys for its nodes.
-func (r *run) found() error {
+func (r *Runner) found() error {
 	restoring := len(r.Restore) > 0
 	if r.t.Cluster.ID != "" && !restoring {
 		return nil
@@ -115,7 +114,7 @@ func (r *run) found() error {
 }
 
 // tellOperators says where the operator's keys belong that still lie here.
-func (r *run) tellOperators() {
+func (r *Runner) tellOperators() {
 	var here []string
 	for i := range (Keys{}).Operators {
 		if path := r.lay.OperatorKey(i + 1); exists(path) {
@@ -138,38 +137,9 @@ func OperatorKey(path string) (ed25519.PrivateKey, error) {
 	return signer(seed), nil
 }
 
-// asOperator runs a command in the directory of a cluster, with the operator's key that the file with has.
-func asOperator(dir, with string, out io.Writer, command func(*run, ed25519.PrivateKey) error) error {
-	r, err := existing(dir, out)
-	if err != nil {
-		return err
-	}
-	defer r.unlock()
-	key, err := OperatorKey(with)
-	if err != nil {
-		return dsv.Invalid("--with", err.Error())
-	}
-	defer clear(key)
-	return command(r, key)
-}
-
-// ReplaceOperator makes a new key in place of one of the operator's two. with is the file of
-// the other one, which signs. After an error it can be run again and goes on.
-func ReplaceOperator(ctx context.Context, dir, with string, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.replaceKey(ctx, key, with, "") })
-}
-
-// ReplaceMember makes a new key for a node, whose old one somebody has seen. with is the file of a
-// key of the operator. After an error it can be run again and goes on.
-func ReplaceMember(ctx context.Context, dir string, node dsv.NodeID, with string, out io.Writer) error {
-	if node == "" {
-		return dsv.Invalid("ID", "is empty")
-	}
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.replaceKey(ctx, key, with, node) })
-}
-
-// replaceKey makes a new key for a node, and puts it in force. Without a node it does so for the operator's other key.
-func (r *run) replaceKey(ctx context.Context, key ed25519.PrivateKey, with string, node dsv.NodeID) error {
+// ReplaceKey makes a new key for a node, whose old one somebody has seen, and puts it in force. Without a node it
+// does so for the operator's other key. After an error it can be run again and goes on.
+func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node dsv.NodeID) error {
 	command := "dsvctl operator replace"
 	if node != "" {
 		command = "dsvctl nodes new-key " + string(node)
@@ -182,7 +152,7 @@ func (r *run) replaceKey(ctx context.Context, key ed25519.PrivateKey, with strin
 	next := l.found.config
 	mine := slices.IndexFunc(next.Operators, func(o []byte) bool { return bytes.Equal(o, key.Public().(ed25519.PublicKey)) })
 	if mine < 0 || len(next.Operators) != 2 {
-		return dsv.Invalid("--with", with+" is not one of the two keys of the operator that are in force")
+		return dsv.Invalid("--with", "is not one of the two keys of the operator that are in force")
 	}
 	path, keys, i := r.lay.OperatorKey(2-mine), &next.Operators, 1-mine
 	if node != "" {

@@ -35,7 +35,7 @@ func TestReplaceOperator(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	replace := func(with string) error { return ReplaceOperator(t.Context(), l.Dir, with, new(strings.Builder)) }
+	replace := func(with string) error { return replaceOperator(t.Context(), l.Dir, with, new(strings.Builder)) }
 	if err := replace(l.MemberKey("n1")); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with a member's key: %v", err)
 	}
@@ -56,10 +56,10 @@ func TestReplaceOperator(t *testing.T) {
 		t.Errorf("with the new key: %v", err)
 	}
 
-	if err := ReplaceMember(t.Context(), l.Dir, "n9", l.OperatorKey(2), new(strings.Builder)); dsv.KindOf(err) != dsv.KindInvalid {
+	if err := replaceMember(t.Context(), l.Dir, "n9", l.OperatorKey(2), new(strings.Builder)); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("of no member: %v", err)
 	}
-	if err := ReplaceMember(t.Context(), l.Dir, "n2", l.OperatorKey(2), new(strings.Builder)); err != nil {
+	if err := replaceMember(t.Context(), l.Dir, "n2", l.OperatorKey(2), new(strings.Builder)); err != nil {
 		t.Fatal(err)
 	}
 	member, err := identity.ReadKeyFile(l.MemberKey("n2"))
@@ -111,7 +111,7 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 	if err := appendConfig(t.Context(), log.Log, pb, 1); err != nil {
 		t.Fatal(err)
 	}
-	err = ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), new(strings.Builder))
+	err = replaceOperator(t.Context(), l.Dir, l.OperatorKey(1), new(strings.Builder))
 	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "partition 1 ") {
 		t.Errorf("got %v", err)
 	}
@@ -138,7 +138,7 @@ func TestJunkStopsNoCommand(t *testing.T) {
 	noFault(t, err)
 	defer stranger.Close()
 	noFault(t, appendOne(ctx, stranger, []byte("junk"), commitlog.Control))
-	noFault(t, ReplaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
+	noFault(t, replaceMember(ctx, l.Dir, "n1", l.OperatorKey(1), io.Discard))
 }
 
 // Two copies of the directory are used at once. The CONFIG that loses is never seen, so nobody can bring it into
@@ -223,7 +223,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	stolen, err := OperatorKey(l.OperatorKey(2))
 	noFault(t, err)
-	noFault(t, ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
+	noFault(t, replaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
 	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
 	noFault(t, err)
 	defer log.close()
@@ -256,7 +256,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	}
 
 	out := new(strings.Builder)
-	noFault(t, ReplaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), out))
+	noFault(t, replaceMember(ctx, l.Dir, "n2", l.OperatorKey(1), out))
 	again, err := commitlog.Open(ctx, ours)
 	noFault(t, err)
 	defer again.Close()
@@ -281,11 +281,11 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
 	configs, _, err := r.closedChain([]*reported{stopped}, key)
 	noFault(t, err)
-	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}, rebuilding{}); err != nil {
+	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}, Rebuilding{}); err != nil {
 		t.Fatal(err)
 	}
 	before := len(readLog(t, l))
-	err = ReplaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard)
+	err = replaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard)
 	if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "log rebuild --close") || len(readLog(t, l)) != before {
 		t.Errorf("got %v", err)
 	}
@@ -298,7 +298,7 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	key, err := OperatorKey(l.OperatorKey(1))
 	stolen, err2 := OperatorKey(l.OperatorKey(2))
-	if err := errors.Join(err, err2, ReplaceOperator(t.Context(), l.Dir, l.OperatorKey(1), io.Discard)); err != nil {
+	if err := errors.Join(err, err2, replaceOperator(t.Context(), l.Dir, l.OperatorKey(1), io.Discard)); err != nil {
 		t.Fatal(err)
 	}
 	r := commandIn(t, l, io.Discard)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -23,7 +22,7 @@ import (
 const DefaultPeople = "2/3"
 
 // people makes the keys of the people, or checks that the existing keys match what was asked for.
-func (r *run) people() error {
+func (r *Runner) people() error {
 	if err := r.takeBack(r.lay.People()); err != nil {
 		return err
 	}
@@ -48,19 +47,11 @@ func (r *run) people() error {
 	return nil
 }
 
-// SetPeople changes who can open the nodes, in the directory of a cluster, and writes to out
+// SetPeople changes who can open the nodes, and says
 // what is to be carried where. asked is N/M, N people of M that are needed, or N/NAME,NAME,…:
 // a name keeps its key, a new one gets one, and FILE.pub is the public key of somebody who
 // made it alone.
-func SetPeople(dir, asked string, out io.Writer) error {
-	r := &run{Options: Options{Dir: dir}, lay: Layout{dir}, out: out}
-	if !exists(r.lay.Topology()) {
-		return dsv.Invalid("--dir", dir+" is no directory of a cluster: name the one that dsvctl init made")
-	}
-	if err := r.begin(); err != nil {
-		return err
-	}
-	defer r.unlock()
+func (r *Runner) SetPeople(asked string) error {
 	old, err := readPeople(r.lay)
 	if err != nil {
 		return err
@@ -108,7 +99,7 @@ func readPeople(l Layout) (people.Group, error) {
 }
 
 // choose finds or makes the key of everybody who is asked for. Nothing is written.
-func (r *run) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
+func (r *Runner) choose(asked string, old people.Group) (g people.Group, fresh []*people.Key, err error) {
 	need, who, ok := strings.Cut(asked, "/")
 	g.Need, err = strconv.Atoi(need)
 	if !ok || err != nil {
@@ -136,7 +127,7 @@ func (r *run) choose(asked string, old people.Group) (g people.Group, fresh []*p
 
 // person finds a public key in a file, among those of old, or in the folder of a first run
 // that stopped; else it makes a key.
-func (r *run) person(name string, old people.Group) (people.Person, *people.Key, error) {
+func (r *Runner) person(name string, old people.Group) (people.Person, *people.Key, error) {
 	if strings.HasSuffix(name, ".pub") {
 		one, err := people.ReadGroup(name)
 		if err == nil && len(one.People) > 1 {
@@ -166,7 +157,7 @@ func (r *run) person(name string, old people.Group) (people.Person, *people.Key,
 
 // writePeopleCluster writes what people have to know of the cluster. It changes with the
 // authority and the nodes.
-func (r *run) writePeopleCluster() (*people.Cluster, error) {
+func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
 	authority, err := os.ReadFile(r.lay.CACert())
 	if err != nil {
 		return nil, local(r.lay.CACert(), err)
@@ -183,7 +174,7 @@ func (r *run) writePeopleCluster() (*people.Cluster, error) {
 }
 
 // writePeople writes the private keys before the public ones, which bring them into use.
-func (r *run) writePeople(g people.Group, fresh []*people.Key) error {
+func (r *Runner) writePeople(g people.Group, fresh []*people.Key) error {
 	c, err := r.writePeopleCluster()
 	if err != nil {
 		return err
@@ -208,7 +199,7 @@ func (r *run) writePeople(g people.Group, fresh []*people.Key) error {
 }
 
 // copyPeople gives a node's folder the public keys.
-func (r *run) copyPeople(id dsv.NodeID) error {
+func (r *Runner) copyPeople(id dsv.NodeID) error {
 	text, err := os.ReadFile(r.lay.People())
 	if err != nil {
 		return local(r.lay.People(), err)
@@ -217,7 +208,7 @@ func (r *run) copyPeople(id dsv.NodeID) error {
 }
 
 // tellPeople says where each private key belongs that still lies here.
-func (r *run) tellPeople() error {
+func (r *Runner) tellPeople() error {
 	g, err := readPeople(r.lay)
 	if err != nil {
 		return err

@@ -61,7 +61,7 @@ func TestPeople(t *testing.T) {
 	out = ""
 	for _, asked := range []string{"2/alice,dana,erin", "2/alice,dana,erin"} {
 		var said strings.Builder
-		if err := SetPeople(l.Dir, asked, &said); err != nil {
+		if err := setPeople(l.Dir, asked, &said); err != nil {
 			t.Fatal(err)
 		}
 		out += said.String()
@@ -73,15 +73,15 @@ func TestPeople(t *testing.T) {
 	if strings.Count(out, "made  people/dana.key\n") != 1 || !strings.Contains(out, "bob is no longer one of them") {
 		t.Errorf("what is to be done:\n%s", out)
 	}
-	if err := SetPeople(l.Dir, "2/alice,dana,bob", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
+	if err := setPeople(l.Dir, "2/alice,dana,bob", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("the key of bob, who was dismissed, counts again: %v", err)
 	}
 	var said strings.Builder
-	err = errors.Join(people.MakeFiles("alice"), SetPeople(l.Dir, "2/alice.pub,dana,erin", &said))
+	err = errors.Join(people.MakeFiles("alice"), setPeople(l.Dir, "2/alice.pub,dana,erin", &said))
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.PersonKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}
-	if err := SetPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindInvalid {
+	if err := setPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("people of no cluster: %v", err)
 	}
 }

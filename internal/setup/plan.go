@@ -27,7 +27,7 @@ func quorumFor(nodes int) node.QuorumConfig {
 }
 
 // tellMachines says what the cluster survives, and which folder belongs to which machine.
-func (r *run) tellMachines() {
+func (r *Runner) tellMachines() {
 	q := r.t.Quorum
 	r.say("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
 		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n\nGive each machine its folder:",

@@ -29,7 +29,7 @@ const (
 // progress is what the directory remembers. The first token's file is made after
 // "configured" is remembered: a directory that has the token and no log.progress
 // is of an older version, or lost that file, and its log had its first records.
-func (r *run) progress() (progress, error) {
+func (r *Runner) progress() (progress, error) {
 	path := r.lay.progress()
 	b, err := os.ReadFile(path)
 	switch p := progress(strings.TrimSpace(string(b))); {

@@ -104,7 +104,7 @@ func TestStoppedRunIsCompleted(t *testing.T) {
 
 func logConfig(t *testing.T, l Layout) commitlog.Config {
 	t.Helper()
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	r := &Runner{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
 	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)
@@ -155,7 +155,7 @@ func topics(t *testing.T, l Layout) map[string]int64 {
 func TestTrimmedLog(t *testing.T) {
 	l, b := beginWithBroker(t)
 	do(t, Options{Dir: l.Dir})
-	r := &run{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
+	r := &Runner{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l)}
 	w, err := r.logWork()
 	if err != nil {
 		t.Fatal(err)

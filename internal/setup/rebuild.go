@@ -7,7 +7,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -18,36 +17,27 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
-// RebuildLog makes the log anew from what the nodes have applied. with is the file of a key of the
-// operator. Where fewer than k nodes have the newest state of a partition, one of them could have
-// made it up: then newest says that it is to be taken. A log that nodes still read is closed first if
-// closing says so; else it is an error. Of the tokens in backups, only those with the ids in keep stay.
-func RebuildLog(ctx context.Context, dir, with string, newest, closing bool, keep []string, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error {
-		return r.rebuild(ctx, key, rebuilding{newest: newest, closing: closing, keep: keep})
-	})
+// Rebuilding is how the operator wants the log to be made anew.
+type Rebuilding struct {
+	Newest bool     // take the newest state although fewer than k nodes have it, so that one could have made it up
+	Close  bool     // first close a log that nodes still read; else that is an error
+	Keep   []string // ids of the tokens in backups that stay
+
+	moving bool // the topology has new brokers, which its file does not have yet
 }
 
 // MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
 // each node names them, and the node reaches them: writes wait until the nodes follow the new log.
-func MoveLog(ctx context.Context, dir, with string, brokers []string, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error {
-		r.t.Log.Brokers = brokers
-		if err := r.t.Check(); err != nil {
-			return err
-		}
-		return r.rebuild(ctx, key, rebuilding{closing: true, moving: true})
-	})
+func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string) error {
+	r.t.Log.Brokers = brokers
+	if err := r.t.Check(); err != nil {
+		return err
+	}
+	return r.RebuildLog(ctx, key, Rebuilding{Close: true, moving: true})
 }
 
-// rebuilding is what the operator has asked for. See RebuildLog.
-type rebuilding struct {
-	newest, closing bool
-	moving          bool // the topology has new brokers, which its file does not have yet
-	keep            []string
-}
-
-func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuilding) error {
+// RebuildLog makes the log anew from what the nodes have applied.
+func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Rebuilding) error {
 	w, err := r.logWork()
 	if err != nil {
 		return err
@@ -57,13 +47,13 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 	if err != nil {
 		return err
 	}
-	r.ask(ctx, nodes, !how.closing)
+	r.ask(ctx, nodes, !how.Close)
 	var l newLog
 	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
 	}
 	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
-	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving }), how.closing); err != nil {
+	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving }), how.Close); err != nil {
 		return err
 	}
 	cfg, err := w.logConfig(ctx)
@@ -79,7 +69,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 	if err := r.knowsMembers(l.now, ""); err != nil {
 		return err
 	}
-	if r.restoring = r.newKeysOnly(l.now); len(how.keep) > 0 && !r.restoring {
+	if r.restoring = r.newKeysOnly(l.now); len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
 	made, err := rescue.Newer(ctx, cfg, l.now)
@@ -96,7 +86,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 			}
 			return cmp.Or(r.moved(how), r.awaitNodes(ctx, nodes, made))
 		}
-		if err := r.mayClose(nodes, how.newest); err != nil { // a silent node may follow it
+		if err := r.mayClose(nodes, how.Newest); err != nil { // a silent node may follow it
 			return err
 		}
 		cfg.Generation = made
@@ -105,8 +95,8 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 		return err
 	}
 	defer func() { closeIfOpen(l.Log) }()
-	if how.closing {
-		if err := r.mayClose(nodes, how.newest); err != nil {
+	if how.Close {
+		if err := r.mayClose(nodes, how.Newest); err != nil {
 			return err
 		}
 		configs, _, err := r.closedChain(r.answered(nodes), key)
@@ -121,7 +111,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 		}
 		r.ask(ctx, nodes, true)
 	}
-	places, from, restored, err := r.states(ctx, nodes, how.newest)
+	places, from, restored, err := r.states(ctx, nodes, how.Newest)
 	if err != nil {
 		return err
 	}
@@ -142,11 +132,11 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 		if next.MemberKeys, err = r.memberKeys(); err != nil {
 			return err
 		}
-		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.keep); err != nil {
+		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
 			return err
 		}
 		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
-		if err := l.revokeOld(ctx, from[len(from)-1][0], how.keep, key); err != nil {
+		if err := l.revokeOld(ctx, from[len(from)-1][0], how.Keep, key); err != nil {
 			return err
 		}
 	}
@@ -177,7 +167,7 @@ func (r *run) rebuild(ctx context.Context, key ed25519.PrivateKey, how rebuildin
 }
 
 // moved writes the new brokers into the topology's file, if the log moves.
-func (r *run) moved(how rebuilding) error {
+func (r *Runner) moved(how Rebuilding) error {
 	if !how.moving {
 		return nil
 	}
@@ -185,7 +175,7 @@ func (r *run) moved(how rebuilding) error {
 }
 
 // newestLog returns the newest log that nodes follow.
-func (r *run) newestLog(nodes []*reported) (newest int, err error) {
+func (r *Runner) newestLog(nodes []*reported) (newest int, err error) {
 	_, signed, err := newestChain(r.answered(nodes), r.t.Cluster.ID)
 	for _, n := range r.answered(nodes) {
 		if n.Generation <= signed.Generation+rescue.Ahead {
@@ -196,7 +186,7 @@ func (r *run) newestLog(nodes []*reported) (newest int, err error) {
 }
 
 // mayClose refuses to close the log where the nodes' state would not be taken afterwards.
-func (r *run) mayClose(nodes []*reported, newest bool) error {
+func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 	for _, n := range nodes {
 		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && !newest {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest", n.ID))
@@ -210,7 +200,7 @@ func (r *run) mayClose(nodes []*reported, newest bool) error {
 
 // closeLog ends the log with the last of configs in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
-func (r *run) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config, how rebuilding) error {
+func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config, how Rebuilding) error {
 	if len(configs) == 0 {
 		return nil
 	}
@@ -253,7 +243,7 @@ func (r *run) closeLog(ctx context.Context, nodes []*reported, configs []*metapb
 // closedChain returns the CONFIGs that the nodes or this directory know, up to the one that closes the log, which is
 // the same whenever it is signed. If the control topic is damaged, only the other partitions have that one, and their
 // states do not count without it.
-func (r *run) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
+func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
 	configs, now, err = newestChain(nodes, r.t.Cluster.ID)
 	known, newest, err2 := r.known()
 	switch err = cmp.Or(err, err2, r.sameLog(nodes)); {

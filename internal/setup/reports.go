@@ -28,7 +28,7 @@ type reported struct {
 }
 
 // nodes returns all nodes of the topology, for questions that key signs.
-func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
+func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	cluster, err := r.writePeopleCluster()
 	if err != nil {
 		return nil, err
@@ -44,7 +44,7 @@ func (r *run) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 }
 
 // ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
-func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
+func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 	atOnce(nodes, func(_ int, n *reported) {
 		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
 			n.Report, n.err = n.Node.Report(ctx)
@@ -67,12 +67,12 @@ func (r *run) ask(ctx context.Context, nodes []*reported, patience bool) {
 }
 
 // following are the nodes that read the log, or may read it again.
-func (r *run) following(nodes []*reported) []*reported {
+func (r *Runner) following(nodes []*reported) []*reported {
 	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
 }
 
 // awaitNodes returns when all nodes that have answered follow the new log.
-func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
+func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
 	for _, n := range nodes {
@@ -94,7 +94,7 @@ func (r *run) awaitNodes(ctx context.Context, nodes []*reported, generation int)
 }
 
 // look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
-func (r *run) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
+func (r *Runner) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
 	atOnce(nodes, func(_ int, n *reported) {
 		if n.Report, n.err = n.Node.Report(ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
 			n.err = errors.New("has not read the newest CONFIG yet")

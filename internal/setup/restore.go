@@ -27,7 +27,7 @@ type Backup struct {
 }
 
 // copies reads whose the backups are, and takes the cluster's id from them.
-func (r *run) copies() error {
+func (r *Runner) copies() error {
 	r.backups = map[dsv.NodeID]string{}
 	for _, b := range r.Restore {
 		path, h := b.File, b.Header
@@ -71,7 +71,7 @@ func (r *run) copies() error {
 
 // sameConfigs compares the CONFIGs of the backups. Each file brings the keys that it is judged by, so one can leave out
 // that a key was replaced.
-func (r *run) sameConfigs() error {
+func (r *Runner) sameConfigs() error {
 	last := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
 	all, now, err := meta.ReadChain(last.Configs, last.ClusterID)
 	for _, b := range r.Restore {
@@ -89,7 +89,7 @@ func (r *run) sameConfigs() error {
 
 // sameShape refuses a topology under which the nodes would refuse each other, or look for shards in
 // other places.
-func (r *run) sameShape(path string, h rescue.Header) error {
+func (r *Runner) sameShape(path string, h rescue.Header) error {
 	was, err := h.Config()
 	if err != nil {
 		return dsv.Invalid("BACKUP", path+": "+err.Error())
@@ -108,7 +108,7 @@ func (r *run) sameShape(path string, h rescue.Header) error {
 // tellRestore notes that the log had its first records, so that nobody makes them again, and says
 // what to do now. The backups stay where they are: here they would lie side by side, and with the
 // people's keys that is every secret.
-func (r *run) tellRestore() error {
+func (r *Runner) tellRestore() error {
 	r.tellMachines()
 	if r.asOf.IsZero() {
 		r.say("\nWARNING: too few backups have all their shards, so versions of any age may be lost. Add backups of other nodes if there are some.")
@@ -133,7 +133,7 @@ func (r *run) tellRestore() error {
 
 // allBackups refuses while a node has not told of the backup that it was to begin with. Without that one, an
 // older backup might decide what is kept.
-func (r *run) allBackups(have []*reported) error {
+func (r *Runner) allBackups(have []*reported) error {
 	with, err := os.ReadFile(r.lay.restored())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return local(r.lay.restored(), err)
@@ -148,7 +148,7 @@ func (r *run) allBackups(have []*reported) error {
 }
 
 // memberKeys are the public keys of the members in this directory.
-func (r *run) memberKeys() (keys [][]byte, err error) {
+func (r *Runner) memberKeys() (keys [][]byte, err error) {
 	for _, id := range r.t.members() {
 		seed, err := identity.ReadKeyFile(r.lay.MemberKey(id))
 		if err != nil {
@@ -172,7 +172,7 @@ func toRevoke(old, keep []string) ([]string, error) {
 }
 
 // vouched refuses to keep a token unless k backups have it just as the one whose settings are taken.
-func (r *run) vouched(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
+func (r *Runner) vouched(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
 	if len(keep) == 0 {
 		return nil
 	}
@@ -211,7 +211,7 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 
 // newKeysOnly reports whether this directory has keys for all members, and CONFIG has none of them. Only
 // dsvctl restore leaves a directory in this state. A node's word that it comes from a backup proves nothing.
-func (r *run) newKeysOnly(c meta.Config) bool {
+func (r *Runner) newKeysOnly(c meta.Config) bool {
 	keys, err := r.memberKeys()
 	return err == nil && !slices.ContainsFunc(keys, func(key []byte) bool {
 		return slices.ContainsFunc(c.MemberKeys, func(old []byte) bool { return bytes.Equal(key, old) })

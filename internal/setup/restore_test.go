@@ -55,7 +55,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		"a node it did not have": {3, []Backup{of(ids[0]), of(ids[1]), of("other")}, false},
 		"other partitions":       {4, []Backup{of(ids[0]), of(ids[1]), of(ids[2])}, false},
 	} {
-		r := &run{Options: Options{Topology: shape(c.partitions), Restore: c.files}}
+		r := &Runner{Options: Options{Topology: shape(c.partitions), Restore: c.files}}
 		if err := r.copies(); err == nil != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -76,7 +76,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		return b
 	}
 	out := new(strings.Builder)
-	r := &run{out: out, Options: Options{Topology: shape(3), Restore: []Backup{rekeyed(of(ids[0]), 1), of(ids[1]), of(ids[2])}}}
+	r := &Runner{out: out, Options: Options{Topology: shape(3), Restore: []Backup{rekeyed(of(ids[0]), 1), of(ids[1]), of(ids[2])}}}
 	if err := r.copies(); err != nil || strings.Count(out.String(), "WARNING") != 1 || !strings.Contains(out.String(), "a key of "+string(ids[1])) {
 		t.Errorf("with a key that was replaced: %v\n%s", err, out)
 	}
@@ -115,7 +115,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 		"one has gaps":       {[]Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0)}, time.Time{}, 1},
 		"and one more":       {[]Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0), of("n5", 4, 0)}, time.Unix(1, 0), 2},
 	} {
-		r := &run{out: io.Discard, t: top, Options: Options{Topology: top, Restore: c.files}}
+		r := &Runner{out: io.Discard, t: top, Options: Options{Topology: top, Restore: c.files}}
 		if err := r.copies(); (err == nil) != (c.state > 0) || !r.asOf.Equal(c.asOf) {
 			t.Errorf("%s: as of %v, %v", name, r.asOf, err)
 		}

@@ -57,7 +57,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	if o.Timeout <= 0 {
 		o.Timeout = DefaultTimeout
 	}
-	r := &run{Options: o, lay: Layout{o.Dir}, out: out}
+	r := &Runner{Options: o, lay: Layout{o.Dir}, out: out}
 	if len(o.Restore) > 0 {
 		r.Topology.fill()
 		if err := r.copies(); err != nil {
@@ -92,7 +92,26 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	return r.tell()
 }
 
-type run struct {
+// Open locks the directory of a cluster that Run has made, for one command. That writes to out what it
+// does. The caller closes it.
+func Open(dir string, out io.Writer) (*Runner, error) {
+	r := &Runner{Options: Options{Dir: dir}, lay: Layout{dir}, out: out}
+	t, err := readStored(r.lay)
+	if err != nil {
+		return nil, err
+	}
+	if t == nil {
+		return nil, conflict(dir, "is not the directory of a cluster: dsvctl init makes one")
+	}
+	r.t = *t
+	return r, r.lockDir()
+}
+
+// Close unlocks the directory.
+func (r *Runner) Close() error { return r.unlock() }
+
+// Runner runs a command in the directory of a cluster. Where a method takes a key, that is one of the operator's.
+type Runner struct {
 	Options
 	lay    Layout
 	t      Topology // in force
@@ -105,10 +124,10 @@ type run struct {
 	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
 }
 
-func (r *run) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }
+func (r *Runner) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }
 
 // note reports a file or folder that was made.
-func (r *run) note(path string) {
+func (r *Runner) note(path string) {
 	if rel, err := filepath.Rel(r.Dir, path); err == nil {
 		path = rel
 	}
@@ -118,7 +137,7 @@ func (r *run) note(path string) {
 
 // write makes or replaces a file, and reports it. A file that has this text is left as it is. Its
 // folder may be gone: it was carried to its machine.
-func (r *run) write(path string, text []byte, mode fs.FileMode) error {
+func (r *Runner) write(path string, text []byte, mode fs.FileMode) error {
 	old, err := os.ReadFile(path)
 	defer clear(old)
 	if err == nil && bytes.Equal(old, text) {
@@ -134,7 +153,7 @@ func (r *run) write(path string, text []byte, mode fs.FileMode) error {
 }
 
 // begin makes and locks the directory, and reads or writes its topology.
-func (r *run) begin() error {
+func (r *Runner) begin() error {
 	old, err := readStored(r.lay)
 	if err != nil {
 		return err
@@ -166,7 +185,7 @@ func (r *run) begin() error {
 }
 
 // resume uses the stored topology. It refuses another one.
-func (r *run) resume(old Topology) error {
+func (r *Runner) resume(old Topology) error {
 	r.t = old
 	asked := r.Topology
 	if len(asked.Nodes) == 0 {
@@ -186,7 +205,7 @@ func (r *run) resume(old Topology) error {
 	return nil
 }
 
-func (r *run) writeTopology() error {
+func (r *Runner) writeTopology() error {
 	text, err := yaml.Marshal(r.t)
 	if err != nil {
 		return err
@@ -225,7 +244,7 @@ func readStored(l Layout) (*Topology, error) {
 const lockFile = ".lock"
 
 // lockDir locks the directory until r.unlock is called or the process ends.
-func (r *run) lockDir() (err error) {
+func (r *Runner) lockDir() (err error) {
 	r.unlock, err = disk.Lock(filepath.Join(r.Dir, lockFile))
 	if errors.Is(err, disk.ErrInUse) {
 		return conflict(r.Dir, "is in use by another dsvctl. If that one only waits, stop it, and run it again later")

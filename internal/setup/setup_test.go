@@ -235,7 +235,7 @@ func TestInitOnRealKafka(t *testing.T) {
 func TestNodeMoves(t *testing.T) {
 	l := Layout{filepath.Join(t.TempDir(), "cluster")}
 	do(t, Options{Dir: l.Dir, Topology: topology("127.0.0.1:9094"), Offline: true})
-	r, err := existing(l.Dir, io.Discard)
+	r, err := Open(l.Dir, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}

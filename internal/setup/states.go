@@ -15,7 +15,7 @@ import (
 )
 
 // answered are the nodes that have told what they have.
-func (r *run) answered(nodes []*reported) []*reported {
+func (r *Runner) answered(nodes []*reported) []*reported {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool {
 		return n.err != nil || len(n.Configs) == 0 || !n.Follows && len(n.Places) != r.t.Log.Partitions+1
 	})
@@ -23,7 +23,7 @@ func (r *run) answered(nodes []*reported) []*reported {
 
 // states returns what the new log begins with: the state of each partition, the control topic last,
 // and the nodes that have it. restored tells that it comes from backups.
-func (r *run) states(ctx context.Context, nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, restored bool, err error) {
+func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, restored bool, err error) {
 	have := r.answered(nodes)
 	if len(have) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
@@ -67,7 +67,7 @@ func (r *run) states(ctx context.Context, nodes []*reported, newest bool) (place
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It
 // returns nil if they are fewer than k. It also returns nil if k owners have records that the log has lost,
 // because only then can others know more.
-func (r *run) ended(nodes []*reported, now meta.Config, p int) []*reported {
+func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 	if owners(damagedIn(nodes, p), now, p) >= r.t.Quorum.K {
 		return nil
 	}
@@ -89,7 +89,7 @@ type choice struct {
 }
 
 // stateOf finds the newest state of a partition, and what others have beyond it.
-func (r *run) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (c choice, err error) {
+func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (c choice, err error) {
 	k, control := r.t.Quorum.K, p == r.t.Log.Partitions
 	own := those(have, func(n *reported) bool { return !n.Restored })
 	line := sameHistory(own, now, p, k)
@@ -119,7 +119,7 @@ func (r *run) stateOf(ctx context.Context, have []*reported, now meta.Config, p 
 
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
 // It says what may be lost. have are those of nodes whose word counts.
-func (r *run) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
+func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
 	ctx, cancel := context.WithTimeout(ctx, compareTime)
 	defer cancel()
 	q := r.t.Quorum.Quorum()
@@ -199,7 +199,7 @@ func (r *run) newestStates(ctx context.Context, nodes, have []*reported, newest 
 }
 
 // undecided returns the secrets of a partition with a change that one of nodes has staged, and knows no more of.
-func (r *run) undecided(nodes []*reported, p int) (paths []string) {
+func (r *Runner) undecided(nodes []*reported, p int) (paths []string) {
 	for _, n := range nodes {
 		for _, path := range n.Undecided {
 			name, _, _ := strings.Cut(path, ":")
@@ -254,7 +254,7 @@ func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
 
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k
 // owners have shards of: the others are older.
-func (r *run) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
+func (r *Runner) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
 	_, now, _ := newestChain(nodes, r.t.Cluster.ID) // rebuild has judged it
 	k := r.t.Quorum.K
 	for p := range r.t.Log.Partitions + 1 {
@@ -300,7 +300,7 @@ func ids(nodes []*reported) string {
 // sameLog refuses if some nodes tell of a log that may never have been complete. A run that broke off leaves the signed
 // CONFIG of its log where any node can read it. So such a CONFIG counts only if this directory has seen that log
 // complete, or if k nodes, or all that answer, have it. Else nothing says which side is right.
-func (r *run) sameLog(have []*reported) error {
+func (r *Runner) sameLog(have []*reported) error {
 	_, known, err := r.known()
 	logOf := func(n *reported) int {
 		_, own, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID)

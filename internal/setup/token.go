@@ -79,7 +79,7 @@ func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) err
 
 // firstTokens returns the first tokens and keeps them in files. These are written before the
 // records, so if a run stops between the two, the next one appends the same tokens.
-func (r *run) firstTokens(founder string) (f firstTokens, ok bool, err error) {
+func (r *Runner) firstTokens(founder string) (f firstTokens, ok bool, err error) {
 	defer func() {
 		if err != nil {
 			f.wipe()

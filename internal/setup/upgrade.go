@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/ed25519"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -13,13 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/node"
 )
 
-// UpgradeLog lets the nodes write records of all levels that this version of DSV understands. with is
-// the file of a key of the operator. It refuses while a node does not understand them, or does not answer.
-func UpgradeLog(ctx context.Context, dir, with string, out io.Writer) error {
-	return asOperator(dir, with, out, func(r *run, key ed25519.PrivateKey) error { return r.upgrade(ctx, key) })
-}
-
-func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
+// UpgradeLog lets the nodes write records of all levels that this version of DSV understands. It refuses
+// while a node does not understand them, or does not answer.
+func (r *Runner) UpgradeLog(ctx context.Context, key ed25519.PrivateKey) error {
 	l, err := r.openLog(ctx, "dsvctl log upgrade")
 	if err != nil {
 		return err
@@ -41,7 +36,7 @@ func (r *run) upgrade(ctx context.Context, key ed25519.PrivateKey) error {
 }
 
 // checkLevels returns an error that names each member which does not understand the records of this version.
-func (r *run) checkLevels(ctx context.Context, key []byte, members []dsv.NodeID) error {
+func (r *Runner) checkLevels(ctx context.Context, key []byte, members []dsv.NodeID) error {
 	nodes, err := r.nodes(key)
 	if err != nil {
 		return err
