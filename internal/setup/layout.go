@@ -25,8 +25,7 @@ const (
 	memberKeyFile = "member.key"
 )
 
-// Layout returns the paths in the directory of a cluster. The package introduction says what
-// is in them.
+// Layout returns the paths in the directory of a cluster.
 type Layout struct{ Dir string }
 
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
