@@ -3,11 +3,15 @@ package setup
 import (
 	"crypto/tls"
 	"errors"
+	"fmt"
 	"io/fs"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"text/tabwriter"
 
 	"go.yaml.in/yaml/v3"
 
@@ -258,4 +262,49 @@ func (r *Runner) copyKafka(dir string) error {
 		}
 	}
 	return nil
+}
+
+// tellMachines says what the cluster survives, and which folder belongs to which machine.
+func (r *Runner) tellMachines() {
+	q := r.t.Quorum
+	r.say("\nOf %d nodes, %d may be off and every secret can be read; %d may be off and every secret can be written.\n"+
+		"%d may be lost for good at any moment; %d if `dsvctl status` said HEALTHY before.\n\nGive each machine its folder:",
+		len(r.t.Nodes), q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K)
+	w := tabwriter.NewWriter(r.out, 0, 0, 2, ' ', 0)
+	nodes := map[string]int{}
+	for _, n := range r.t.Nodes {
+		nodes[strings.ToLower(n.Host)]++
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv\t%s\n", n.Host, r.lay.Node(n.ID), n.command())
+	}
+	keepers := map[string]int{}
+	for _, k := range r.t.Keepers.Keepers {
+		fmt.Fprintf(w, "  %s\t%s\tas /etc/dsv-keeper\tcd /etc/dsv-keeper && dsvnode keeper\n", hostOf(k.Addr), r.lay.Keeper(k.Keeper))
+		keepers[strings.ToLower(hostOf(k.Addr))]++
+	}
+	if r.t.Log.Kafka.CA == "" {
+		fmt.Fprintf(w, "  the brokers\t%s\tdocs/OPERATIONS.md says what for\t\n", r.lay.Broker())
+	}
+	_ = w.Flush()
+	for _, host := range slices.Sorted(maps.Keys(nodes)) {
+		if nodes[host] > 1 {
+			r.say("WARNING: %s has %d nodes, so it counts as %d in the numbers above, and %d nodes together read every secret. Give each node a machine; if not, give each its own directories.",
+				host, nodes[host], nodes[host], q.K)
+		}
+	}
+	for _, host := range slices.Sorted(maps.Keys(keepers)) {
+		if keepers[host] >= r.t.Keepers.Threshold {
+			r.say("WARNING: %s has %d keepers, and %d keepers open any node: whoever holds this machine reads the shards on every disk or backup that he gets.", host, keepers[host], r.t.Keepers.Threshold)
+		}
+	}
+	r.say("%s stays off the cluster: whoever has it can be any node. Keep a copy of %s with it: a node that loses its %s can never take part again.",
+		filepath.Join(r.lay.CA(), "ca.key"), r.lay.Node(""), memberKeyFile)
+}
+
+// command starts a node. Unless the topology names a data directory, it uses that of the systemd unit.
+func (n Node) command() string {
+	const serve = "dsvnode serve --config /etc/dsv/dsv.yaml"
+	if n.DataDir != "" && n.DataDir != "data" {
+		return serve
+	}
+	return "DSV_DATA_DIR=/var/lib/dsv " + serve
 }

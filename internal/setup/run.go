@@ -78,7 +78,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		if err := r.tell(); err != nil {
 			return err
 		}
-		if _, err := os.Stat(filepath.Join(r.Dir, tokenFile)); err != nil { // else the log was made before
+		if !exists(r.lay.Token()) { // else the log was made before
 			r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
 		}
 		return nil
@@ -217,16 +217,8 @@ func (r *Runner) writeTopology() error {
 // readStored returns the topology of a directory, nil if that is new. It refuses a
 // directory that has other files and no topology; empty folders may be mounts.
 func readStored(l Layout) (*Topology, error) {
-	_, err := os.Stat(l.Topology())
-	if err == nil {
-		t, err := LoadTopology(l.Topology())
-		if err != nil {
-			return nil, err
-		}
-		return &t, nil
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return nil, local(l.Topology(), err)
+	if t, err := LoadTopology(l.Topology()); !errors.Is(err, fs.ErrNotExist) {
+		return &t, err
 	}
 	return nil, filepath.WalkDir(l.Dir, func(path string, e fs.DirEntry, err error) error {
 		switch {

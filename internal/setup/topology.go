@@ -151,6 +151,21 @@ func (t *Topology) fill() {
 	}
 }
 
+// quorumFor returns the quorum for a number of nodes, none with fewer than three. k is
+// how many nodes together can read everything; docs/SMALL.md has the table that follows.
+func quorumFor(nodes int) node.QuorumConfig {
+	switch {
+	case nodes < 3:
+		return node.QuorumConfig{}
+	case nodes < 5:
+		return node.QuorumConfig{N: nodes, K: 2, W: 3}
+	case nodes < 7:
+		return node.QuorumConfig{N: 5, K: 3, W: 4}
+	default:
+		return node.QuorumConfig{N: 7, K: 3, W: 5}
+	}
+}
+
 func checkHost(f *node.Faults, path, host string) {
 	switch {
 	case host == "":
