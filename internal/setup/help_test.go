@@ -210,7 +210,7 @@ func edit(t *testing.T, path, old, new string) {
 
 // toolOf is a command for a cluster, in a directory that remembers nothing.
 func toolOf(cluster string) *Runner {
-	r := new(run)
+	r := new(Runner)
 	r.t.Cluster.ID, r.t.Quorum.K = cluster, 3
 	return r
 }
