@@ -11,8 +11,6 @@ import (
 // Names of files inside the folders of a cluster's directory.
 const (
 	topologyFile  = "cluster.yaml"
-	caDir         = "ca"
-	keysDir       = "keys"
 	caFile        = "ca.crt"
 	certFile      = "tls.crt"
 	keyFile       = "tls.key"
@@ -20,7 +18,6 @@ const (
 	gossipKeyFile = "gossip.key"
 	configFile    = "dsv.yaml"
 	keystoreFile  = "keystore.pem"
-	tokenFile     = "token"
 	peopleFile    = "people.pub"
 	memberKeyFile = "member.key"
 )
@@ -31,15 +28,15 @@ type Layout struct{ Dir string }
 // Paths of the whole cluster. CACert is the certificate that clients trust, People has the
 // people's public keys, PeopleCluster what a person has to know of the cluster.
 func (l Layout) Topology() string  { return filepath.Join(l.Dir, topologyFile) }
-func (l Layout) CA() string        { return filepath.Join(l.Dir, caDir) }
-func (l Layout) CACert() string    { return filepath.Join(l.Dir, caDir, caFile) }
-func (l Layout) LogKey() string    { return filepath.Join(l.Dir, keysDir, logKeyFile) }
-func (l Layout) GossipKey() string { return filepath.Join(l.Dir, keysDir, gossipKeyFile) }
+func (l Layout) CA() string        { return filepath.Join(l.Dir, "ca") }
+func (l Layout) CACert() string    { return filepath.Join(l.Dir, "ca", caFile) }
+func (l Layout) LogKey() string    { return filepath.Join(l.Dir, "keys", logKeyFile) }
+func (l Layout) GossipKey() string { return filepath.Join(l.Dir, "keys", gossipKeyFile) }
 func (l Layout) OperatorKey(i int) string {
 	return filepath.Join(l.Dir, fmt.Sprintf("operator-%d.key", i))
 }
 func (l Layout) AdminToken() string    { return filepath.Join(l.Dir, "admin.token") }
-func (l Layout) Token() string         { return filepath.Join(l.Dir, tokenFile) }
+func (l Layout) Token() string         { return filepath.Join(l.Dir, "token") }
 func (l Layout) People() string        { return filepath.Join(l.Dir, "people", peopleFile) }
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 func (l Layout) known() string         { return filepath.Join(l.Dir, "log.config") }

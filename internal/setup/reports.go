@@ -75,8 +75,8 @@ func (r *Runner) following(nodes []*reported) []*reported {
 func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
-	for _, n := range nodes {
-		for n.err == nil && n.Generation < generation {
+	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
+		for n.Generation < generation {
 			select {
 			case <-ctx.Done():
 				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
@@ -86,9 +86,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 				n.Report = now
 			}
 		}
-		if n.err == nil {
-			r.say("%s  follows the new log", n.ID)
-		}
+		r.say("%s  follows the new log", n.ID)
 	}
 	return nil
 }

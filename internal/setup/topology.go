@@ -113,8 +113,7 @@ func (t *Topology) check(f *node.Faults) {
 // checkAsConfig checks the node configuration that will be written. What it says of members is
 // about nodes.
 func (t *Topology) checkAsConfig(f *node.Faults) {
-	c := node.DefaultConfig()
-	t.configure(&c, t.Nodes[0])
+	c := t.NodeConfig(t.Nodes[0])
 	c.Cluster.ID = cmp.Or(c.Cluster.ID, "made-later")
 	err := c.Check()
 	if err == nil {
@@ -207,15 +206,10 @@ func (t *Topology) configure(c *node.Config, n Node) {
 
 // NodeConfig returns the configuration of a node with all defaults. Paths are relative to
 // the node's folder.
-func (t *Topology) NodeConfig(id dsv.NodeID) (node.Config, error) {
-	for _, n := range t.Nodes {
-		if n.ID == id {
-			c := node.DefaultConfig()
-			t.configure(&c, n)
-			return c, nil
-		}
-	}
-	return node.Config{}, dsv.Invalid("nodes", "does not list "+string(id))
+func (t *Topology) NodeConfig(n Node) node.Config {
+	c := node.DefaultConfig()
+	t.configure(&c, n)
+	return c
 }
 
 func join(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
