@@ -81,7 +81,7 @@ func TestPeople(t *testing.T) {
 	if out := said.String(); err != nil || !strings.Contains(out, "alice has a NEW KEY") || strings.Contains(out, "\n  "+l.PersonKey("alice")) {
 		t.Errorf("a file of public keys replaces the key of alice: %v\n%s", err, out)
 	}
-	if err := setPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindInvalid {
+	if err := setPeople(t.TempDir(), "2/3", io.Discard); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("people of no cluster: %v", err)
 	}
 }
