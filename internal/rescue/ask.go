@@ -4,9 +4,11 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
+	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 	"unicode"
@@ -144,4 +146,40 @@ func (r *Report) clean() {
 			list[i] = line(list[i])
 		}
 	}
+}
+
+// writeFrame writes b behind its length. Questions, answers and the parts of a backup are such frames.
+func writeFrame(w io.Writer, b []byte) error {
+	_, err := w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...))
+	return err
+}
+
+func readFrame(r io.Reader, most uint32) ([]byte, error) {
+	var size [4]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return nil, err
+	}
+	n := binary.BigEndian.Uint32(size[:])
+	if n > most {
+		return nil, fmt.Errorf("rescue: an answer of %d bytes", n)
+	}
+	b := make([]byte, n)
+	_, err := io.ReadFull(r, b)
+	return b, err
+}
+
+func readMessage(r io.Reader, m proto.Message) error {
+	b, err := readFrame(r, maxFrame)
+	if err != nil {
+		return err
+	}
+	return proto.Unmarshal(b, m)
+}
+
+// steady gives each piece its own time: all of a large store takes longer than any limit.
+type steady struct{ *tls.Conn }
+
+func (s steady) Read(b []byte) (int, error) {
+	_ = s.SetDeadline(time.Now().Add(talkTime))
+	return s.Conn.Read(b)
 }

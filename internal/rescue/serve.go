@@ -3,12 +3,12 @@ package rescue
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"reflect"
 	"slices"
 	"time"
 
@@ -156,14 +156,6 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 }
 
-// steady gives each piece its own time: all of a large store takes longer than any limit.
-type steady struct{ *tls.Conn }
-
-func (s steady) Read(b []byte) (int, error) {
-	_ = s.SetDeadline(time.Now().Add(talkTime))
-	return s.Conn.Read(b)
-}
-
 // judged is steady for the node that sends, and writes only as long as the receiver's key counts.
 type judged struct {
 	to    *tls.Conn
@@ -303,29 +295,60 @@ func (s *Source) sendState(conn io.Writer, p dsv.Partition) error {
 	})
 }
 
-func writeFrame(w io.Writer, b []byte) error {
-	_, err := w.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(b)), uint32(len(b))), b...))
-	return err
-}
-
-func readFrame(r io.Reader, most uint32) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(r, size[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(size[:])
-	if n > most {
-		return nil, fmt.Errorf("rescue: an answer of %d bytes", n)
-	}
-	b := make([]byte, n)
-	_, err := io.ReadFull(r, b)
-	return b, err
-}
-
-func readMessage(r io.Reader, m proto.Message) error {
-	b, err := readFrame(r, maxFrame)
-	if err != nil {
+// close appends the CONFIG that somebody sends to every partition, if it only closes the log. All nodes stop
+// there, so what they have then is all that was ever acknowledged.
+func (s *Source) close(conn io.Reader) error {
+	last := new(metapb.Config)
+	if err := readMessage(conn, last); err != nil {
 		return err
 	}
-	return proto.Unmarshal(b, m)
+	if s.Append == nil {
+		return ErrNotOpen
+	}
+	var configs []*metapb.Config
+	if err := view(context.Background(), s.Store, func(tx store.Txn) (err error) {
+		configs, err = replica.Configs(tx)
+		return err
+	}); err != nil {
+		return err
+	}
+	if !onlyCloses(configs, last) {
+		return errors.New("this CONFIG does more than close the log, or this node has not read the one before it")
+	}
+	done, sent := make(chan error, (s.Partitions+1)*(len(configs)+1)), 0
+	for p := range s.Partitions + 1 {
+		id := PartitionAt(p, s.Partitions)
+		for _, c := range append(configs, last) { // a CONFIG that a partition has already is void there
+			err := s.Append(id, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, func(_ int64, err error) { done <- err })
+			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, replica.ErrEnded) {
+				break // this node reads it no more, and others close it if they do
+			}
+			if err != nil && !s.Follows() { // it has read the end that another node has appended
+				return nil
+			}
+			if err != nil {
+				return fmt.Errorf("close partition %d of the log: %w", p, err)
+			}
+			sent++
+		}
+	}
+	var errs []error
+	for range sent {
+		errs = append(errs, <-done)
+	}
+	return errors.Join(errs...)
+}
+
+// onlyCloses reports whether last follows the newest open one of configs, closes the log, and changes nothing
+// else. Any other change takes the log key and reach to Kafka, beside a key of the operator.
+func onlyCloses(configs []*metapb.Config, last *metapb.Config) bool {
+	var want meta.Config
+	for _, pb := range configs {
+		if next, _ := meta.Accept(want, pb); !next.Closed || pb != configs[len(configs)-1] {
+			want = next
+		}
+	}
+	got, void := meta.Accept(want, last)
+	want.Epoch, want.Sum, want.Places, want.Closed = got.Epoch, got.Sum, nil, true
+	return void == "" && reflect.DeepEqual(got, want)
 }
