@@ -98,9 +98,6 @@ func (t *Topology) check(f *node.Faults) {
 		for j, name := range n.Names {
 			checkHost(f, fmt.Sprintf("%s.names[%d]", at, j), name)
 		}
-		checkPort(f, at+".ports.api", n.Ports.API)
-		checkPort(f, at+".ports.peer", n.Ports.Peer)
-		checkPort(f, at+".ports.gossip", n.Ports.Gossip)
 	}
 	if len(t.Nodes) == 0 {
 		f.Add("nodes", "is missing: list id and host of every node")
@@ -171,12 +168,6 @@ func checkHost(f *node.Faults, path, host string) {
 		f.Add(path, "is missing: use a name or an address")
 	case !node.IsHost(host):
 		f.Add(path, "%q must be a name or an address, without a port", host)
-	}
-}
-
-func checkPort(f *node.Faults, path string, port int) {
-	if port < 1 || port > 65535 {
-		f.Add(path, "%d must be 1 to 65535", port)
 	}
 }
 

@@ -72,7 +72,7 @@ func TestTopologyFaults(t *testing.T) {
 		{"a node twice", "{id: n2,", "{id: n1,", `nodes[1].id: "n1" is also nodes[0].id: ids must differ`},
 		{"one address twice", "host: vault5.example.com", "host: vault1.example.com", `nodes[4].ports.peer: "vault1.example.com:8401" is also nodes[0].ports.peer: addresses must differ|` +
 			`nodes[4].ports.gossip: "vault1.example.com:8402" is also nodes[0].ports.gossip: addresses must differ|nodes[4].ports.api: "vault1.example.com:8400" is also nodes[0].ports.api: addresses must differ`},
-		{"port too large", "api: 9000", "api: 65535", "nodes[1].ports.peer: 65536 must be 1 to 65535|nodes[1].ports.gossip: 65537 must be 1 to 65535"},
+		{"port too large", "api: 9000", "api: 65535", `nodes[1].ports.peer: "vault2.example.com:65536" must have a port of 1 to 65535|nodes[1].ports.gossip: "vault2.example.com:65537" must have a port of 1 to 65535`},
 		{"port of words", "api: 9000", "api: http", "nodes[1].ports.api: must be a whole number"},
 		{"quorum beyond nodes", "log:", "quorum: {n: 6, k: 3, w: 4}\nlog:", "quorum.n: 6 must be at most the number of nodes (5)"},
 		{"half a quorum", "log:", "quorum: {n: 5, k: 3}\nlog:", "quorum.w: is missing: there is no default quorum; n: 5, k: 3, w: 4 suits five nodes"},
