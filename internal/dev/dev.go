@@ -208,10 +208,8 @@ func (c *Cluster) configure(n setup.Node) (cfg node.Config, w node.World, err er
 		return cfg, w, err
 	}
 	w = node.World{LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}
-	if w.Identity, err = m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...); err == nil {
-		cfg, err = c.topo.NodeConfig(n.ID)
-	}
-	return cfg, w, err
+	w.Identity, err = m.issue(identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)...)
+	return c.topo.NodeConfig(n), w, err
 }
 
 // Close stops everything, nodes first.
