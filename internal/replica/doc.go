@@ -5,7 +5,7 @@
 //
 // # Rows
 //
-// All keys begin with 'r'; integers are big endian.
+// Keys begin with 'r', but those of tokens with 'd' (tokens.go); integers are big endian.
 //
 //	'r' 's' share-set(28)                     a shard, encrypted (seal.go)
 //	'r' 'x' txid(26)                          a staged transaction: what it will change here

@@ -18,4 +18,4 @@ func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
 func (r *Replica) Audited() <-chan struct{} { return r.audits }
 
 // Tokens returns the tokens in force.
-var Tokens = tokens.List
+var Tokens = tokens.list

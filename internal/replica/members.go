@@ -82,7 +82,7 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 	}
 	out.confs[rec.Partition] = *eff.Config
 	out.joins = append(out.joins, rec.Partition)
-	return errors.Join(r.noteWalk(tx, rec.Partition, eff, out), putConfig(tx, seenConfigsPrefix, eff.Config.Epoch, rec.m.GetConfig()))
+	return errors.Join(r.noteWalk(tx, rec.Partition, eff, out), putMessage(tx, configKey(seenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
 }
 
 // noteWalk notes that this node gets a rank in a partition and has to look which shards it lacks. A

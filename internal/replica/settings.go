@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/datastore"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -22,24 +21,6 @@ import (
 
 // MaxSetting is the most bytes of one setting's value.
 const MaxSetting = 64 << 10
-
-// tokens are the tokens in force, as typed items of the store.
-var tokens = datastore.New[metapb.Token](auth.TokenType, tokenCodec{})
-
-// removedTokens keeps the ids of removed tokens for ever. Otherwise a copy of an old
-// record, appended again, would bring a token back.
-var removedTokens = datastore.New[metapb.Token]("removed-token", tokenCodec{})
-
-type tokenCodec struct{}
-
-func (tokenCodec) Encode(t *metapb.Token) ([]byte, error) {
-	return proto.MarshalOptions{Deterministic: true}.Marshal(t)
-}
-
-func (tokenCodec) Decode(b []byte) (*metapb.Token, error) {
-	t := new(metapb.Token)
-	return t, proto.Unmarshal(b, t)
-}
 
 // settingsKey holds the newest applied offset of the control topic (8 bytes)
 // and the revision, which is the offset after the newest setting (8 bytes).
@@ -114,12 +95,9 @@ func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
 }
 
 func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
-	row, err := tx.Get(settingsKey)
-	if errors.Is(err, store.ErrNotFound) {
-		return -1, 0, nil
-	}
-	if err != nil {
-		return 0, 0, err
+	row, err := valueOf(tx, settingsKey)
+	if err != nil || row == nil {
+		return -1, 0, err
 	}
 	if len(row) != 16 {
 		return 0, 0, errRow
@@ -137,7 +115,7 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *se
 		return false, err
 	}
 	if t == nil {
-		old, err := find(tokens, tx, s.GetId())
+		old, err := tokens.find(tx, s.GetId())
 		if old != nil {
 			err = sum.mixToken('t', old)
 		}
@@ -149,11 +127,12 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *se
 			gone.Name = old.GetName()
 		}
 		out.revoked = append(out.revoked, s.GetId())
-		return true, errors.Join(sum.mixToken('x', gone), tokens.Delete(tx, s.GetId()), removedTokens.Put(tx, s.GetId(), gone))
+		_, err = tx.Delete(tokens.key(s.GetId()))
+		return true, errors.Join(err, sum.mixToken('x', gone), putMessage(tx, removedTokens.key(s.GetId()), gone))
 	}
 	g, err := auth.FromProto(t)
 	out.granted = append(out.granted, g)
-	return true, errors.Join(err, sum.mixToken('t', t), tokens.Put(tx, t.GetId(), t))
+	return true, errors.Join(err, sum.mixToken('t', t), putMessage(tx, tokens.key(t.GetId()), t))
 }
 
 // judgeSetting returns the token that a setting makes at a time of the log, or nil if it removes
@@ -176,11 +155,11 @@ func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, err
 	if conf.Level >= 2 && s.GetAuthor() != auth.Operator && slices.Contains(made.GetVerbs(), auth.Admin.String()) { // or he could outrun each revocation
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
 	}
-	old, err := find(tokens, tx, s.GetId())
+	old, err := tokens.find(tx, s.GetId())
 	if err != nil {
 		return nil, err
 	}
-	gone, err := find(removedTokens, tx, s.GetId())
+	gone, err := removedTokens.find(tx, s.GetId())
 	switch {
 	case err != nil:
 		return nil, err
@@ -240,7 +219,7 @@ func judgeSigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) er
 	if _, err := auth.ParseID(s.GetAuthor()); err != nil {
 		return dsv.Invalid("author", "is not a token id")
 	}
-	author, err := find(tokens, tx, s.GetAuthor())
+	author, err := tokens.find(tx, s.GetAuthor())
 	if err != nil {
 		return err
 	}
@@ -275,7 +254,7 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 	if err != nil {
 		return err
 	}
-	list, err := tokens.List(tx)
+	list, err := tokens.list(tx)
 	if err != nil {
 		return err
 	}
@@ -289,14 +268,7 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 	}
 	r.book.Store(auth.NewBook(revision, grants))
 	head, err := settingsHead(tx, offset)
-	if err != nil {
-		return err
-	}
 	r.control.setHead(head)
-	conf, has, err := meta.ReadConfig(tx, commitlog.Control)
-	if has {
-		r.control.conf.Store(&conf)
-	}
 	return err
 }
 

@@ -42,6 +42,10 @@ var configsPrefix = []byte{'r', 'c'}
 // counts there. These rows belong to no state.
 var seenConfigsPrefix = []byte{'r', 'n'}
 
+func configKey(prefix []byte, epoch uint64) []byte {
+	return binary.BigEndian.AppendUint64(prefix, epoch)
+}
+
 // keepConfig stores a CONFIG of the control topic if it counts, and notes that in sum and out.
 func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, out *applied) error {
 	eff, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
@@ -51,15 +55,15 @@ func keepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *settingsSum, 
 	out.confs[commitlog.Control] = *eff.Config
 	sum.mix('c', eff.Before.Sum[:])
 	sum.mix('c', eff.Config.Sum[:])
-	return putConfig(tx, configsPrefix, eff.Config.Epoch, c)
+	return putMessage(tx, configKey(configsPrefix, eff.Config.Epoch), c)
 }
 
-func putConfig(tx store.Txn, prefix []byte, epoch uint64, c *metapb.Config) error {
-	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(c)
+func putMessage(tx store.Txn, key []byte, m proto.Message) error {
+	row, err := deterministic.Marshal(m)
 	if err != nil {
 		return err
 	}
-	return tx.Put(binary.BigEndian.AppendUint64(prefix, epoch), row)
+	return tx.Put(key, row)
 }
 
 // Configs returns all CONFIGs that have counted, the first one first: those of the control topic, and
@@ -218,7 +222,7 @@ func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
 
 // JudgeState returns an error for a piece of a state that one node could use to put its own keys in force,
 // and else the ids of the tokens in it. configs are those that have counted, and now is the newest.
-func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, now meta.Config) (tokens []string, err error) {
+func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, now meta.Config) (ids []string, err error) {
 	for _, r := range piece.GetRows() {
 		if err := meta.JudgeRow(p, r, configs, now); err != nil {
 			return nil, err
@@ -233,19 +237,19 @@ func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, 
 			return nil, errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 		if id, ok := TokenOfRow(r); ok {
-			t, err := tokenCodec{}.Decode(r.GetValue())
+			t, err := decodeToken(r.GetValue())
 			if _, bad := auth.ParseID(id); err != nil || bad != nil || t.GetId() != id { // nobody could revoke it
 				return nil, fmt.Errorf("it has a token under the id %q, which is another's", id)
 			}
-			tokens = append(tokens, id)
+			ids = append(ids, id)
 		}
 	}
-	return tokens, nil
+	return ids, nil
 }
 
 // TokenOfRow returns the id of the token in a row of a state, false for any other row.
 func TokenOfRow(r *metapb.Row) (string, bool) {
-	return strings.CutPrefix(string(r.GetKey()), "d"+auth.TokenType+":")
+	return strings.CutPrefix(string(r.GetKey()), string(tokens))
 }
 
 // AddState writes one piece of a state, without rows that are not of this partition's state.

@@ -77,8 +77,10 @@ func verifyPartition(tx store.Txn, p dsv.Partition) error {
 
 // forgetSettings removes the settings, so that the control topic is read from its start.
 func forgetSettings(tx store.Txn) error {
-	_, err1 := tx.Delete(settingsKey)
-	_, err2 := tx.Delete(settingsDigestKey)
-	_, err3 := tx.DeletePrefix(meta.Prefix(commitlog.Control))
-	return errors.Join(err1, err2, err3, tokens.Clear(tx), removedTokens.Clear(tx))
+	for _, prefix := range [][]byte{settingsKey, settingsDigestKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(removedTokens)} {
+		if _, err := tx.DeletePrefix(prefix); err != nil {
+			return err
+		}
+	}
+	return nil
 }
