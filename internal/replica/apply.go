@@ -157,14 +157,12 @@ func (r *Replica) decode(rec commitlog.Record) entry {
 // applied collects what one store transaction changes. publish makes it visible after
 // the commit.
 type applied struct {
-	heads    map[dsv.Partition]meta.Head
 	confs    map[dsv.Partition]meta.Config
-	digests  []meta.Head     // after each record
+	heads    []meta.Head     // after each record
 	joins    []dsv.Partition // where the stores in force may have changed
 	walks    []dsv.Partition // where this node has got a rank
-	epochs   map[dsv.Partition]string
-	unstaged []dsv.TxID // whose row is removed
-	freed    []staged   // whose shards are removed or kept for good
+	unstaged []dsv.TxID      // whose row is removed
+	freed    []staged        // whose shards are removed or kept for good
 	events   []Event
 	settings bool
 	granted  []auth.Grant
@@ -184,16 +182,14 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		return nil, err
 	}
 	defer func() { _ = tx.Abort() }()
-	out := &applied{
-		heads: map[dsv.Partition]meta.Head{}, confs: map[dsv.Partition]meta.Config{}, epochs: map[dsv.Partition]string{},
-	}
+	out := &applied{confs: map[dsv.Partition]meta.Config{}}
 	run := meta.NewRun(tx)
-	epochs := map[dsv.Partition]commitlog.Record{}
+	newest := map[dsv.Partition]commitlog.Record{}
 	for _, rec := range records {
 		if r.part(rec.Partition).diverged.Load() != nil || r.ended(rec.Partition, out.confs) {
 			continue
 		}
-		epochs[rec.Partition] = rec.Record
+		newest[rec.Partition] = rec.Record
 		if rec.Partition == commitlog.Control {
 			err = r.applySetting(tx, rec.Record, rec.m, out)
 		} else {
@@ -210,8 +206,10 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	if out.settings {
 		commit = tx.Commit // a node that starts without the log must know what was revoked
 	}
-	for p, rec := range epochs {
-		if err := r.putEpoch(tx, p, rec, out); err != nil {
+	for p, rec := range newest {
+		topic := r.cfg.Log.TopicID(p)
+		row := append(binary.BigEndian.AppendUint32(nil, uint32(rec.Epoch)), topic[:]...)
+		if err := tx.Put(epochKey(p), row); err != nil {
 			return nil, err
 		}
 	}
@@ -219,19 +217,6 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 		return nil, err
 	}
 	return out, nil
-}
-
-// putEpoch stores the leader epoch and the topic of the newest record, if they have
-// changed.
-func (r *Replica) putEpoch(tx store.Txn, p dsv.Partition, rec commitlog.Record, out *applied) error {
-	topic := r.cfg.Log.TopicID(p)
-	row := binary.BigEndian.AppendUint32(make([]byte, 0, 20), uint32(rec.Epoch))
-	row = append(row, topic[:]...)
-	if known := r.part(p).epoch.Load(); known != nil && *known == string(row) {
-		return nil
-	}
-	out.epochs[p] = string(row)
-	return tx.Put(epochKey(p), row)
 }
 
 // cursors returns where to continue reading each partition.
@@ -292,20 +277,12 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s", r.keys.ID, j.StoreID, j.Node)
 		}
 	}
-	out.setHead(eff.Head)
+	out.heads = append(out.heads, eff.Head)
 	return nil
-}
-
-func (out *applied) setHead(h meta.Head) {
-	out.heads[h.Partition] = h
-	out.digests = append(out.digests, h)
 }
 
 // publish updates the state in memory and informs those who wait, after the commit.
 func (r *Replica) publish(out *applied) {
-	for p, row := range out.epochs {
-		r.part(p).epoch.Store(&row)
-	}
 	for _, t := range out.unstaged {
 		r.part(t.Partition).index.remove(t)
 	}
@@ -339,22 +316,20 @@ func (r *Replica) publish(out *applied) {
 	if len(out.confs) > 0 {
 		r.tellMembers()
 	}
-	for _, h := range out.digests {
-		r.part(h.Partition).setDigest(h.Offset, h.Digest)
+	for _, e := range out.events { // before the heads: whoever has seen one may ask Touched
+		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
+			r.changes.add(e)
+			r.touched(e.Decided.NS).Store(e.Position.Offset)
+		}
 	}
-	for p, h := range out.heads {
-		r.part(p).setHead(h)
-		if h.OwnersChangedAt > r.part(p).ownersConfirmedAt.Load() {
+	for _, h := range out.heads {
+		p := r.part(h.Partition)
+		p.setHead(h)
+		if h.OwnersChangedAt > p.ownersConfirmedAt.Load() {
 			select {
 			case r.ownersChanged <- struct{}{}:
 			default:
 			}
-		}
-	}
-	for _, e := range out.events {
-		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			r.changes.add(e)
-			r.touched(e.Decided.NS).Store(e.Position.Offset)
 		}
 	}
 	r.wait.publish(out.events)

@@ -37,12 +37,7 @@ func (r *Replica) trimLoop(ctx context.Context) {
 	if r.cfg.KeepLog == 0 {
 		return
 	}
-	for wait := time.Second; ; wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
+	for wait := time.Second; sleep(ctx, wait); wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
 		marked := false
 		for _, p := range r.parts {
 			if !p.complete.Load() || !r.joined(p.id) || p.diverged.Load() != nil || r.Stuck() != nil || r.cfg.Log.Silent(p.id) {
@@ -199,10 +194,7 @@ func (r *Replica) marked(ctx context.Context, rec entry) error {
 func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark entry) error {
 	began := time.Now()
 	pause := func() error {
-		select {
-		case <-time.After(pieceRest * time.Since(began)):
-		case <-ctx.Done():
-		}
+		sleep(ctx, pieceRest*time.Since(began))
 		began = time.Now()
 		return ctx.Err()
 	}
@@ -212,10 +204,7 @@ func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark ent
 	if err != nil {
 		return err
 	}
-	synced, err := r.begin(ctx, store.ReadOnly)
-	if err == nil {
-		err = r.noteFailure(synced.Commit()) // what others are told of must be on the disk
-	}
+	err = r.sync(ctx) // what others are told of must be on the disk
 	if err == nil {
 		confirm := meta.NewConfirm(r.cfg.ClusterID, p.id, r.cfg.Node, mark.Offset, sums[0], r.member)
 		err = r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}})
@@ -249,9 +238,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 		case len(row.GetWant()) > 0:
 			return errors.New("the other members have another state than this node")
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !sleep(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -262,20 +249,9 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 // twice.
 func (r *Replica) appendWait(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
 	for end := time.Now().Add(markAgain); ; {
-		done := make(chan error, 1)
-		err := r.Append(p, rec, func(_ int64, err error) { done <- err })
-		if err == nil {
-			select {
-			case err = <-done:
-			case <-ctx.Done():
-			}
-		}
-		if err == nil || ctx.Err() != nil || time.Now().After(end) {
+		_, _, err := r.send(ctx, p, rec)
+		if err == nil || time.Now().After(end) || !sleep(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
-		}
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
 		}
 	}
 }

@@ -67,11 +67,7 @@ func (f *feed) decode() {
 // pause waits for d and then reads what came meanwhile: the answer of the fetch that was
 // under way, and that of the next one.
 func (f *feed) pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+	if !sleep(ctx, d) {
 		return ctx.Err()
 	}
 	for range 2 {

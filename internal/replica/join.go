@@ -115,8 +115,6 @@ const joinEvery = 200 * time.Millisecond
 // applies the log to its end and appends a JOIN with the next number. If another JOIN came
 // first, this one is void, and it appends a new one.
 func (r *Replica) joinLoop(ctx context.Context) {
-	tick := time.NewTicker(joinEvery)
-	defer tick.Stop()
 	ends := map[dsv.Partition]int64{}
 	for {
 		missing := 0
@@ -148,10 +146,8 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			}
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, joinEvery) {
 			return
-		case <-tick.C:
 		}
 	}
 }
@@ -221,6 +217,25 @@ func (r *Replica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, e
 		return err
 	}
 	return r.cfg.Log.Append(p, body, done)
+}
+
+// send appends a record and waits for its offset. If it was sent, it may be in the log in spite of an error.
+func (r *Replica) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
+	var at int64
+	done := make(chan error, 1)
+	err = r.Append(p, rec, func(offset int64, err error) {
+		at = offset
+		done <- err
+	})
+	if err != nil {
+		return 0, false, err
+	}
+	select {
+	case err := <-done:
+		return at, true, err
+	case <-ctx.Done():
+		return 0, true, ctx.Err()
+	}
 }
 
 // Reading reports whether the log gives this node records that were in it before the start.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -29,20 +28,18 @@ type part struct {
 	touched           [256]atomic.Int64 // see Touched
 
 	barMu   sync.Mutex
-	barBusy bool     // a barrier is under way
-	barNext *barrier // is sent when that has ended
+	barrier *barrier // the newest
 
 	index    *stagedIndex
-	lastTick time.Time              // when settleLoop appended a TICK
-	moved    int64                  // see CheckpointRow
-	movedAt  time.Time              // when trimLoop saw that first
-	epoch    atomic.Pointer[string] // row 'e', once this process has written it
+	lastTick time.Time // when settleLoop appended a TICK
+	moved    int64     // see CheckpointRow
+	movedAt  time.Time // when trimLoop saw that first
 
 	mu       sync.Mutex
 	head     meta.Head
-	at       time.Time // when head was applied (monotonic)
-	first    int64     // offset of the head at the start
-	waiting  []posWaiter
+	at       time.Time     // when head was applied (monotonic)
+	first    int64         // offset of the head at the start
+	next     chan struct{} // closed with the next head; nil while nobody waits for that
 	others   comparison
 	recent   [digestEvery]digestAt // of the newest offsets, each at its remainder
 	digestAt int64                 // newest applied offset divisible by digestEvery
@@ -54,42 +51,23 @@ type digestAt struct {
 	digest [32]byte
 }
 
-type posWaiter struct {
-	offset int64
-	c      chan struct{}
-}
-
-// setHead stores the newest applied head and wakes those who wait for it.
+// setHead stores the head after a record, remembers its digest, and wakes those who wait.
 func (p *part) setHead(h meta.Head) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.at.IsZero() {
-		p.first = h.Offset
+		p.first, p.digests = h.Offset, map[int64][32]byte{}
 	}
 	p.head, p.at = h, time.Now()
 	p.recent[uint64(h.Offset)%digestEvery] = digestAt{h.Offset, h.Digest}
-	p.waiting = slices.DeleteFunc(p.waiting, func(w posWaiter) bool {
-		if w.offset > h.Offset {
-			return false
-		}
-		close(w.c)
-		return true
-	})
-}
-
-func (p *part) setDigest(offset int64, d [32]byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.recent[offset%digestEvery] = digestAt{offset, d}
-	if offset%digestEvery != 0 {
-		return
+	if h.Offset%digestEvery == 0 {
+		p.digestAt, p.digests[h.Offset] = h.Offset, h.Digest
+		delete(p.digests, h.Offset-keepDigests*digestEvery)
 	}
-	p.digestAt = offset
-	if p.digests == nil {
-		p.digests = map[int64][32]byte{}
+	if p.next != nil {
+		close(p.next)
+		p.next = nil
 	}
-	p.digests[offset] = d
-	delete(p.digests, offset-keepDigests*digestEvery)
 }
 
 // headNow returns the newest applied head.
@@ -118,21 +96,15 @@ func (p *part) idle() time.Duration {
 	return time.Since(p.at)
 }
 
-// until returns a channel that is closed when offset is applied, nil if it is already.
-func (p *part) until(offset int64) <-chan struct{} {
+// behind returns a channel that is closed with the next head, nil if offset is applied already.
+func (p *part) behind(offset int64) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.head.Offset >= offset {
 		return nil
 	}
-	c := make(chan struct{})
-	p.waiting = append(p.waiting, posWaiter{offset, c})
-	return c
-}
-
-// forget removes a channel of until that nobody waits for any more.
-func (p *part) forget(c <-chan struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.waiting = slices.DeleteFunc(p.waiting, func(w posWaiter) bool { return w.c == c })
+	if p.next == nil {
+		p.next = make(chan struct{})
+	}
+	return p.next
 }

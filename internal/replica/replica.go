@@ -272,6 +272,11 @@ func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn)
 	return r.noteFailure(transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
+// sync returns when all that is committed is on the disk.
+func (r *Replica) sync(ctx context.Context) error {
+	return r.change(ctx, store.ReadOnly, func(store.Txn) error { return nil })
+}
+
 // changeShards is change for shards and holes: what f notes in out is published after the commit. What
 // concerns only shards that are lost or were made again need not wait for the disk: after a power cut all
 // shards are looked at anyway.

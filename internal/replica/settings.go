@@ -78,7 +78,7 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 	}
 	head, err := settingsHead(tx, rec.Offset)
 	head.T = rec.AppendTime
-	out.setHead(head)
+	out.heads = append(out.heads, head)
 	return errors.Join(err, tx.Put(settingsKey, row))
 }
 
@@ -312,21 +312,11 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 
 // appendSetting returns the offset of the record.
 func (r *Replica) appendSetting(ctx context.Context, s *metapb.Setting) (int64, error) {
-	done := make(chan error, 1)
-	var offset int64
-	err := r.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}, func(off int64, err error) {
-		offset = off
-		done <- err
-	})
-	if err != nil {
+	offset, sent, err := r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+	if !sent {
 		return 0, LogError(err)
 	}
-	select {
-	case err = <-done:
-	case <-ctx.Done():
-		err = ctx.Err()
-	}
-	if err != nil { // it may be in the log all the same
+	if err != nil {
 		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
 			Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
 	}

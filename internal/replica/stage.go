@@ -159,8 +159,8 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 		return false, ErrTooLate
 	case again != nil && again.prepare != q.Digest:
 		return false, ErrOtherBytes
-	case again != nil: // it may not be on the disk yet: this commit waits for it
-		err = r.change(ctx, store.ReadOnly, func(store.Txn) error { return nil })
+	case again != nil: // it may not be on the disk yet
+		err = r.sync(ctx)
 		return err == nil, err
 	case q.Tx.T0 > p.estimate()+meta.MaxSkew:
 		return false, ErrTooEarly

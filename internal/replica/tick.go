@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -97,75 +98,54 @@ func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, e
 
 // barrier is a TICK that several calls of Barrier wait for.
 type barrier struct {
+	sent atomic.Bool // later calls need another TICK
 	done chan struct{}
 	pos  dsv.Position
 	err  error
 }
 
-// barrierOf returns a barrier whose TICK is not appended yet, and starts it if none is
-// under way.
+// barrierOf returns a barrier whose TICK is not appended yet. That happens once the barrier before it has ended.
 func (r *Replica) barrierOf(p dsv.Partition) *barrier {
 	pt := r.part(p)
 	pt.barMu.Lock()
 	defer pt.barMu.Unlock()
-	if pt.barNext != nil {
-		return pt.barNext
+	before := pt.barrier
+	if before != nil && !before.sent.Load() {
+		return before
 	}
 	b := &barrier{done: make(chan struct{})}
-	switch {
-	case pt.barBusy:
-		pt.barNext = b
-	case r.tasks.Go(func() { r.runBarriers(pt, b) }):
-		pt.barBusy = true
-	default:
-		b.err = ErrStopped
+	pt.barrier = b
+	r.tasks.Go(func() { // if the replica is closed, Barrier does not wait
+		if before != nil {
+			<-before.done
+		}
+		b.sent.Store(true)
+		b.pos, b.err = r.sendBarrier(p)
 		close(b.done)
-	}
+	})
 	return b
 }
 
-// runBarriers sends a barrier, and then those that were asked for meanwhile.
-func (r *Replica) runBarriers(pt *part, b *barrier) {
-	for b != nil {
-		b.pos, b.err = r.sendBarrier(pt.id)
-		close(b.done)
-		pt.barMu.Lock()
-		b, pt.barNext = pt.barNext, nil
-		pt.barBusy = b != nil
-		pt.barMu.Unlock()
-	}
-}
-
 func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
-	type appended struct {
-		offset int64
-		err    error
-	}
-	done := make(chan appended, 1)
 	before, tick := r.Applied(p), tickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
-	if err := r.Append(p, tick, func(offset int64, err error) { done <- appended{offset, err} }); err != nil {
-		return dsv.Position{}, LogError(err)
-	}
-	select {
-	case a := <-done:
-		if a.err != nil {
-			return dsv.Position{}, LogError(a.err)
-		}
-		if a.offset <= before { // it is in a topic that was made anew a moment ago
-			return dsv.Position{}, ErrLogSilent
-		}
-		pos := dsv.Position{Partition: p, Offset: a.offset}
-		if err := r.WaitApplied(context.Background(), pos); err != nil || r.part(p).barNonce.Load() == 0 || r.Ended(p) {
-			return pos, err
-		}
-		// Kafka took the TICK for a repetition of an earlier record, and told the offset of that one.
-		r.cfg.Logger.Error("somebody else writes to Kafka under this node's producer id", "partition", p)
-		return dsv.Position{}, ErrLogSilent
-	case <-r.done:
+	offset, _, err := r.send(r.tasks.Ctx, p, tick)
+	switch {
+	case r.tasks.Ctx.Err() != nil:
 		return dsv.Position{}, ErrStopped
+	case err != nil:
+		return dsv.Position{}, LogError(err)
+	case offset <= before: // it is in a topic that was made anew a moment ago
+		return dsv.Position{}, ErrLogSilent
 	}
+	pos := dsv.Position{Partition: p, Offset: offset}
+	if err := r.WaitApplied(context.Background(), pos); err != nil || r.part(p).barNonce.Load() == 0 || r.Ended(p) {
+		return pos, err
+	}
+	// Kafka took the TICK for a repetition of an earlier record, and told the offset of that one.
+	r.cfg.Logger.Error("somebody else writes to Kafka under this node's producer id", "partition", p)
+	return dsv.Position{}, ErrLogSilent
 }
 
 // LogError returns the error for a record that the log did not take.

@@ -101,19 +101,16 @@ func (r *Replica) WaitApplied(ctx context.Context, pos dsv.Position) error {
 
 // await waits until an offset is applied, also while this node applies no records.
 func (r *Replica) await(ctx context.Context, p *part, offset int64) error {
-	c := p.until(offset)
-	if c == nil {
-		return nil
+	for next := p.behind(offset); next != nil; next = p.behind(offset) {
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-r.done:
+			return ErrStopped
+		}
 	}
-	select {
-	case <-c:
-		return nil
-	case <-ctx.Done():
-		p.forget(c)
-		return ctx.Err()
-	case <-r.done:
-		return ErrStopped
-	}
+	return nil
 }
 
 // Applied returns the newest applied offset of a partition, -1 before the first.
