@@ -60,18 +60,11 @@ type OpResult struct {
 // transaction that no record has decided is TxNone until E > T0 + 10 s, then TxExpired; every one
 // is TxForgotten once E > T0 + 24 h.
 func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
-	e, err := logClock(tx, id.Partition)
+	h, err := ReadHead(tx, id.Partition)
 	if err != nil {
 		return TxStatus{}, err
 	}
-	return LookupTxAt(tx, id, e)
-}
-
-// LookupTxAt is LookupTx for a caller that knows E. If e is older than the snapshot,
-// a transaction that has expired since may still be TxNone, and a forgotten one may
-// still have its outcome.
-func LookupTxAt(tx store.Txn, id dsv.TxID, e int64) (TxStatus, error) {
-	if forgotten(e, id.T0) {
+	if forgotten(h.E, id.T0) {
 		return TxStatus{State: TxForgotten}, nil
 	}
 	key, row := txKey(id), new(metapb.TxRow)
@@ -80,19 +73,12 @@ func LookupTxAt(tx store.Txn, id dsv.TxID, e int64) (TxStatus, error) {
 		return TxStatus{}, err
 	}
 	if old == nil {
-		if id.T0 < e-MaxSkew {
+		if id.T0 < h.E-MaxSkew {
 			return TxStatus{State: TxExpired}, nil
 		}
 		return TxStatus{}, nil
 	}
 	return statusOf(key, row)
-}
-
-// logClock is E of a partition.
-func logClock(tx store.Txn, p dsv.Partition) (int64, error) {
-	m := machine{tx: tx, p: p}
-	_, err := m.loadHead()
-	return m.head.GetEUs(), err
 }
 
 func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
@@ -121,11 +107,11 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 // LookupIdempotencyKey returns the transaction that answered the requests under
 // an idempotency key; false if no such outcome is kept.
 func LookupIdempotencyKey(tx store.Txn, p dsv.Partition, ns dsv.Namespace, caller, key string) (dsv.TxID, bool, error) {
-	e, err := logClock(tx, p)
+	h, err := ReadHead(tx, p)
 	if err != nil {
 		return dsv.TxID{}, false, err
 	}
-	id, row, err := kept(tx, p, e, ns.String(), caller, key)
+	id, row, err := kept(tx, p, h.E, ns.String(), caller, key)
 	return id, row != nil && err == nil, err
 }
 

@@ -164,9 +164,6 @@ func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	for _, p := range st.Partitions {
 		i.Position += p.Head.Offset + 1
 	}
-	for _, c := range rep.RecentChanges() {
-		i.Changes = append(i.Changes, &wire.Change{Namespace: c.Path.NS.String(), Key: c.Path.Key.String(), Version: c.Version, Live: c.Live,
-			ValidFromUs: c.ValidFrom, ValidToUs: c.ValidTo, Offset: c.Offset})
-	}
+	i.Changes = rep.RecentChanges()
 	return i
 }

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -79,7 +81,7 @@ func (s *signer) sign() {
 	s.timer.Stop()
 	acks := meta.Acknowledge(s.roots.cluster, s.keys, s.leaves...)
 	root, ok := meta.RootOf(acks[0], s.leaves[0])
-	s.roots.remember(root, ok)
+	s.roots.good.Add(root, ok)
 	for i, a := range acks {
 		s.waits[i] <- a
 	}
@@ -87,39 +89,23 @@ func (s *signer) sign() {
 	s.leaves, s.waits = nil, nil
 }
 
-// rememberedRoots is how many checked signatures are remembered, at least.
-const rememberedRoots = 4096
+// rememberedRoots is how many checked signatures are remembered.
+const rememberedRoots = 8192
 
 // roots remembers which signatures of acknowledgements are good, so that each is checked once:
 // by the coordinator as it comes, and by the apply loop before its store transaction begins.
 type roots struct {
-	cluster  string
-	mu       sync.Mutex
-	now, old map[meta.Root]bool
+	cluster string
+	good    *lru.Cache[meta.Root, bool]
 }
 
 func (r *roots) signed(root meta.Root) bool {
-	r.mu.Lock()
-	good, known := r.now[root]
+	good, known := r.good.Get(root)
 	if !known {
-		good, known = r.old[root]
+		good = root.Signed(r.cluster)
+		r.good.Add(root, good)
 	}
-	r.mu.Unlock()
-	if known {
-		return good
-	}
-	good = root.Signed(r.cluster)
-	r.remember(root, good)
 	return good
-}
-
-func (r *roots) remember(root meta.Root, good bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if len(r.now) >= rememberedRoots || r.now == nil {
-		r.now, r.old = map[meta.Root]bool{}, r.now
-	}
-	r.now[root] = good
 }
 
 // Acknowledged reports whether an acknowledgement is well signed.

@@ -162,7 +162,7 @@ type applied struct {
 	joins    []dsv.Partition // where the stores in force may have changed
 	walks    []dsv.Partition // where this node has got a rank
 	unstaged []dsv.TxID      // whose row is removed
-	freed    []staged        // whose shards are removed or kept for good
+	freed    []*staged       // whose shards are removed or kept for good
 	events   []Event
 	settings bool
 	granted  []auth.Grant
@@ -294,7 +294,7 @@ func (r *Replica) publish(out *applied) {
 	r.stats.staged.Add(out.delta.staged)
 	r.stats.damaged.Add(out.delta.damaged)
 	for _, st := range out.freed {
-		r.stats.stagedBytes.give(st.coordinator, int64(st.bytes))
+		r.stats.stagedBytes.give(dsv.NodeID(st.Coordinator), int64(st.Bytes))
 	}
 	for _, p := range out.walks {
 		r.part(p).walk.Store(true)

@@ -7,17 +7,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/wire"
 )
-
-// Change is the newest decided change of one key, for other nodes. Times are
-// microseconds; ValidTo is 0 while the version is live.
-type Change struct {
-	Path               dsv.Path
-	Version            uint64
-	Live               bool
-	ValidFrom, ValidTo int64
-	Offset             int64
-}
 
 // maxChanges is how many changes are remembered.
 const maxChanges = 64
@@ -25,7 +16,7 @@ const maxChanges = 64
 // changes remembers the newest changes that were applied here, in a ring.
 type changes struct {
 	mu   sync.Mutex
-	ring [maxChanges]Change
+	ring [maxChanges]*wire.Change
 	next int
 }
 
@@ -37,21 +28,22 @@ func (c *changes) add(e Event) {
 		if o.Kind == metapb.OpKind_DESTROY && r.ValidTo == 0 {
 			continue // which version is live stays the same
 		}
-		c.ring[c.next%maxChanges] = Change{Path: o.Path, Version: r.Version, Live: r.ValidTo == 0, ValidFrom: r.ValidFrom, ValidTo: r.ValidTo, Offset: e.Position.Offset}
+		c.ring[c.next%maxChanges] = &wire.Change{Namespace: o.Path.NS.String(), Key: o.Path.Key.String(), Version: r.Version,
+			Live: r.ValidTo == 0, ValidFromUs: r.ValidFrom, ValidToUs: r.ValidTo, Offset: e.Position.Offset}
 		c.next++
 	}
 }
 
-// RecentChanges returns the newest changes that were applied here, one per key.
-func (r *Replica) RecentChanges() []Change {
+// RecentChanges returns the newest changes that were applied here, one per key. The caller must not change them.
+func (r *Replica) RecentChanges() (out []*wire.Change) {
 	c := &r.changes
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	seen := map[dsv.Path]bool{}
-	var out []Change
+	seen := map[[2]string]bool{}
 	for i := c.next - 1; i >= 0 && i >= c.next-maxChanges; i-- {
-		if x := c.ring[i%maxChanges]; !seen[x.Path] {
-			seen[x.Path] = true
+		x := c.ring[i%maxChanges]
+		if path := [2]string{x.Namespace, x.Key}; !seen[path] {
+			seen[path] = true
 			out = append(out, x)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -18,7 +19,7 @@ func (r *Replica) decide(tx store.Txn, d *meta.Decision, out *applied) error {
 	if err != nil {
 		return err
 	}
-	have := committed && st != nil && !st.revoked && st.prepare == d.Digest
+	have := committed && st != nil && !st.Revoked && [32]byte(st.Prepare) == d.Digest
 	if st != nil && !have {
 		if err := r.unstageShards(tx, d.Tx, st, out); err != nil {
 			return err
@@ -55,7 +56,7 @@ func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*staged, e
 	}
 	out.unstaged = append(out.unstaged, t)
 	out.delta.staged--
-	out.freed = append(out.freed, *st)
+	out.freed = append(out.freed, st)
 	return st, nil
 }
 
@@ -118,8 +119,8 @@ func (r *Replica) sweepSome(tx store.Txn, late []dsv.TxID, out *applied) error {
 
 // unstageShards removes the shards of a staged transaction.
 func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *staged, out *applied) error {
-	for i, o := range st.ops {
-		if meta.HasShards(o.kind) && !st.revoked {
+	for i, o := range st.Ops {
+		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Revoked {
 			if err := r.dropShard(tx, dsv.ShareSet{Tx: t, Op: uint16(i)}, out); err != nil {
 				return err
 			}

@@ -5,7 +5,6 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // stagedIndex finds the staged transactions of one partition by key and by age. A scan
@@ -31,20 +30,14 @@ func newStagedIndex() *stagedIndex {
 }
 
 // begin adds a transaction whose rows are about to be written.
-func (x *stagedIndex) begin(t dsv.TxID, ns dsv.Namespace, ops []stagedOp) {
-	e := &stagedEntry{writing: true}
-	for _, o := range ops {
-		if o.kind != metapb.OpKind_KEEP {
-			e.paths = append(e.paths, dsv.Path{NS: ns, Key: o.key})
-		}
-	}
+func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.txs[t]; ok { // from a write that failed
 		x.removeLocked(t)
 	}
-	x.txs[t] = e
-	for _, p := range e.paths {
+	x.txs[t] = &stagedEntry{paths: paths, writing: true}
+	for _, p := range paths {
 		x.byPath[p] = append(x.byPath[p], t)
 	}
 }
@@ -79,14 +72,6 @@ func (x *stagedIndex) removeLocked(t dsv.TxID) {
 		}
 	}
 	delete(x.txs, t)
-}
-
-// has reports whether a transaction may have rows. The caller holds its latch.
-func (x *stagedIndex) has(t dsv.TxID) bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	_, ok := x.txs[t]
-	return ok
 }
 
 // empty reports whether nothing is staged.

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -134,6 +136,7 @@ func New(cfg Config) (*Replica, error) {
 	if err := r.openStoreKeys(); err != nil {
 		return nil, err
 	}
+	r.roots.good, _ = lru.New[meta.Root, bool](rememberedRoots) // it only refuses a size below 1
 	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {
@@ -192,13 +195,14 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 
 // loadStaged counts a staged transaction, and adds it to the index.
 func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
-	if int(t.Partition) >= len(r.parts) {
+	paths, err := changedBy(s)
+	if err != nil || int(t.Partition) >= len(r.parts) {
 		return errRow
 	}
 	r.stats.staged.Add(1)
-	r.stats.stagedBytes.give(s.coordinator, -int64(s.bytes))
+	r.stats.stagedBytes.give(dsv.NodeID(s.Coordinator), -int64(s.Bytes))
 	index := r.parts[t.Partition].index
-	index.begin(t, s.ns, s.ops)
+	index.begin(t, paths)
 	index.written(t, true)
 	return nil
 }

@@ -107,47 +107,28 @@ func readPath(b []byte) (dsv.Path, error) {
 }
 
 // staged is the row 'x': what a transaction will change here if it commits.
-type staged struct {
-	coordinator dsv.NodeID
-	prepare     [sha256.Size]byte // of the PREPARE that this node judged
-	ns          dsv.Namespace
-	bytes       uint32 // that it takes, for Config.StagedBytes
-	ops         []stagedOp
-	revoked     bool // the shards are gone
-}
-
-type stagedOp struct {
-	key  dsv.Key
-	kind metapb.OpKind
-}
-
-func (s *staged) encode() []byte {
-	m := &wire.StagedRow{Coordinator: string(s.coordinator), Prepare: s.prepare[:], Namespace: s.ns.String(), Bytes: s.bytes, Revoked: s.revoked}
-	for _, o := range s.ops {
-		m.Ops = append(m.Ops, &wire.StagedOp{Key: o.key.String(), Kind: uint32(o.kind)})
-	}
-	return wire.Marshal(m)
-}
+type staged = wire.StagedRow
 
 func decodeStaged(b []byte) (*staged, error) {
-	m := new(wire.StagedRow)
-	s := &staged{}
-	if wire.Unmarshal(b, m, dsv.MaxBatchOps) != nil || copy(s.prepare[:], m.Prepare) != len(s.prepare) {
+	s := new(staged)
+	if wire.Unmarshal(b, s, dsv.MaxBatchOps) != nil || len(s.Prepare) != sha256.Size {
 		return nil, errRow
 	}
-	s.coordinator, s.bytes, s.revoked = dsv.NodeID(m.Coordinator), m.Bytes, m.Revoked
-	var err error
-	if s.ns, err = dsv.ParseNamespace(m.Namespace); err != nil {
-		return nil, errRow
-	}
-	for _, o := range m.Ops {
-		key, err := dsv.ParseKey(o.Key)
+	return s, nil
+}
+
+// changedBy returns the secrets that a staged transaction would change.
+func changedBy(s *staged) (paths []dsv.Path, err error) {
+	for _, o := range s.Ops {
+		path, err := dsv.ParsePath(s.Namespace, o.Key)
 		if err != nil {
 			return nil, errRow
 		}
-		s.ops = append(s.ops, stagedOp{key: key, kind: metapb.OpKind(o.Kind)})
+		if metapb.OpKind(o.Kind) != metapb.OpKind_KEEP {
+			paths = append(paths, path)
+		}
 	}
-	return s, nil
+	return paths, nil
 }
 
 // readStaged reads the row 'x' of a transaction, nil if nothing is staged.

@@ -116,10 +116,10 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
-	st := &staged{coordinator: q.From, prepare: q.Digest, ns: q.NS, ops: make([]stagedOp, len(ops)), bytes: uint32(len(ops)) * opBytes}
+	st := &staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
-		st.ops[i] = stagedOp{key: q.Keys[i], kind: o.GetKind()}
+		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})
 		if !meta.HasShards(o.GetKind()) {
 			continue
 		}
@@ -134,18 +134,17 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 		if err != nil {
 			return nil, nil, err
 		}
-		st.bytes += uint32(len(row))
+		st.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: shardKey(set), Value: row})
 	}
-	return st, append(rows, store.Row{Key: stagedKey(q.Tx), Value: st.encode()}), nil
+	return st, append(rows, store.Row{Key: stagedKey(q.Tx), Value: wire.Marshal(st)}), nil
 }
 
 func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, rows []store.Row) (durable bool, err error) {
 	var status meta.TxStatus
 	var again *staged
-	e := p.headNow().E
 	err = r.View(func(tx store.Txn) (err error) {
-		if status, err = meta.LookupTxAt(tx, q.Tx, e); err == nil && p.index.has(q.Tx) {
+		if status, err = meta.LookupTx(tx, q.Tx); err == nil {
 			again, err = readStaged(tx, q.Tx)
 		}
 		return err
@@ -155,9 +154,9 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 		return false, err
 	case status.State == meta.TxCommitted:
 		return false, r.fill(ctx, q, rank, status)
-	case status.State != meta.TxNone, again != nil && again.revoked:
+	case status.State != meta.TxNone, again != nil && again.Revoked:
 		return false, ErrTooLate
-	case again != nil && again.prepare != q.Digest:
+	case again != nil && [32]byte(again.Prepare) != q.Digest:
 		return false, ErrOtherBytes
 	case again != nil: // it may not be on the disk yet
 		err = r.sync(ctx)
@@ -165,14 +164,18 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	case q.Tx.T0 > p.estimate()+meta.MaxSkew:
 		return false, ErrTooEarly
 	}
-	if !r.stats.stagedBytes.take(q.From, int64(st.bytes), r.cfg.StagedBytes) {
+	paths, err := changedBy(st)
+	if err != nil {
+		return false, err
+	}
+	if !r.stats.stagedBytes.take(q.From, int64(st.Bytes), r.cfg.StagedBytes) {
 		return false, ErrStagedFull
 	}
-	p.index.begin(q.Tx, q.NS, st.ops)
+	p.index.begin(q.Tx, paths)
 	err = r.put(ctx, rows)
 	p.index.written(q.Tx, err == nil)
 	if err != nil {
-		r.stats.stagedBytes.give(q.From, int64(st.bytes))
+		r.stats.stagedBytes.give(q.From, int64(st.Bytes))
 		return false, err
 	}
 	r.stats.staged.Add(1)
@@ -245,18 +248,18 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	defer unlock()
 	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
 		st, err := readStaged(tx, t)
-		if err != nil || st == nil || st.revoked {
+		if err != nil || st == nil || st.Revoked {
 			return err // decided, never here, or done
 		}
-		if st.coordinator != from {
+		if st.Coordinator != string(from) {
 			return ErrNotCoordinator
 		}
 		if err := r.unstageShards(tx, t, st, out); err != nil {
 			return err
 		}
-		left := min(st.bytes, uint32(len(st.ops))*opBytes)
-		out.freed = append(out.freed, staged{coordinator: from, bytes: st.bytes - left})
-		st.bytes, st.revoked = left, true
-		return tx.Put(stagedKey(t), st.encode())
+		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
+		out.freed = append(out.freed, &staged{Coordinator: st.Coordinator, Bytes: st.Bytes - left})
+		st.Bytes, st.Revoked = left, true
+		return tx.Put(stagedKey(t), wire.Marshal(st))
 	})
 }

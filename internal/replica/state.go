@@ -97,13 +97,12 @@ func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) 
 func Undecided(tx store.Txn) (out []dsv.Path, err error) {
 	err = eachStaged(tx, func(t dsv.TxID, s *staged) error {
 		status, err := meta.LookupTx(tx, t)
-		if err != nil || s.revoked || status.State.Final() {
+		if err != nil || s.Revoked || status.State.Final() {
 			return err
 		}
-		for _, o := range s.ops {
-			out = append(out, dsv.Path{NS: s.ns, Key: o.key})
-		}
-		return nil
+		paths, err := changedBy(s)
+		out = append(out, paths...)
+		return err
 	})
 	return out, err
 }
