@@ -9,12 +9,8 @@
 //
 // # Time
 //
-// All times are microseconds. Each partition has two clocks. T is the greatest append time so far,
-// and dates intervals. E decides all deadlines: each record moves it by the time since the record
-// before, by 0 to 5 s. Void records move both clocks too. Append times below 0 count as 0, those
-// above 2^57 as 2^57.
-//
-// So E is never faster than real time, unless the broker's clock jumps ahead, and
+// All times are microseconds. docs/PROTOCOL.md tells how records move the two clocks, T and E.
+// E is never faster than real time, unless the broker's clock jumps ahead, and
 // slower while records come less often than every 5 s. Outcomes are kept for 24 h
 // of E, which is at least 24 hours for a client that repeats a request under its
 // idempotency key or asks for an operation. The outcomes of the last 17,000
@@ -46,10 +42,8 @@
 //
 // # How a COMMIT is decided
 //
-// It is void if it is malformed, if its preimage does not give the txid, if its epoch differs from
-// the epoch in force, if E is more than 10 s above T0, if the transaction has an outcome, or if
-// fewer than w holders have acknowledged, each under its current store id. A void COMMIT leaves no
-// row. Otherwise it is final: the transaction commits or is rejected. These are checked in turn:
+// docs/PROTOCOL.md tells when it is void; then it leaves no row. Otherwise it is final: the
+// transaction commits or is rejected. These are checked in turn:
 //
 //  1. Its idempotency key has no kept outcome, which a refusal by 2 is too. If it has, the code is CodeDuplicate,
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version
@@ -90,10 +84,4 @@
 // partition but the head, plus the hash of the head's fields (digest.go). Each
 // write updates it. It finds faults, not attacks: whoever may choose rows can make
 // two states with one digest.
-//
-// # Where a namespace lies
-//
-// The partition is SHA-256(ns) as a big-endian number, modulo the number of
-// partitions. CONFIG names the n owners of each partition. They hold the shards of its
-// namespaces. An owner's place in that list is its rank, and the index of its shard.
 package meta

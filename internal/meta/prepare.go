@@ -158,11 +158,7 @@ func validShape(op *metapb.Op) bool {
 
 // HasShards reports whether operations of this kind write a value, and so n shards.
 func HasShards(k metapb.OpKind) bool {
-	switch k {
-	case metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT:
-		return true
-	}
-	return false
+	return k == metapb.OpKind_CREATE || k == metapb.OpKind_UPDATE || k == metapb.OpKind_PUT
 }
 
 func validDigests(op *metapb.Op) bool {

@@ -46,6 +46,5 @@
 //
 // # After an unclean close
 //
-// The store may lack its newest commits, so it gets a new id: acknowledgements under the old
-// one no longer count. The metadata are checked (verify.go), and then all shards (audit.go).
+// The store gets a new id (docs/PROTOCOL.md). The metadata are checked (verify.go), and then all shards (audit.go).
 package replica
