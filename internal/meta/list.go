@@ -41,9 +41,17 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		return nil, false, err
 	}
 	err = scan(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
-		l, row, err := listed(it, len(base))
-		if err != nil || !l.Live && !q.Deleted || l.Changed <= q.Since {
-			return true, err
+		row := new(metapb.SecretRow)
+		if err := unmarshal(it, row); err != nil {
+			return false, err
+		}
+		key, err := dsv.ParseKey(string(it.Key[len(base):]))
+		if err != nil {
+			return false, corrupt(it.Key, err)
+		}
+		l := Listed{Key: key, Version: row.GetLastVersion(), Live: row.GetLive(), Changed: row.GetChangedOffset()}
+		if !l.Live && !q.Deleted || l.Changed <= q.Since {
+			return true, nil
 		}
 		if q.Limit > 0 && len(names) == q.Limit {
 			more = true
@@ -54,18 +62,6 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		return true, err
 	})
 	return names, more, err
-}
-
-func listed(it store.Row, skip int) (Listed, *metapb.SecretRow, error) {
-	row := new(metapb.SecretRow)
-	if err := unmarshal(it, row); err != nil {
-		return Listed{}, nil, err
-	}
-	k, err := dsv.ParseKey(string(it.Key[skip:]))
-	if err != nil {
-		return Listed{}, nil, corrupt(it.Key, err)
-	}
-	return Listed{Key: k, Version: row.GetLastVersion(), Live: row.GetLive(), Changed: row.GetChangedOffset()}, row, nil
 }
 
 // NextNamespace returns the first namespace of a partition that has ever had a secret, begins with

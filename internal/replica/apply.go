@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -302,12 +303,12 @@ func (r *Replica) publish(out *applied) {
 	if out.revision > 0 {
 		r.book.Store(r.Book().With(out.revision, out.granted, out.revoked))
 	}
-	err := r.refresh(out)
-	for errors.Is(err, store.ErrExpired) { // the process was stopped meanwhile
-		err = r.refresh(out)
-	}
-	if err != nil {
-		out.fatal = err
+	for _, p := range out.joins {
+		err := store.ErrExpired
+		for errors.Is(err, store.ErrExpired) { // again if the process was stopped meanwhile
+			err = r.View(func(tx store.Txn) error { return r.loadStores(tx, p) })
+		}
+		out.fatal = cmp.Or(err, out.fatal)
 	}
 	// Publish the stores, then CONFIG, then the head: learnOwners reads them in reverse order.
 	for p, c := range out.confs {
@@ -336,19 +337,4 @@ func (r *Replica) publish(out *applied) {
 	if len(out.confs) > 0 {
 		r.leaveEnded()
 	}
-}
-
-// refresh reads changed store ids into memory.
-func (r *Replica) refresh(out *applied) error {
-	if len(out.joins) == 0 {
-		return nil
-	}
-	return r.View(func(tx store.Txn) error {
-		for _, p := range out.joins {
-			if err := r.loadStores(tx, p); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
