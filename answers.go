@@ -1,10 +1,6 @@
 package dsv
 
-import (
-	"bytes"
-	"encoding/json"
-	"time"
-)
+import "time"
 
 // Time is an instant as requests and answers write it: RFC 3339, UTC, with
 // microseconds. The zero Time is null.
@@ -30,15 +26,6 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	b := make([]byte, 0, len(timeLayout)+2)
 	b = t.UTC().AppendFormat(append(b, '"'), timeLayout)
 	return append(b, '"'), nil
-}
-
-// UnmarshalJSON reads any RFC 3339 time, or null.
-func (t *Time) UnmarshalJSON(b []byte) error {
-	if bytes.Equal(b, []byte("null")) {
-		*t = Time{}
-		return nil
-	}
-	return json.Unmarshal(b, &t.Time)
 }
 
 // String is the time as in JSON, without quotes; "" for zero.

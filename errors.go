@@ -1,8 +1,10 @@
 package dsv
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 )
@@ -145,29 +147,11 @@ type Fault struct {
 }
 
 func (e *Error) Error() string {
-	var b strings.Builder
-	add := func(s string) {
-		if s != "" {
-			if b.Len() > 0 {
-				b.WriteString(": ")
-			}
-			b.WriteString(s)
-		}
-	}
-	add(e.Op)
-	add(e.Path)
-	switch {
-	case e.Field != "":
-		add(strings.TrimSpace(e.Field + " " + e.Detail))
-	case e.Detail != "":
-		add(e.Detail)
-	default:
-		add(string(e.Code))
-	}
+	parts := []string{e.Op, e.Path, cmp.Or(strings.TrimSpace(e.Field+" "+e.Detail), string(e.Code))}
 	if e.Err != nil {
-		add(e.Err.Error())
+		parts = append(parts, e.Err.Error())
 	}
-	return b.String()
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
 }
 
 func (e *Error) Unwrap() error { return e.Err }

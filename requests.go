@@ -1,6 +1,7 @@
 package dsv
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"time"
@@ -57,6 +58,15 @@ func AppendWithValue[T Op | Found | Reference](b []byte, v T, value Secret) []by
 		b = append(b, ',')
 	}
 	return append(b, object[1:]...)
+}
+
+// AppendList appends a JSON array, each item as AppendWithValue does. One more byte always fits.
+func AppendList[T Op | Found | Reference](b []byte, list []T, value func(T) Secret) []byte {
+	b = append(b, '[')
+	for _, v := range list {
+		b = append(AppendWithValue(b, v, value(v)), ',')
+	}
+	return append(bytes.TrimSuffix(b, []byte(",")), ']')
 }
 
 // Consistency of a read.

@@ -55,13 +55,8 @@ func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 	if err != nil {
 		return unreachable(q, endpoint, true, err)
 	}
-	defer resp.Body.Close()
-	b, err := readAll(resp)
-	if err != nil {
-		return unreachable(q, endpoint, true, err)
-	}
-	if resp.StatusCode/100 != 2 {
-		return refused(q, endpoint, resp, b)
+	if _, err := answerOf(q, endpoint, resp); err != nil {
+		return err
 	}
 	return nil
 }

@@ -93,6 +93,11 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	if err != nil {
 		return nil, unreachable(q, endpoint, sent, err)
 	}
+	return answerOf(q, endpoint, resp)
+}
+
+// answerOf reads and closes a response. All but a node's 2xx is an error.
+func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Error) {
 	defer resp.Body.Close()
 	b, err := readAll(resp)
 	if err != nil {
@@ -227,9 +232,6 @@ func (a *answer) position() dsv.Position {
 }
 
 func (a *answer) lag() time.Duration {
-	ms, err := strconv.ParseInt(a.header.Get("DSV-Lag"), 10, 64)
-	if err != nil {
-		return 0
-	}
+	ms, _ := strconv.ParseInt(a.header.Get("DSV-Lag"), 10, 64) // 0 where there is none
 	return time.Duration(ms) * time.Millisecond
 }

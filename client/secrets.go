@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -94,9 +93,7 @@ func (c *Client) meta(q *call, o *WriteOptions) {
 	}
 	key := o.IdempotencyKey
 	if key == "" && !c.once {
-		var b [16]byte
-		_, _ = rand.Read(b[:])
-		key = hex.EncodeToString(b[:])
+		key = rand.Text()
 	}
 	if key != "" {
 		q.header["Idempotency-Key"] = []string{key}
@@ -140,7 +137,7 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	} else {
 		c.meta(q, o)
 	}
-	q.body = appendOps(ops)
+	q.body = append(dsv.AppendList([]byte(`{"operations":`), ops, valueOf), '}')
 	defer clear(q.body)
 	var written struct{ Results []dsv.Written }
 	var found struct{ Results []foundWire }
@@ -160,17 +157,6 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 		return dsv.BatchResult{}, q.malformed(errors.New("it has another length"))
 	}
 	return r, nil
-}
-
-func appendOps(ops []dsv.Op) []byte {
-	b := []byte(`{"operations":[`)
-	for i, o := range ops {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = dsv.AppendWithValue(b, o, valueOf(o))
-	}
-	return append(b, "]}"...)
 }
 
 // valueOf is the value that an operation sends, which may be empty.
@@ -278,9 +264,6 @@ func nsURL(ns dsv.Namespace) string {
 func secretURL(p dsv.Path) string { return nsURL(p.NS) + "/secrets/" + p.Key.String() }
 
 func headerTime(h http.Header, name string) dsv.Time {
-	t, err := time.Parse(time.RFC3339Nano, h.Get(name))
-	if err != nil {
-		return dsv.Time{}
-	}
+	t, _ := time.Parse(time.RFC3339Nano, h.Get(name)) // zero where there is none
 	return dsv.Time{Time: t}
 }
