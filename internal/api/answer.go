@@ -18,6 +18,14 @@ func (c *call) json(status int, v any) error {
 	return c.bytes(status, jsonType, b)
 }
 
+// reply answers with what the coordinator has returned.
+func (c *call) reply(v any, err error) error {
+	if err != nil {
+		return err
+	}
+	return c.json(http.StatusOK, v)
+}
+
 // empty answers without a body.
 func (c *call) empty(status int) error {
 	c.begin(status)
@@ -40,7 +48,9 @@ func (c *call) begin(status int) http.Header {
 	c.status = status
 	h := c.w.Header()
 	h["Cache-Control"] = noStore
-	h["Dsv-Code"] = codeOK // no login page has it
+	if h["Dsv-Code"] == nil { // a problem has set its own
+		h["Dsv-Code"] = codeOK // no login page has it
+	}
 	h["X-Request-Id"] = []string{c.id}
 	return h
 }
@@ -57,8 +67,9 @@ func (c *call) setPosition(p dsv.Position, lag time.Duration, local bool) {
 
 func etag(version uint64) []string { return []string{`"` + strconv.FormatUint(version, 10) + `"`} }
 
-func setTime(h http.Header, name string, t dsv.Time) {
-	if !t.IsZero() {
-		h[name] = []string{t.String()}
+// setHeader sets a header, unless its value is empty.
+func setHeader(h http.Header, name, value string) {
+	if value != "" {
+		h[name] = []string{value}
 	}
 }

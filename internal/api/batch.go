@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 
@@ -14,11 +15,7 @@ func (c *call) batch() error {
 		return err
 	}
 	ops, err := c.readOps()
-	defer func() {
-		for _, op := range ops {
-			op.Value.Wipe()
-		}
-	}()
+	defer wipe(ops)
 	if err != nil {
 		return err
 	}
@@ -30,20 +27,21 @@ func (c *call) batch() error {
 	if r.Found == nil {
 		return c.json(http.StatusOK, map[string][]dsv.Written{"results": r.Written})
 	}
-	b := []byte(`{"results":[`)
-	for i, f := range r.Found {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = dsv.AppendWithValue(b, f, f.Value)
+	b := append(dsv.AppendList([]byte(`{"results":`), r.Found, func(f dsv.Found) dsv.Secret { return f.Value }), '}')
+	for _, f := range r.Found {
 		f.Value.Wipe()
 	}
-	b = append(b, "]}"...)
 	defer clear(b)
 	if err := c.hold(len(b)); err != nil {
 		return err
 	}
 	return c.bytes(http.StatusOK, jsonType, b)
+}
+
+func wipe(ops []dsv.Op) {
+	for _, op := range ops {
+		op.Value.Wipe()
+	}
 }
 
 // readOps reads the body of a batch. With an error it returns what it had read.
@@ -54,11 +52,8 @@ func (c *call) readOps() (ops []dsv.Op, err error) {
 		}
 		return d.array(name, dsv.MaxBatchOps, func() error {
 			r := opReader{maxValue: c.s.cfg.MaxValue}
-			err := d.object(name, r.batchField)
+			err := cmp.Or(d.object(name, r.batchField), r.check())
 			ops = append(ops, r.Op)
-			if err == nil {
-				err = r.check()
-			}
 			if err != nil {
 				return dsv.AtIndex(err, len(ops))
 			}

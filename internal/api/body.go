@@ -1,10 +1,9 @@
 package api
 
 import (
-	"fmt"
 	"io"
 	"mime"
-	"net/http"
+	"slices"
 
 	"github.com/dsvault/dsv"
 )
@@ -13,35 +12,20 @@ import (
 // base64 takes 4/3, text with escapes usually less than 3.
 const jsonSlack = 64 << 10
 
-// media is the media type of a request body.
-type media uint8
-
-const (
-	mediaNone media = iota
-	mediaJSON
-	mediaBytes
-)
+// The media types of a request body.
+const mediaJSON, mediaBytes = "application/json", "application/octet-stream"
 
 // mediaType reads Content-Type and refuses what no call takes.
-func (c *call) mediaType() (media, error) {
+func (c *call) mediaType() (string, error) {
 	if e := c.r.Header["Content-Encoding"]; len(e) > 0 && e[0] != "identity" {
-		return 0, unsupported("Content-Encoding must be absent")
+		return "", unsupported("Content-Encoding must be absent")
 	}
-	v := c.r.Header["Content-Type"]
-	if len(v) == 0 {
-		return mediaNone, nil
+	t, params, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
+	if err == nil && (t == mediaBytes || t == mediaJSON && slices.Contains([]string{"", "utf-8", "UTF-8"}, params["charset"])) {
+		return t, nil
 	}
-	switch t, params, err := mime.ParseMediaType(v[0]); {
-	case err != nil:
-	case t == "application/json" && (params["charset"] == "" || isUTF8(params["charset"])):
-		return mediaJSON, nil
-	case t == "application/octet-stream":
-		return mediaBytes, nil
-	}
-	return 0, unsupported("Content-Type must be application/json (UTF-8), or application/octet-stream where the body is a value")
+	return "", unsupported("Content-Type must be application/json (UTF-8), or application/octet-stream where the body is a value")
 }
-
-func isUTF8(charset string) bool { return charset == "utf-8" || charset == "UTF-8" }
 
 func unsupported(detail string) error {
 	return dsv.E(dsv.KindUnsupportedMedia, dsv.CodeUnsupportedMedia, detail)
@@ -54,7 +38,7 @@ func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	most := limit + 1
 	if n := c.r.ContentLength; n > int64(limit) {
 		c.dropBody()
-		return dsv.Secret{}, tooLarge(what, limit)
+		return dsv.Secret{}, tooLarge(what, limit, "bytes")
 	} else if n >= 0 {
 		most = int(n)
 	}
@@ -68,7 +52,7 @@ func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	if b.Len() > limit {
 		b.Wipe()
 		c.dropBody()
-		return dsv.Secret{}, tooLarge(what, limit)
+		return dsv.Secret{}, tooLarge(what, limit, "bytes")
 	}
 	c.restart()
 	if c.route.Guard != Signed {
@@ -112,18 +96,4 @@ func (c *call) jsonBody(size int, field func(d *decoder, name string) error) err
 	}
 	defer b.Wipe()
 	return decodeObject(b.Reveal(), field)
-}
-
-// optionalJSON is jsonBody for calls that need no body.
-func (c *call) optionalJSON(field func(d *decoder, name string) error) error {
-	if c.r.Body == nil || c.r.Body == http.NoBody || c.r.ContentLength == 0 {
-		return nil
-	}
-	return c.jsonBody(0, field)
-}
-
-func tooMany(field string, limit int) *dsv.Error {
-	e := dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("has more than %d entries", limit))
-	e.Field = field
-	return e
 }

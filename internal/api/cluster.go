@@ -7,21 +7,11 @@ import (
 )
 
 // cluster is GET /v1/cluster.
-func (c *call) cluster() error {
-	s, err := c.coord.Status(c.ctx, c.session)
-	if err != nil {
-		return err
-	}
-	return c.json(http.StatusOK, s)
-}
+func (c *call) cluster() error { return c.reply(c.coord.Status(c.ctx, c.session)) }
 
 // operation is GET /v1/operations/{id}.
 func (c *call) operation() error {
-	text, err := c.param("id")
-	if err != nil {
-		return err
-	}
-	id, err := dsv.ParseTxID(text)
+	id, err := dsv.ParseTxID(c.param("id"))
 	if err != nil {
 		return err
 	}
@@ -53,19 +43,7 @@ func (c *call) reshare() error {
 		case "keepers":
 			return d.array(name, 64, func() error { // the node takes fewer
 				var t dsv.KeeperAddress
-				err := d.object(name, func(d *decoder, name string) (err error) {
-					switch name {
-					case "keeper":
-						var id string
-						id, err = d.text(name)
-						t.Keeper = dsv.NodeID(id)
-					case "addr":
-						t.Addr, err = d.text(name)
-					default:
-						err = errUnknown
-					}
-					return err
-				})
+				err := d.object(name, into(map[string]any{"keeper": (*string)(&t.Keeper), "addr": &t.Addr}))
 				k.Keepers = append(k.Keepers, t)
 				return err
 			})

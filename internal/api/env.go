@@ -26,9 +26,7 @@ func (c *call) env() error {
 	}
 	defer func() {
 		clear(q.Text)
-		for _, op := range q.Values {
-			op.Value.Wipe()
-		}
+		wipe(q.Values)
 	}()
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return err
@@ -46,17 +44,13 @@ func (c *call) env() error {
 	if err != nil {
 		return err
 	}
-	b := []byte(`{"references":[`)
-	for i, r := range e.References {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		b = dsv.AppendWithValue(b, r, r.Value)
+	b := dsv.AppendList([]byte(`{"references":`), e.References, func(r dsv.Reference) dsv.Secret { return r.Value })
+	for _, r := range e.References {
 		r.Value.Wipe()
 	}
 	e.References = nil
 	rest, _ := json.Marshal(e) // plain fields always encode
-	all := slices.Concat(b, []byte("],"), rest[1:])
+	all := slices.Concat(b, []byte(","), rest[1:])
 	clear(b)
 	defer clear(all)
 	return c.bytes(http.StatusOK, jsonType, all)
@@ -79,7 +73,7 @@ func (c *call) readEnv(q *dsv.EnvRequest) error {
 			return d.object(name, func(d *decoder, key string) (err error) {
 				r := opReader{Op: dsv.Op{Kind: dsv.OpPut}, maxValue: c.s.cfg.MaxValue}
 				if len(q.Values) == dsv.MaxBatchOps {
-					return tooMany(name, dsv.MaxBatchOps)
+					return tooLarge(name, dsv.MaxBatchOps, "entries")
 				}
 				if r.Key, err = dsv.ParseKey(key); err == nil {
 					err = cmp.Or(d.object(name, r.field), r.check())

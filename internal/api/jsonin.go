@@ -36,6 +36,26 @@ func decodeObject(b []byte, field func(d *decoder, name string) error) error {
 	return nil
 }
 
+// into is the field callback for an object without secrets. It reads each field into the variable that
+// has its name: a text, a number from 1, or base64.
+func into(variables map[string]any) func(*decoder, string) error {
+	return func(d *decoder, name string) (err error) {
+		switch v := variables[name].(type) {
+		case *string:
+			*v, err = d.text(name)
+		case *uint64:
+			*v, err = d.uint(name, 1)
+		case *[]byte:
+			var s dsv.Secret
+			s, err = d.secretBase64(name, jsonSlack)
+			*v = s.Reveal()
+		default:
+			err = errUnknown
+		}
+		return err
+	}
+}
+
 func faultAt(field, detail string, offset int64) error {
 	return dsv.Invalid(field, fmt.Sprintf("%s (at byte %d of the body)", detail, offset+1))
 }
@@ -100,7 +120,7 @@ func (d *decoder) array(field string, limit int, item func() error) error {
 	}
 	for n := 0; d.in.PeekKind() != ']' && d.in.PeekKind() != jsontext.KindInvalid; n++ {
 		if n == limit {
-			return tooMany(field, limit)
+			return tooLarge(field, limit, "entries")
 		}
 		if err := item(); err != nil {
 			return err
@@ -171,7 +191,7 @@ func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 		return dsv.Secret{}, err
 	case len(raw) > limit:
 		clear(raw)
-		return dsv.Secret{}, tooLarge(field, limit)
+		return dsv.Secret{}, tooLarge(field, limit, "bytes")
 	}
 	return dsv.SecretOf(raw), nil
 }
@@ -184,7 +204,7 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	case err != nil:
 		return dsv.Secret{}, err
 	case len(raw) > base64.StdEncoding.EncodedLen(limit):
-		return dsv.Secret{}, tooLarge(field, limit)
+		return dsv.Secret{}, tooLarge(field, limit, "bytes")
 	}
 	out := make([]byte, base64.StdEncoding.DecodedLen(len(raw)))
 	n, err := base64.StdEncoding.Strict().Decode(out, raw)
@@ -195,7 +215,7 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	}
 	if n > limit {
 		clear(out)
-		return dsv.Secret{}, tooLarge(field, limit)
+		return dsv.Secret{}, tooLarge(field, limit, "bytes")
 	}
 	return dsv.SecretOf(out[:n]), nil
 }
@@ -211,8 +231,6 @@ func clip(s string) string {
 	return s
 }
 
-func tooLarge(field string, limit int) *dsv.Error {
-	e := dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("is larger than %d bytes", limit))
-	e.Field = field
-	return e
+func tooLarge(field string, limit int, unit string) *dsv.Error {
+	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: field, Detail: fmt.Sprintf("is larger than %d %s", limit, unit)}
 }

@@ -12,7 +12,6 @@ import (
 // metrics of the API. Labels are routes, methods and codes, never a name.
 type metrics struct {
 	duration *prometheus.HistogramVec
-	refused  *prometheus.CounterVec
 	handler  http.Handler
 }
 
@@ -24,13 +23,9 @@ func newMetrics(inFlight *share, gauges []Gauge) *metrics {
 			Help:    "Time from a request's headers to its answer.",
 			Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
 		}, []string{"route", "method", "code"}),
-		refused: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "dsv_http_refused_total",
-			Help: "Requests refused before they reached the vault, by reason.",
-		}, []string{"reason"}),
 		handler: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}),
 	}
-	reg.MustRegister(m.duration, m.refused)
+	reg.MustRegister(m.duration)
 	gauges = append(gauges, Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(inFlight.inUse()) }})
 	for _, g := range gauges {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help}, g.Value))

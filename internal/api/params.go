@@ -1,6 +1,8 @@
 package api
 
 import (
+	"crypto/rand"
+	"encoding/hex"
 	"net/http"
 	"net/url"
 	"slices"
@@ -35,16 +37,11 @@ func (c *call) readQuery() (url.Values, error) {
 
 // boolParam is the parameter name, false where it is absent.
 func (c *call) boolParam(name string) (bool, error) {
-	if !c.query.Has(name) {
-		return false, nil
+	v := c.query.Get(name)
+	if c.query.Has(name) && v != "true" && v != "false" {
+		return false, dsv.Invalid(name, "must be true or false")
 	}
-	switch c.query.Get(name) {
-	case "true":
-		return true, nil
-	case "false":
-		return false, nil
-	}
-	return false, dsv.Invalid(name, "must be true or false")
+	return v == "true", nil
 }
 
 // readOptions reads which version of a secret is asked for.
@@ -74,9 +71,9 @@ func (c *call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	if how != dsv.Strict && how != dsv.Index && how != dsv.Local {
 		return how, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
-	text, err := c.header("Dsv-Min-Position")
-	if err != nil || text == "" {
-		return how, nil, err
+	text := c.header("Dsv-Min-Position")
+	if text == "" {
+		return how, nil, nil
 	}
 	p, err := dsv.ParsePosition(text)
 	if err != nil {
@@ -95,37 +92,21 @@ func parseTime(field, s string) (time.Time, error) {
 		return time.Time{}, dsv.Invalid(field, "is not a time: use RFC 3339 like 2026-01-31T00:00:00Z (write + as %2B in a URL)")
 	}
 	t = t.UTC().Truncate(time.Microsecond)
-	if t.Year() < 1970 {
-		return time.Time{}, dsv.Invalid(field, "is before 1970")
-	}
-	if t.Year() > 9999 {
-		return time.Time{}, dsv.Invalid(field, "is after the year 9999")
+	if t.Year() < 1970 || t.Year() > 9999 {
+		return time.Time{}, dsv.Invalid(field, "is before 1970 or after the year 9999")
 	}
 	return t, nil
 }
 
-// header is the header name (canonical), "" where it is absent; twice is a
-// fault.
-func (c *call) header(name string) (string, error) {
-	switch v := c.r.Header[name]; len(v) {
-	case 0:
-		return "", nil
-	case 1:
-		return v[0], nil
-	}
-	return "", dsv.Invalid(wireName(name), "is given twice")
-}
-
-// wireName is a canonical header name as the documents write it.
-func wireName(name string) string {
-	return strings.Replace(name, "Dsv-", "DSV-", 1)
-}
+// header is the header name (canonical), "" where it is absent. One that is given twice is a list, as
+// HTTP has it, which is no well-formed name, version, position or time.
+func (c *call) header(name string) string { return strings.Join(c.r.Header[name], ", ") }
 
 // ifMatch reads If-Match: one strong entity tag that is a version.
 func (c *call) ifMatch() (*uint64, error) {
-	s, err := c.header("If-Match")
-	if err != nil || s == "" {
-		return nil, err
+	s := c.header("If-Match")
+	if s == "" {
+		return nil, nil
 	}
 	v, err := strconv.ParseUint(strings.Trim(s, `"`), 10, 64)
 	if err != nil || s != etag(v)[0] {
@@ -134,37 +115,15 @@ func (c *call) ifMatch() (*uint64, error) {
 	return &v, nil
 }
 
-// onlyIfNew reports whether the request carries If-None-Match: *.
-func (c *call) onlyIfNew() (bool, error) {
-	s, err := c.header("If-None-Match")
-	if err != nil || s == "" {
-		return false, err
-	}
-	if s != "*" {
-		return false, dsv.Invalid("If-None-Match", "must be *")
-	}
-	return true, nil
-}
-
 // meta is what rides with every write.
-func (c *call) meta() (coordinator.Meta, error) {
-	m := coordinator.Meta{RequestID: c.id}
-	var err error
-	if m.IdempotencyKey, err = c.header("Idempotency-Key"); err != nil {
-		return m, err
+func (c *call) meta() (m coordinator.Meta, err error) {
+	m = coordinator.Meta{RequestID: c.id, IdempotencyKey: c.header("Idempotency-Key"), RequestedAt: time.Now().UTC().Truncate(time.Microsecond)}
+	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
+		return m, dsv.Invalid("Idempotency-Key", "is empty, or given twice")
 	}
-	if _, given := c.r.Header["Idempotency-Key"]; given && m.IdempotencyKey == "" {
-		return m, dsv.Invalid("Idempotency-Key", "is empty")
+	if at := c.header("Dsv-Requested-At"); at != "" {
+		m.RequestedAt, err = parseTime("DSV-Requested-At", at)
 	}
-	at, err := c.header("Dsv-Requested-At")
-	if err != nil {
-		return m, err
-	}
-	if at == "" {
-		m.RequestedAt = time.Now().UTC().Truncate(time.Microsecond)
-		return m, nil
-	}
-	m.RequestedAt, err = parseTime("DSV-Requested-At", at)
 	return m, err
 }
 
@@ -174,7 +133,9 @@ const idCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ012345
 func requestID(r *http.Request) string {
 	v := r.Header["X-Request-Id"]
 	if len(v) != 1 || v[0] == "" || len(v[0]) > 64 || strings.Trim(v[0], idCharacters) != "" {
-		return newRequestID()
+		var b [10]byte
+		_, _ = rand.Read(b[:])
+		return hex.EncodeToString(b[:])
 	}
 	return v[0]
 }

@@ -4,12 +4,8 @@ import (
 	"bytes"
 	_ "embed"
 	"fmt"
-	"log/slog"
 	"net/http"
 )
-
-// levelAccess is the level of one line per request.
-const levelAccess = slog.LevelDebug
 
 //go:embed openapi.json
 var openapi []byte

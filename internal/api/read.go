@@ -64,13 +64,7 @@ func (c *call) history() error {
 }
 
 // shards is GET …/secrets/{key}/shards.
-func (c *call) shards() error {
-	s, err := c.coord.Shards(c.ctx, c.session, c.path)
-	if err != nil {
-		return err
-	}
-	return c.json(http.StatusOK, s)
-}
+func (c *call) shards() error { return c.reply(c.coord.Shards(c.ctx, c.session, c.path)) }
 
 // listOptions reads the parameters of a list. prefix is the name of one of them; it and after must be well-formed names.
 func listOptions[T any](c *call, prefix string, parse func(string) (T, error)) (o dsv.ListOptions, err error) {
@@ -99,10 +93,7 @@ func (c *call) namespaces() error {
 		return err
 	}
 	list, err := c.coord.Namespaces(c.ctx, c.session, o)
-	if err = cmp.Or(err, c.authenticate()); err != nil { // it has waited for the log
-		return err
-	}
-	return c.json(http.StatusOK, list)
+	return c.reply(list, cmp.Or(err, c.authenticate())) // it has waited for the log
 }
 
 // list is GET …/secrets.
@@ -142,12 +133,10 @@ func wantsBytes(accept []string) bool {
 func setFound(h http.Header, f dsv.Found) {
 	h["Etag"] = etag(f.Version)
 	h["Dsv-Version"] = []string{strconv.FormatUint(f.Version, 10)}
-	setTime(h, "Dsv-Valid-From", f.ValidFrom)
-	setTime(h, "Dsv-Valid-To", f.ValidTo)
-	setTime(h, "Dsv-Requested-At", f.RequestedAt)
-	if f.Author != "" {
-		h["Dsv-Author"] = []string{f.Author}
-	}
+	setHeader(h, "Dsv-Valid-From", f.ValidFrom.String())
+	setHeader(h, "Dsv-Valid-To", f.ValidTo.String())
+	setHeader(h, "Dsv-Requested-At", f.RequestedAt.String())
+	setHeader(h, "Dsv-Author", f.Author)
 	h["Dsv-Padded-Size"] = []string{strconv.Itoa(f.PaddedSize)}
 	h["Dsv-State"] = []string{f.State}
 	if f.NotFinal {

@@ -1,9 +1,9 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/hex"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"runtime/debug"
@@ -72,20 +72,17 @@ func (s *Server) register() {
 		s.router.Method(rt.Method, rt.Pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(rt, w, r) }))
 	}
 	s.router.NotFound(func(w http.ResponseWriter, r *http.Request) {
-		writeProblem(w, requestID(r), dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such route: a namespace is one element of the path, with / written %2F"))
+		(&call{w: w, id: requestID(r)}).problem(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such route: a namespace is one element of the path, with / written %2F"))
 	})
 	s.router.MethodNotAllowed(func(w http.ResponseWriter, r *http.Request) {
 		w.Header()["Allow"] = []string{s.allowed(r)}
-		writeProblem(w, requestID(r), dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "the route has other methods: see Allow"))
+		(&call{w: w, id: requestID(r)}).problem(dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "the route has other methods: see Allow"))
 	})
 }
 
 // allowed lists the methods of the path of r.
 func (s *Server) allowed(r *http.Request) string {
-	path := r.URL.RawPath
-	if path == "" {
-		path = r.URL.Path
-	}
+	path := cmp.Or(r.URL.RawPath, r.URL.Path)
 	var list []string
 	for _, m := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
 		if s.router.Match(chi.NewRouteContext(), m, path) {
@@ -106,7 +103,7 @@ func (s *Server) serve(rt *Route, w http.ResponseWriter, r *http.Request) {
 		}
 		took := time.Since(start)
 		s.metrics.observe(rt, c.status, took)
-		if s.log.Enabled(r.Context(), levelAccess) {
+		if s.log.Enabled(r.Context(), slog.LevelDebug) {
 			s.log.Debug("request", "request_id", c.id, "method", rt.Method, "route", rt.Pattern, "status", c.status, "took", took)
 		}
 	}()
@@ -126,7 +123,6 @@ func (c *call) run() error {
 	}
 	s := c.s
 	if err := c.open(); err != nil {
-		s.metrics.refused.WithLabelValues("sealed").Inc()
 		return err
 	}
 	c.restart()
@@ -134,7 +130,6 @@ func (c *call) run() error {
 	defer func() { s.memory.give(c.caller, c.held) }()
 	if c.route.Guard != Signed { // a signed request stays unauthenticated until the coordinator verifies it
 		if err := c.authenticate(); err != nil {
-			s.metrics.refused.WithLabelValues("unauthenticated").Inc()
 			return err
 		}
 		c.caller = c.session.Caller.ID
@@ -143,7 +138,6 @@ func (c *call) run() error {
 			requests = s.watching
 		}
 		if !requests.take(c.caller, 1) {
-			s.metrics.refused.WithLabelValues("in_flight").Inc()
 			return errShare("this token has too many requests in flight on this node")
 		}
 		defer requests.give(c.caller, 1)
@@ -156,7 +150,6 @@ func (c *call) run() error {
 		return err
 	}
 	if err := c.allow(); err != nil {
-		s.metrics.refused.WithLabelValues("denied").Inc()
 		return err
 	}
 	var err error
@@ -208,19 +201,14 @@ func (c *call) authenticate() error {
 }
 
 // names parses the names in the path.
-func (c *call) names() error {
+func (c *call) names() (err error) {
 	if !strings.Contains(c.route.Pattern, "{ns}") {
 		return nil
 	}
-	text, err := c.param("ns")
-	if err != nil {
-		return err
-	}
-	given, err := c.header("X-Dsv-Namespace")
-	if err != nil {
-		return err
-	}
+	text, given := c.param("ns"), c.header("X-Dsv-Namespace")
 	switch {
+	case len(c.r.Header["X-Dsv-Namespace"]) > 1:
+		return dsv.Invalid("X-DSV-Namespace", "is given twice")
 	case given == "" && text == "-":
 		return dsv.Invalid("namespace", `"-" stands for the header X-DSV-Namespace, which is missing`)
 	case given != "" && text != "-" && given != text:
@@ -228,32 +216,20 @@ func (c *call) names() error {
 	case given != "":
 		text = given
 	}
-	if c.path.NS, err = dsv.ParseNamespace(text); err != nil {
-		return err
+	if c.path.NS, err = dsv.ParseNamespace(text); err == nil && c.route.Guard == Secret {
+		c.path.Key, err = dsv.ParseKey(c.param("key"))
 	}
-	if c.route.Guard != Secret {
-		return nil
-	}
-	key, err := c.param("key")
-	if err != nil {
-		return err
-	}
-	c.path.Key, err = dsv.ParseKey(key)
 	return err
 }
 
 // param is an element of the path, decoded once: chi matches the escaped path
 // where the request has one, else the decoded.
-func (c *call) param(name string) (string, error) {
+func (c *call) param(name string) string {
 	s := chi.URLParam(c.r, name)
-	if c.r.URL.RawPath == "" {
-		return s, nil
+	if c.r.URL.RawPath != "" {
+		s, _ = url.PathUnescape(s) // net/http has refused a path that cannot be decoded, and "" is no name
 	}
-	s, err := url.PathUnescape(s)
-	if err != nil {
-		return "", dsv.Invalid(name, "is not percent-encoded right")
-	}
-	return s, nil
+	return s
 }
 
 // allow asks the caller's rights. It looks at nothing but the request's path,
@@ -293,12 +269,5 @@ func (c *call) fail(err error) {
 	if c.status != 0 {
 		return // the answer has begun
 	}
-	c.status = e.Kind.Status()
-	writeProblem(c.w, c.id, e)
-}
-
-func newRequestID() string {
-	var b [10]byte
-	_, _ = rand.Read(b[:])
-	return hex.EncodeToString(b[:])
+	c.problem(e)
 }

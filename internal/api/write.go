@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -18,7 +19,7 @@ func change(kind dsv.OpKind, success int) func(*call) error {
 // putVerbs is what a PUT needs: create where it may only create, create and
 // update where it may do both.
 func putVerbs(c *call) auth.Verb {
-	if only, _ := c.onlyIfNew(); only {
+	if c.header("If-None-Match") == "*" {
 		return coordinator.VerbsOf(dsv.OpCreate)
 	}
 	if v, err := c.readQuery(); err == nil && v.Get("upsert") == "true" {
@@ -31,16 +32,14 @@ func putVerbs(c *call) auth.Verb {
 // If-None-Match: * create.
 func (c *call) put() error {
 	upsert, err := c.boolParam("upsert")
-	if err != nil {
-		return err
-	}
-	only, err := c.onlyIfNew()
-	switch {
+	switch only := c.header("If-None-Match"); {
 	case err != nil:
 		return err
-	case only && upsert:
+	case only != "" && only != "*":
+		return dsv.Invalid("If-None-Match", "must be *")
+	case only == "*" && upsert:
 		return dsv.Invalid("If-None-Match", "excludes upsert=true")
-	case only:
+	case only == "*":
 		return c.write(dsv.OpCreate, http.StatusCreated)
 	case upsert:
 		return c.write(dsv.OpPut, http.StatusOK)
@@ -49,29 +48,21 @@ func (c *call) put() error {
 }
 
 func (c *call) write(kind dsv.OpKind, success int) error {
-	m, err := c.meta()
-	if err != nil {
-		return err
-	}
-	ifMatch, err := c.ifMatch()
-	if err != nil {
+	m, err1 := c.meta()
+	ifMatch, err2 := c.ifMatch()
+	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
 	r := opReader{maxValue: c.s.cfg.MaxValue}
 	defer func() { r.Value.Wipe() }()
 	r.Kind, r.Key = kind, c.path.Key
-	if err = c.opBody(&r); err == nil {
-		err = r.check()
-	}
-	if err == nil && ifMatch != nil && r.IfVersion != nil && *ifMatch != *r.IfVersion {
-		err = dsv.Invalid("if_version", "differs from If-Match")
-	}
-	if err != nil {
+	if err := cmp.Or(c.opBody(&r), r.check()); err != nil {
 		return err
 	}
-	if ifMatch != nil {
-		r.IfVersion = ifMatch
+	if ifMatch != nil && r.IfVersion != nil && *ifMatch != *r.IfVersion {
+		return dsv.Invalid("if_version", "differs from If-Match")
 	}
+	r.IfVersion = cmp.Or(ifMatch, r.IfVersion)
 	w, err := c.coord.Write(c.ctx, c.session, c.path.NS, r.Op, m)
 	if err != nil {
 		return err
@@ -79,24 +70,16 @@ func (c *call) write(kind dsv.OpKind, success int) error {
 	return c.written(success, w)
 }
 
-// opBody reads the body of a write: JSON, or the value itself.
-func (c *call) opBody(r *opReader) error {
-	switch {
-	case r.Kind == dsv.OpDestroy:
-		return c.jsonBody(0, r.field)
-	case !r.HasValue():
-		return c.optionalJSON(r.field)
+// opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
+func (c *call) opBody(r *opReader) (err error) {
+	switch m, _ := c.mediaType(); { // jsonBody refuses a wrong one
+	case r.HasValue() && m == mediaBytes:
+		r.Value, err = c.readBody(r.maxValue, "value")
+	case r.HasValue():
+		err = c.jsonBody(r.maxValue, r.field)
+	case r.Kind == dsv.OpDestroy || c.r.ContentLength != 0:
+		err = c.jsonBody(0, r.field)
 	}
-	m, err := c.mediaType()
-	switch {
-	case err != nil:
-		return err
-	case m == mediaNone:
-		return unsupported("Content-Type is missing: application/json or application/octet-stream")
-	case m == mediaJSON:
-		return c.jsonBody(r.maxValue, r.field)
-	}
-	r.Value, err = c.readBody(r.maxValue, "value")
 	return err
 }
 
@@ -108,10 +91,8 @@ func (c *call) written(status int, w dsv.Written) error {
 		if w.Version > 0 {
 			h["Dsv-Version"] = []string{strconv.FormatUint(w.Version, 10)}
 		}
-		setTime(h, "Dsv-Valid-To", w.PreviousValidTo)
-		if w.Operation != "" {
-			h["Dsv-Operation"] = []string{w.Operation}
-		}
+		setHeader(h, "Dsv-Valid-To", w.PreviousValidTo.String())
+		setHeader(h, "Dsv-Operation", w.Operation)
 		return c.empty(status)
 	}
 	if status == http.StatusCreated {
