@@ -2,6 +2,7 @@ package auth
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"slices"
 	"strings"
 	"unicode"
@@ -66,12 +67,10 @@ type Grant struct {
 	CreatedBy     string
 }
 
-// Validate reports every fault of g as one KindInvalid error (field "token").
+// Validate reports every fault of g: a KindInvalid error for each, joined.
 func (g Grant) Validate() error {
-	var faults []dsv.Fault
-	bad := func(name, detail string) {
-		faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: detail})
-	}
+	var faults []error
+	bad := func(field, detail string) { faults = append(faults, dsv.Invalid(field, detail)) }
 	if !wellFormedID(g.ID) {
 		bad("id", "is not 16 characters of [0-9a-f]")
 	}
@@ -87,10 +86,8 @@ func (g Grant) Validate() error {
 	if len(g.Prefixes) == 0 || len(g.Prefixes) > MaxPrefixes {
 		bad("prefixes", "must be 1 to 64 prefixes")
 	}
-	for _, p := range g.Prefixes {
-		if p == (Prefix{}) {
-			bad("prefixes", "has a prefix that covers nothing")
-		}
+	if slices.Contains(g.Prefixes, Prefix{}) {
+		bad("prefixes", "has a prefix that covers nothing")
 	}
 	switch {
 	case g.Verbs&Admin != 0 && g.Verbs != Admin:
@@ -106,12 +103,11 @@ func (g Grant) Validate() error {
 	if g.CreatedMicros < 0 {
 		bad("created_us", "is negative")
 	}
-	return faultsOf(faults)
+	return errors.Join(faults...)
 }
 
-// FromProto reads a token setting. Every fault is reported, in one KindInvalid
-// error (field "token"); a setting that is not wholly understood grants
-// nothing.
+// FromProto reads a token setting. It reports faults as Validate does: a setting that is not wholly
+// understood grants nothing.
 func FromProto(m *metapb.Token) (Grant, error) {
 	g := Grant{
 		ID:            m.GetId(),
@@ -120,26 +116,17 @@ func FromProto(m *metapb.Token) (Grant, error) {
 		CreatedMicros: m.GetCreatedUs(),
 		CreatedBy:     m.GetCreatedBy(),
 	}
-	var faults []dsv.Fault
+	var faults []error
 	if len(m.GetKey()) == len(g.Key) {
 		copy(g.Key[:], m.GetKey())
 	}
 	for _, s := range m.GetPrefixes() {
 		p, err := ParsePrefix(s)
-		if err != nil {
-			faults = append(faults, dsv.Fault{Name: "prefixes", Code: dsv.CodeInvalid, Detail: dsv.AsError(err).Detail})
-			continue
-		}
-		g.Prefixes = append(g.Prefixes, p)
+		g.Prefixes, faults = append(g.Prefixes, p), append(faults, err)
 	}
 	var err error
-	if g.Verbs, err = ParseVerbs(m.GetVerbs()); err != nil {
-		faults = append(faults, dsv.Fault{Name: "verbs", Code: dsv.CodeInvalid, Detail: dsv.AsError(err).Detail})
-	}
-	if err := g.Validate(); err != nil {
-		faults = append(faults, dsv.AsError(err).Faults...)
-	}
-	if err := faultsOf(faults); err != nil {
+	g.Verbs, err = ParseVerbs(m.GetVerbs())
+	if err := errors.Join(append(faults, err, g.Validate())...); err != nil {
 		return Grant{}, err
 	}
 	return g, nil
@@ -150,19 +137,6 @@ func Describe(m *metapb.Token) dsv.Token {
 	verbs, _ := ParseVerbs(m.GetVerbs()) // a setting may repeat them
 	return dsv.Token{ID: m.GetId(), Name: m.GetName(), Prefixes: m.GetPrefixes(), Verbs: verbs.Names(),
 		Created: dsv.TimeOf(m.GetCreatedUs()), CreatedBy: m.GetCreatedBy(), Expires: dsv.TimeOf(m.GetExpiresUs())}
-}
-
-func faultsOf(faults []dsv.Fault) error {
-	if len(faults) == 0 {
-		return nil
-	}
-	lines := make([]string, len(faults))
-	for i, f := range faults {
-		lines[i] = f.Name + " " + f.Detail
-	}
-	e := dsv.Invalid("token", "is not usable: "+strings.Join(lines, "; "))
-	e.Faults = faults
-	return e
 }
 
 func printable(s string) bool {

@@ -45,8 +45,8 @@ func Issue(t Token, r Request) (*metapb.Setting, error) {
 	key := t.Public()
 	row := &metapb.Token{Id: t.ID, Key: key[:], Name: r.Name, Prefixes: r.Prefixes, Verbs: r.Verbs, LifeUs: r.Life.Microseconds()}
 	if _, err := FromProto(row); err != nil {
-		first := dsv.AsError(err).Faults[0]
-		return nil, dsv.Invalid(first.Name, first.Detail)
+		first := dsv.AsError(err)
+		return nil, dsv.Invalid(first.Field, first.Detail)
 	}
 	value, err := proto.Marshal(row)
 	return &metapb.Setting{Type: TokenType, Id: t.ID, Revision: 1, Value: value}, err

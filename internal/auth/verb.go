@@ -35,24 +35,16 @@ var verbNames = [...]string{
 	"create", "update", "read", "list", "history", "delete", "undelete", "destroy", "watch", "observe", "admin",
 }
 
+var verbsOf = map[metapb.OpKind]Verb{
+	metapb.OpKind_CREATE: Create, metapb.OpKind_UPDATE: Update, metapb.OpKind_KEEP: Update, metapb.OpKind_PUT: Create | Update,
+	metapb.OpKind_DELETE: Delete, metapb.OpKind_UNDELETE: Undelete, metapb.OpKind_DESTROY: Destroy,
+}
+
 // VerbsOf returns the verbs that an operation of the log needs, all of them;
 // false for one that is not known.
 func VerbsOf(k metapb.OpKind) (Verb, bool) {
-	switch k {
-	case metapb.OpKind_CREATE:
-		return Create, true
-	case metapb.OpKind_UPDATE, metapb.OpKind_KEEP:
-		return Update, true
-	case metapb.OpKind_PUT:
-		return Create | Update, true
-	case metapb.OpKind_DELETE:
-		return Delete, true
-	case metapb.OpKind_UNDELETE:
-		return Undelete, true
-	case metapb.OpKind_DESTROY:
-		return Destroy, true
-	}
-	return 0, false
+	v, known := verbsOf[k]
+	return v, known
 }
 
 // ParseVerbs returns the set of the named verbs. The error is KindInvalid
