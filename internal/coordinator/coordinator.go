@@ -1,12 +1,18 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
@@ -35,11 +41,13 @@ type Hints interface {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg     Config
-	rep     *replica.Replica
-	peers   *peer.Peers
-	signers signers
-	clean   sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	cfg   Config
+	rep   *replica.Replica
+	peers *peer.Peers
+	clean sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+
+	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
+	forgetting atomic.Bool                                 // a timer will empty signers
 }
 
 // New makes a coordinator.
@@ -50,7 +58,8 @@ func New(cfg Config) *Coordinator {
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 4 * time.Second
 	}
-	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers}
+	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {
@@ -63,11 +72,6 @@ func withOp(err error, op string, path string) error {
 		return nil
 	}
 	e := *dsv.AsError(err)
-	if e.Op == "" {
-		e.Op = op
-	}
-	if e.Path == "" {
-		e.Path = path
-	}
+	e.Op, e.Path = cmp.Or(e.Op, op), cmp.Or(e.Path, path)
 	return &e
 }

@@ -29,7 +29,5 @@ func (c *Coordinator) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secr
 
 // Signers is for how many callers this node can sign.
 func (c *Coordinator) Signers() int {
-	c.signers.mu.Lock()
-	defer c.signers.mu.Unlock()
-	return len(c.signers.of)
+	return c.signers.Len()
 }

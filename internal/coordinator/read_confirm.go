@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 const (
@@ -55,15 +54,9 @@ func (r *quorumRead) settle(ctx context.Context) error {
 	if err := r.waitDecided(ctx); err != nil {
 		return err
 	}
-	if !r.unnamed {
-		undecided, err := r.undecided()
-		if err != nil {
-			return err
-		}
-		known := len(undecided) == 0 || r.c.rep.Ended(r.partition) || r.c.awaitDecisions(ctx, undecided) // after the end nothing is decided
-		if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
-			return nil
-		}
+	known := !r.unnamed && (r.c.rep.Ended(r.partition) || r.awaitDecisions(ctx)) // after the end nothing is decided
+	if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+		return nil
 	}
 	return r.barrier(ctx)
 }
@@ -99,33 +92,16 @@ func (r *quorumRead) waitDecided(ctx context.Context) error {
 	return r.barrier(ctx)
 }
 
-// undecided lists the staged transactions whose decision is not applied here.
-func (r *quorumRead) undecided() (list []dsv.TxID, err error) {
-	if len(r.staged) == 0 {
-		return nil, nil
-	}
-	err = r.c.rep.View(func(tx store.Txn) error {
-		for t := range r.staged {
-			s, err := meta.LookupTx(tx, t)
-			if err != nil {
-				return err
-			}
-			if s.State == meta.TxNone {
-				list = append(list, t)
-			}
-		}
-		return nil
-	})
-	return list, err
-}
-
-// awaitDecisions waits a few milliseconds until all decisions are applied here.
+// awaitDecisions waits a few milliseconds until the decisions of all staged transactions are applied here.
 // False: the caller appends a barrier.
-func (c *Coordinator) awaitDecisions(ctx context.Context, list []dsv.TxID) bool {
+func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
+	if len(r.staged) == 0 {
+		return true
+	}
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
-	for _, t := range list {
-		if !c.awaitDecision(ctx, t) {
+	for t := range r.staged {
+		if !r.c.awaitDecision(ctx, t) {
 			return false
 		}
 	}

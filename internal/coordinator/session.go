@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -28,13 +27,6 @@ func (s *Session) hold(bytes int) error {
 	return s.Hold(bytes)
 }
 
-// signers keeps the signers of callers, by SHA-256 of their tokens' text: to derive a key
-// takes longer than to read a secret.
-type signers struct {
-	mu sync.Mutex
-	of map[[sha256.Size]byte]*auth.Signer
-}
-
 const (
 	// maxSigners is how many callers are remembered at a time.
 	maxSigners = 4096
@@ -49,10 +41,7 @@ func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Sessio
 		return nil, err
 	}
 	sum, book := sha256.Sum256(token.Reveal()), c.rep.Book()
-	c.signers.mu.Lock()
-	signer := c.signers.of[sum]
-	c.signers.mu.Unlock()
-	known := signer != nil
+	signer, known := c.signers.Get(sum)
 	if !known {
 		t, err := auth.ParseToken(token.Reveal())
 		if err != nil {
@@ -66,28 +55,20 @@ func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Sessio
 		return nil, cmp.Or(c.rep.UnknownToken(), err)
 	}
 	if !known {
-		c.signers.keep(sum, signer)
+		c.keep(sum, signer)
 	}
 	return &Session{Caller: caller, Signer: signer}, nil
 }
 
-func (s *signers) keep(sum [sha256.Size]byte, signer *auth.Signer) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.of == nil {
-		s.of = map[[sha256.Size]byte]*auth.Signer{}
-		time.AfterFunc(keepSigners, s.forget)
+// keep remembers a signer: to derive its key takes longer than to read a secret.
+func (c *Coordinator) keep(sum [sha256.Size]byte, signer *auth.Signer) {
+	c.signers.Add(sum, signer)
+	if !c.forgetting.Swap(true) {
+		time.AfterFunc(keepSigners, func() {
+			c.forgetting.Store(false) // first: one that is added from now on starts the next timer
+			c.signers.Purge()
+		})
 	}
-	if len(s.of) >= maxSigners {
-		clear(s.of)
-	}
-	s.of[sum] = signer
-}
-
-func (s *signers) forget() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.of = nil
 }
 
 func (s *Session) proof(v auth.Verb) peer.Proof {
