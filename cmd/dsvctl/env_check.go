@@ -27,7 +27,7 @@ func envCheck(a *app) *cobra.Command {
 			return err
 		}
 		a.tellBeside(e.file)
-		a.tellGlued(e.file)
+		a.tellLines("WARNING", e.file.Glued())
 		return cmp.Or(a.print(map[string]any{"references": append([]dsv.Reference{}, got.References...)}, func(out io.Writer) {
 			row(out, "LINE", "REFERENCE", "STATE", "VERSION")
 			for _, r := range got.References {

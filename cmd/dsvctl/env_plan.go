@@ -13,29 +13,29 @@ import (
 // itself, the environment where that was asked for, a prompt on a terminal.
 func (a *app) plan(ctx context.Context, e *envFile, s *sources, values map[string]dsv.Secret) (dotenv.Plan, error) {
 	plan, faults := e.file.Template(values, s.literal)
-	if len(faults) > 0 {
-		return plan, faulty(e.name, faults)
-	}
 	if len(plan.Missing) > 0 {
-		missing := plan.Missing
-		plan.Wipe()
-		for _, r := range missing {
-			v, ok, err := a.ask(ctx, s, r)
-			if err != nil {
-				return dotenv.Plan{}, err
-			}
-			if !ok {
-				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "has no plaintext: give --value " + r.Key.String() + "=@FILE"})
-				continue
-			}
-			values[r.Key.String()] = v
+		plan.Wipe() // it is made again
+	}
+	for _, r := range plan.Missing { // there is none with a fault
+		key := r.Key.String()
+		var err error
+		switch {
+		case s.fromEnv && a.getenv(key) != "":
+			values[key] = dsv.SecretOf([]byte(a.getenv(key)))
+		case terminal(a.stdin):
+			values[key], err = a.prompt(ctx, key, "--value "+key+"=@FILE")
+		default:
+			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: "has no plaintext: give --value " + key + "=@FILE"})
 		}
-		if len(faults) > 0 {
-			return dotenv.Plan{}, faulty(e.name, faults)
+		if err != nil {
+			return dotenv.Plan{}, err
 		}
-		if plan, faults = e.file.Template(values, s.literal); len(faults) > 0 {
-			return plan, faulty(e.name, faults)
-		}
+	}
+	if len(plan.Missing) > 0 && len(faults) == 0 {
+		plan, faults = e.file.Template(values, s.literal)
+	}
+	if len(faults) > 0 {
+		return dotenv.Plan{}, faulty(e.name, faults)
 	}
 	for _, st := range plan.Stores {
 		e.known[dotenv.Ref{NS: e.ns, Key: st.Key}.ID()] = st.Value
@@ -48,20 +48,6 @@ func (a *app) tellRequoted(names []string) {
 	for _, name := range names {
 		a.note("note: %s will be rendered with other quotes than it had", name)
 	}
-}
-
-// ask asks the environment and the terminal for one plaintext.
-func (a *app) ask(ctx context.Context, s *sources, r dotenv.Ref) (dsv.Secret, bool, error) {
-	if s.fromEnv {
-		if v := a.getenv(r.Key.String()); v != "" {
-			return dsv.SecretOf([]byte(v)), true, nil
-		}
-	}
-	if !terminal(a.stdin) {
-		return dsv.Secret{}, false, nil
-	}
-	v, err := a.prompt(ctx, r.Key.String(), "--value "+r.Key.String()+"=@FILE")
-	return v, err == nil, err
 }
 
 // fits refuses a plan that no batch takes, and one that stores an empty value

@@ -126,12 +126,9 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *source
 	if to == (dotenv.Dialect{}) {
 		a.tellUnlike(rendered)
 	} else {
-		a.tellTwoWays(full, to)
+		a.tellLines("note", full.TwoWays(to))
 	}
-	a.tellGlued(full)
-	for _, f := range e.file.TooEarly() {
-		a.note("WARNING: line %d: %s %s", f.Line, f.Name, f.Detail)
-	}
+	a.tellLines("WARNING", append(full.Glued(), e.file.TooEarly()...))
 	if dialect, _ := dotenv.ParseDialect("github"); to == dialect && a.getenv("GITHUB_ACTIONS") == "true" {
 		a.mask(e)
 	}
@@ -170,17 +167,10 @@ func (a *app) tellUnlike(rendered []byte) {
 	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
-// tellTwoWays names the lines that the writer of the file may have meant in another way.
-func (a *app) tellTwoWays(f *dotenv.File, to dotenv.Dialect) {
-	for _, w := range f.TwoWays(to) {
-		a.note("note: line %d: %s %s", w.Line, w.Name, w.Detail)
-	}
-}
-
-// tellGlued names what looks filled in and is not.
-func (a *app) tellGlued(f *dotenv.File) {
-	for _, g := range f.Glued() {
-		a.note("WARNING: line %d: %s is not filled in: %s stands after a letter or digit, where it is text. Write X=%s in a line above, and ${X} here", g.Line, g.Name, g.Detail, g.Detail)
+// tellLines names lines of a file that can be used, and may not do what was meant.
+func (a *app) tellLines(level string, lines []dsv.Fault) {
+	for _, f := range lines {
+		a.note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)
 	}
 }
 

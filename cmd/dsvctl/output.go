@@ -43,15 +43,11 @@ func shown(s string) string {
 
 // print shows v as JSON or YAML, or what table writes.
 func (a *app) print(v any, table func(w io.Writer)) error {
-	switch a.set.output {
-	case "json":
+	if a.set.output == "json" || a.set.output == "yaml" {
 		b, err := json.MarshalIndent(v, "", "  ")
-		if err != nil {
-			return err
+		if b = append(b, '\n'); err == nil && a.set.output == "yaml" {
+			b, err = yamlOf(b)
 		}
-		return a.data(append(b, '\n'))
-	case "yaml":
-		b, err := yamlOf(v)
 		if err != nil {
 			return err
 		}
@@ -61,17 +57,11 @@ func (a *app) print(v any, table func(w io.Writer)) error {
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 	table(w)
 	_ = w.Flush() // a bytes.Buffer takes everything
-	return a.data(trimLines(b.Bytes()))
+	return a.data(padding.ReplaceAll(b.Bytes(), nil))
 }
 
-// trimLines drops the blanks that columns leave at line ends.
-func trimLines(b []byte) []byte {
-	lines := bytes.Split(b, []byte("\n"))
-	for i, l := range lines {
-		lines[i] = bytes.TrimRight(l, " ")
-	}
-	return bytes.Join(lines, []byte("\n"))
-}
+// padding is the blanks that columns leave at line ends.
+var padding = regexp.MustCompile(`(?m) +$`)
 
 // data writes to standard output and reports what it cannot write.
 func (a *app) data(b []byte) error {
@@ -81,12 +71,8 @@ func (a *app) data(b []byte) error {
 	return nil
 }
 
-// yamlOf is v in YAML with the names and the order of its JSON form.
-func yamlOf(v any) ([]byte, error) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return nil, err
-	}
+// yamlOf is a text of JSON in YAML, with the same names and order.
+func yamlOf(b []byte) ([]byte, error) {
 	var n yaml.Node
 	if err := yaml.Unmarshal(b, &n); err != nil {
 		return nil, err

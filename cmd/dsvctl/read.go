@@ -17,14 +17,10 @@ import (
 
 func secretGet(a *app) *cobra.Command {
 	var o dsv.ReadOptions
-	cmd := a.remote(&cobra.Command{
-		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
+	cmd := a.onSecret(&cobra.Command{
+		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
 		Long: "Print the value of a secret, byte for byte. On a terminal a line end is added\nwhere the value has none. With -o json or yaml the value is base64, beside its\nversion and times.",
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if cmd.Flags().Changed("version") && o.Version == 0 {
 			return usage("version must be a whole number from 1")
 		}
@@ -63,13 +59,9 @@ func (a *app) printFound(f dsv.Found) error {
 }
 
 func secretHistory(a *app) *cobra.Command {
-	cmd := a.remote(&cobra.Command{
-		Use: "history [NS:]KEY", Short: "List the versions of a secret: when each was valid, and who made, deleted and destroyed it", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	cmd := a.onSecret(&cobra.Command{
+		Use: "history [NS:]KEY", Short: "List the versions of a secret: when each was valid, and who made, deleted and destroyed it", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
 		if err != nil {
 			return err

@@ -235,8 +235,8 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, all
 		return nil, e.refuse(faults)
 	}
 	plain, _ := dotenv.ParseDialect("json") // in which nothing is filled in either
-	a.tellTwoWays(file, plain)
-	a.tellGlued(file)
+	a.tellLines("note", file.TwoWays(plain))
+	a.tellLines("WARNING", file.Glued())
 	a.tellReplaced(e, variables)
 	if names := spoiltByNext(e.name, variables); len(names) > 0 {
 		a.note("WARNING: Next.js reads %s too, and then puts something else in the place of the $ in %s: give the file a name that it does not read, like .env.dsv", e.name, strings.Join(names, ", "))

@@ -187,7 +187,8 @@ func TestYAMLKeepsTypes(t *testing.T) {
 		L []string `json:"l"`
 		E []string `json:"e"`
 	}{"123", "2026-01-31T00:00:00.000000Z", 5, []string{"true", "a: b", "NO", "on", "12:30:45"}, []string{}}
-	got, err := yamlOf(v)
+	text, _ := json.Marshal(v)
+	got, err := yamlOf(text)
 	want := "s: \"123\"\nt: \"2026-01-31T00:00:00.000000Z\"\n\"n\": 5\nl:\n  - \"true\"\n  - 'a: b'\n  - \"NO\"\n  - \"on\"\n  - \"12:30:45\"\ne: []\n"
 	if err != nil || string(got) != want {
 		b, _ := json.Marshal(v)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
@@ -24,6 +23,18 @@ func secretCommand(a *app) *cobra.Command {
 		secretChange(a, "delete", "Delete a secret; its history stays and undelete brings it back", (*client.Client).Delete),
 		secretChange(a, "undelete", "Bring the last version of a deleted secret back", (*client.Client).Undelete),
 		secretDestroy(a), secretList(a), secretHistory(a), secretRollback(a), secretGenerate(a), secretCopy(a), secretImport(a), secretExport(a))
+}
+
+// onSecret makes run the body of cmd, whose first argument is [NS:]KEY.
+func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Client, dsv.Path) error) *cobra.Command {
+	cmd.ValidArgsFunction = a.completeKeys
+	return a.remote(cmd, func(cmd *cobra.Command, c *client.Client, list []string) error {
+		p, err := a.path(list[0])
+		if err != nil {
+			return err
+		}
+		return run(cmd, c, p)
+	})
 }
 
 // writeFlags are the flags that all write commands share.
@@ -51,15 +62,11 @@ type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv
 // secretWrite is a command that stores a value.
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	var f writeFlags
-	cmd := a.remote(&cobra.Command{
-		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2), ValidArgsFunction: a.completeKeys,
+	cmd := a.onSecret(&cobra.Command{
+		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.",
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
-		value, err := a.value(cmd.Context(), cmp.Or(list[1:]...), p.String())
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		value, err := a.value(cmd.Context(), cmd.Flags().Arg(1), p.String())
 		if err != nil {
 			return err
 		}
@@ -97,13 +104,9 @@ type changeFunc func(c *client.Client, ctx context.Context, p dsv.Path, o *clien
 // secretChange is a command that changes a secret without a value.
 func secretChange(a *app, verb, short string, change changeFunc) *cobra.Command {
 	var f writeFlags
-	cmd := a.remote(&cobra.Command{
-		Use: verb + " [NS:]KEY", Short: short, Args: args(1, 1), ValidArgsFunction: a.completeKeys,
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	cmd := a.onSecret(&cobra.Command{
+		Use: verb + " [NS:]KEY", Short: short, Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		w, err := change(c, cmd.Context(), p, f.options(cmd))
 		return a.printWritten(p, w, err)
 	})
@@ -115,13 +118,9 @@ func secretDestroy(a *app) *cobra.Command {
 	var f writeFlags
 	var versions []uint
 	var all, yes bool
-	cmd := a.remote(&cobra.Command{
-		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Remove the shards of versions for good", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	cmd := a.onSecret(&cobra.Command{
+		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Remove the shards of versions for good", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if all == (len(versions) > 0) {
 			return usage("name the versions with --versions, or give --all")
 		}
@@ -133,12 +132,11 @@ func secretDestroy(a *app) *cobra.Command {
 		if err := a.confirm(cmd.Context(), yes, "destroy", p.String()); err != nil {
 			return err
 		}
-		var w dsv.Written
 		if all {
-			w, err = c.DestroyAll(cmd.Context(), p, f.options(cmd))
-		} else {
-			w, err = c.Destroy(cmd.Context(), p, numbers, f.options(cmd))
+			w, err := c.DestroyAll(cmd.Context(), p, f.options(cmd))
+			return a.printWritten(p, w, err)
 		}
+		w, err := c.Destroy(cmd.Context(), p, numbers, f.options(cmd))
 		return a.printWritten(p, w, err)
 	})
 	f.register(cmd)
@@ -150,13 +148,9 @@ func secretDestroy(a *app) *cobra.Command {
 
 func secretRollback(a *app) *cobra.Command {
 	var o dsv.ReadOptions
-	cmd := a.remote(&cobra.Command{
-		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	cmd := a.onSecret(&cobra.Command{
+		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if o.At = a.at.Time; (o.Version == 0) == o.At.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
 		}
@@ -179,13 +173,9 @@ func secretRollback(a *app) *cobra.Command {
 func secretGenerate(a *app) *cobra.Command {
 	var length int
 	var alphabet string
-	cmd := a.remote(&cobra.Command{
-		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1), ValidArgsFunction: a.completeKeys,
-	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		p, err := a.path(list[0])
-		if err != nil {
-			return err
-		}
+	cmd := a.onSecret(&cobra.Command{
+		Use: "generate [NS:]KEY", Short: "Create a secret with a random value, which is not shown", Args: args(1, 1),
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		letters := map[string]string{"hex": "0123456789abcdef", "digits": "0123456789", "alnum": "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"}[alphabet]
 		if letters == "" || length < 4 || length > 4096 {
 			return usage("--alphabet must be alnum, hex or digits, and --length from 4 to 4096")

@@ -2,6 +2,7 @@ package dotenv
 
 import (
 	"bytes"
+	"fmt"
 	"regexp"
 	"slices"
 
@@ -41,7 +42,7 @@ func (f *File) Glued() []dsv.Fault {
 	for i := range f.items {
 		it := &f.items[i]
 		if m := glued.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
-			out = append(out, invalid(it.line, it.name, string(m[1:])))
+			out = append(out, invalid(it.line, it.name, fmt.Sprintf("is not filled in: %s stands after a letter or digit, where it is text. Write X=%[1]s in a line above, and ${X} here", m[1:])))
 		}
 	}
 	return out

@@ -125,7 +125,7 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			end++
 		}
 		pos = end
-		r, err := Ref{}, errNotAName
+		r, err := Ref{}, errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
 		switch m := filtersAt.FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
 		case m != nil && bytes.HasPrefix(raw[from:], []byte("secret(")):
 			r, err = parseRef(kind, string(raw[inside:end]))
@@ -134,12 +134,12 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 				r.fallback = string(m[1][1 : len(m[1])-1])
 			}
 		case kind == Secret && bytes.HasPrefix(bytes.TrimLeft(raw[end:], " "), []byte("|")):
-			err = errFilter
+			err = errors.New(`filters stand in secret(), each once and in this order: | default "text", | b64 or | json, | urlencode. That text has no $, \ or line end; within double quotes write 'text'`)
 		case end < len(raw) && raw[end] == ')':
 			r, err = parseRef(kind, string(raw[inside:end]))
 			pos = end + 1
 		case kind == Enc && end == inside && end < len(raw) && (raw[end] == '"' || raw[end] == '\''):
-			err = errLiteralPlace
+			err = errors.New("a literal must be the whole, unquoted value of its line")
 		}
 		if err != nil {
 			faults = append(faults, invalid(line, "", string(raw[from:inside])+"...): "+detail(err)))
@@ -151,17 +151,6 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 	}
 }
 
-var (
-	errNotAName     = errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
-	errFilter       = errors.New(`filters stand in secret(), each once and in this order: | default "text", | b64 or | json, | urlencode. That text has no $, \ or line end; within double quotes write 'text'`)
-	errLiteralPlace = errors.New("a literal must be the whole, unquoted value of its line")
-	errEncNamespace = errors.New("stores in the request's own namespace: leave the namespace out")
-	errEncVersion   = errors.New("stores a new secret: leave the version out")
-	errSlash        = errors.New("a colon stands between namespace and key: secret(team-a/app:KEY)")
-	errVersion      = errors.New("after @ comes a version from 1 or a time like 2026-01-31T00:00:00Z")
-	errPrecision    = errors.New("times have microseconds at most")
-)
-
 func parseRef(kind Kind, inner string) (Ref, error) {
 	r := Ref{Kind: kind}
 	name, when, hasWhen := strings.Cut(inner, "@")
@@ -170,7 +159,7 @@ func parseRef(kind Kind, inner string) (Ref, error) {
 		key = ns
 	}
 	if !hasNS && strings.Contains(key, "/") {
-		return Ref{}, errSlash
+		return Ref{}, errors.New("a colon stands between namespace and key: secret(team-a/app:KEY)")
 	}
 	var err error
 	if hasNS {
@@ -183,9 +172,9 @@ func parseRef(kind Kind, inner string) (Ref, error) {
 	}
 	switch {
 	case kind == Enc && hasNS:
-		return Ref{}, errEncNamespace
+		return Ref{}, errors.New("stores in the request's own namespace: leave the namespace out")
 	case kind == Enc && hasWhen:
-		return Ref{}, errEncVersion
+		return Ref{}, errors.New("stores a new secret: leave the version out")
 	case hasWhen:
 		err = r.setWhen(when)
 	}
@@ -200,9 +189,9 @@ func (r *Ref) setWhen(when string) error {
 	t, err := time.Parse(time.RFC3339Nano, when)
 	switch {
 	case err != nil || t.IsZero():
-		return errVersion
+		return errors.New("after @ comes a version from 1 or a time like 2026-01-31T00:00:00Z")
 	case t.Nanosecond()%1000 != 0:
-		return errPrecision
+		return errors.New("times have microseconds at most")
 	}
 	r.At = t.UTC()
 	return nil

@@ -157,7 +157,10 @@ func (s *scanner) statement() {
 		text = "begins with a byte order mark, which an editor does not show: save the file that this line comes from without one"
 	}
 	if text != "" {
-		s.faults = append(s.faults, invalid(st.line, faultName(st), text))
+		if !st.equals {
+			st.name = "" // it may be a line of a secret value that lost its quotes
+		}
+		s.faults = append(s.faults, invalid(st.line, st.name, text))
 		if s.line == st.line { // else it is after a value of many lines that was read
 			s.pos = st.all.from
 		}
@@ -167,15 +170,6 @@ func (s *scanner) statement() {
 		st.all.to = s.pos
 		s.out = append(s.out, st)
 	}
-}
-
-// faultName is the name that a fault repeats. A line without = has none: it may be
-// a line of a secret value that lost its quotes.
-func faultName(st statement) string {
-	if !st.equals {
-		return ""
-	}
-	return st.name
 }
 
 // name reads an optional export and the name.

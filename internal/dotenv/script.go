@@ -2,6 +2,7 @@ package dotenv
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode/utf8"
 )
@@ -22,13 +23,9 @@ var (
 
 func (s *script) write(_ string, all []entry) []byte {
 	var out []byte
-	if s.bom {
-		for _, e := range all {
-			if bytes.IndexFunc(e.value, func(r rune) bool { return r >= utf8.RuneSelf }) >= 0 {
-				out = []byte(bom)
-				break
-			}
-		}
+	notASCII := func(r rune) bool { return r >= utf8.RuneSelf }
+	if s.bom && slices.ContainsFunc(all, func(e entry) bool { return bytes.ContainsFunc(e.value, notASCII) }) {
+		out = []byte(bom)
 	}
 	for _, e := range all {
 		out = append(append(append(out, s.head...), e.name...), s.equals...)
