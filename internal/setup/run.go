@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -96,15 +97,18 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 // does. The caller closes it.
 func Open(dir string, out io.Writer) (*Runner, error) {
 	r := &Runner{Options: Options{Dir: dir}, lay: Layout{dir}, out: out}
-	t, err := readStored(r.lay)
-	if err != nil {
+	if t, err := readStored(r.lay); t == nil {
+		return nil, cmp.Or(err, conflict(dir, "is not the directory of a cluster: dsvctl init makes one"))
+	}
+	if err := r.lockDir(); err != nil {
 		return nil, err
 	}
+	t, err := readStored(r.lay) // another command may have changed it just now
 	if t == nil {
-		return nil, conflict(dir, "is not the directory of a cluster: dsvctl init makes one")
+		return nil, errors.Join(cmp.Or(err, fs.ErrNotExist), r.Close())
 	}
 	r.t = *t
-	return r, r.lockDir()
+	return r, nil
 }
 
 // Close unlocks the directory.
