@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -21,6 +22,7 @@ func envDiff(a *app) *cobra.Command {
 		Use: "diff [OLD] FILE", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
 		Long: `Name the variables that FILE adds to OLD, changes or lacks. In both, secret() is filled in first.
 Without OLD, FILE is compared with the secrets of the namespace, or with itself at the time of --at.
+"removed" only says that FILE lacks it: env encrypt deletes no secret.
 Exit codes: 0 nothing differs; 5 something does.`,
 		Example: "  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -33,6 +35,8 @@ Exit codes: 0 nothing differs; 5 something does.`,
 			old, err = a.readEnv(ctx, list[0])
 		case a.at.IsZero():
 			old, err = a.namespaceFile(ctx, c, nil)
+		case len(next.file.References()) == 0:
+			err = usage(next.name + " has no secret(), so it was the same at any time: name a template before it")
 		default:
 			old, err = a.parseEnv(next.name, next.was)
 		}
@@ -70,13 +74,13 @@ Exit codes: 0 nothing differs; 5 something does.`,
 	return cmd
 }
 
-// valuesOf returns the variables of a file. For an earlier time it leaves out those whose secret did not exist.
+// valuesOf returns the variables of a file. With --at it leaves out those whose secret does not exist at its time.
 func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[string]dsv.Secret, error) {
 	if e.stores() {
 		return nil, e.encLeft()
 	}
 	got, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
-	if err != nil && (e.at.IsZero() || got.Faults == nil || slices.ContainsFunc(got.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeNotFound })) {
+	if err != nil && (a.at.IsZero() || got.Faults == nil || slices.ContainsFunc(got.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeNotFound })) {
 		return nil, err
 	}
 	absent := rand.Text() // stands for a secret that did not exist
@@ -92,7 +96,7 @@ func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[s
 	}
 	values := map[string]dsv.Secret{}
 	for _, v := range variables {
-		if string(v.Value.Reveal()) != absent {
+		if !bytes.Contains(v.Value.Reveal(), []byte(absent)) {
 			values[v.Name] = v.Value
 		}
 	}

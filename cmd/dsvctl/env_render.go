@@ -147,7 +147,7 @@ func (a *app) warnOfOutput(file *target) {
 	}
 	if open && a.getenv("GITHUB_ACTIONS") != "true" {
 		if st, err := f.Stat(); err == nil && st.Mode().IsRegular() && st.Mode().Perm()&0o044 != 0 {
-			a.note("WARNING: the values go to a file that others can read: --out FILE makes one for you alone")
+			a.note("WARNING: the values go to a file that others can read: --out FILE, or the FILE of export, makes one for you alone")
 		}
 	}
 }

@@ -25,7 +25,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 	got, err := c.Env(ctx, cmp.Or(e.ns, refs[0].NS), q, nil)
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):
-		return got, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
+		return got, errOtherFile
 	case err == nil:
 	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "":
 		return got, a.settle(ctx, c, failed)
@@ -40,11 +40,11 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 		}
 	}
 	for i, r := range got.References {
-		if r.Value.Reveal() != nil {
+		if got.References[i].Reference = refs[i].String(); r.Value.Reveal() != nil {
 			e.known[refs[i].In(e.ns, e.at).ID()] = r.Value
 		}
 		if r.State == dsv.RefDefault {
-			a.note("note: line %d: %s does not exist in %s, so its default counts", r.Line, refs[i].Key, cmp.Or(refs[i].NS, e.ns))
+			a.note("note: line %d: %s does not exist in %s, so its default counts", r.Line, dotenv.Ref{Key: refs[i].Key, Version: refs[i].Version, At: refs[i].At}.ID(), cmp.Or(refs[i].NS, e.ns))
 		}
 	}
 	if len(got.Faults) > 0 {
@@ -55,6 +55,8 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 	}
 	return got, nil
 }
+
+var errOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
 
 const notFinal = "warning: the log's time has not passed the instant asked for; the answer may still change"
 

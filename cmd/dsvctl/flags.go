@@ -44,7 +44,9 @@ func (t *instant) String() string {
 }
 
 func (t *instant) Set(s string) (err error) {
-	t.Time, err = parseInstant(s, time.Now())
+	if t.Time, err = parseInstant(s, time.Now()); time.Until(t.Time) > time.Minute {
+		return errors.New("that time has not come yet")
+	}
 	t.Time = t.Truncate(time.Microsecond).UTC()
 	return err
 }

@@ -67,6 +67,9 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 			page, err = c.List(ctx, in, &o)
 		}
 		for _, n := range page.Names {
+			if _, bad := dsv.ParseKey(n.Key); bad != nil { // it may become the name of a file
+				return nil, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a name that no secret can have")
+			}
 			n.Namespace = spaces[0]
 			all = append(all, n)
 		}
@@ -98,7 +101,9 @@ func secretList(a *app) *cobra.Command {
 			match, _ := path.Match("*"+strings.ToUpper(text)+"*", strings.ToUpper(n.Key)) // it has no [
 			return !match || stolen && !n.Stolen
 		})
-		if len(names) == 0 && !stolen {
+		if len(names) == 0 && text != "" && !stolen {
+			a.note("no key has %q in it; --recursive also looks below the namespace, --deleted among deleted secrets", text)
+		} else if len(names) == 0 && !stolen {
 			a.tellEmpty(cmd.Context(), c, below)
 		}
 		return a.print(dsv.Names{Namespace: a.set.namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
@@ -136,7 +141,7 @@ func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
 	case !looked && len(more.Namespaces) > 0:
 		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, more.Namespaces[0])
 	default:
-		a.note("nothing is found in %s or below it: check how it is written; dsvctl ns list shows what there is", ns)
+		a.note("nothing is found in %s or below it: check how it is written. dsvctl ns list shows what there is, and --deleted what there was", ns)
 	}
 }
 
@@ -162,8 +167,12 @@ func (a *app) completeNamespaces(cmd *cobra.Command, _ []string, start string) (
 
 // completeKeys completes [NS:]KEY.
 func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]string, cobra.ShellCompDirective) {
-	if len(list) > 0 {
+	if len(list) > 0 && cmd.Name() != "copy" {
 		return nil, cobra.ShellCompDirectiveDefault
+	}
+	if strings.Contains(start, "/") && !strings.Contains(start, ":") {
+		spaces, how := a.completeNamespaces(cmd, list, start)
+		return spaces, how | cobra.ShellCompDirectiveNoSpace
 	}
 	return a.complete(cmd, func(ctx context.Context, c *client.Client) (out []string) {
 		colon := strings.IndexByte(start, ':') + 1

@@ -79,8 +79,15 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 	if more, _ := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local}); !below && len(more.Namespaces) > 0 {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, more.Namespaces[0])
 	}
+	top, _ := dsv.ParseNamespace(cmp.Or(ns, "no-such-namespace")) // only a token for all may list that
+	if _, err := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); dsv.KindOf(err) == dsv.KindDenied {
+		a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+	}
 	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
-		p, _ := under(ns, name) // it was listed
+		p, err := under(ns, name)
+		if err != nil {
+			return dsv.Secret{}, err
+		}
 		found, err := c.Get(ctx, p, &dsv.ReadOptions{At: a.at.Time})
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
@@ -88,7 +95,7 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 		return found.Value, err
 	})
 	if err == nil && len(all) == 0 {
-		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace")
+		err = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "there is no secret in "+cmp.Or(ns, "/")+": check the namespace, and the time if you gave one")
 	}
 	return all, err
 }
@@ -102,16 +109,11 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 		size int
 	}
 	var parts []*part
-	var faults []dsv.Fault
 	open := map[dsv.Namespace]*part{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p, err := under(ns, name)
-		if err == nil && all[name].Len() > dsv.MaxValue {
-			err = usage("is larger than 1 MiB")
-		}
 		if err != nil {
-			faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: "cannot be stored: " + err.Error()})
-			continue
+			return err
 		}
 		q := open[p.NS]
 		if q == nil || len(q.Values) == dsv.MaxBatchOps || q.size+all[name].Len() > dsv.MaxBatchBytes {
@@ -121,49 +123,57 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 		q.Text, q.size = append(q.Text, "_=enc("+p.Key.String()+")\n"...), q.size+all[name].Len()
 		q.Values = append(q.Values, dsv.Op{Key: p.Key, Value: all[name]})
 	}
-	var done []dsv.Reference
-	for _, verb := range []string{"checked", "stored"} {
-		count := a.progress(verb, len(all))
-		done = nil
-		for _, q := range parts {
-			q.DryRun = verb == "checked"
-			got, err := c.Env(ctx, q.ns, q.EnvRequest, nil)
-			if err != nil && !q.DryRun {
-				a.note("%d of %d are done. Run the same command again: it goes on from here", len(done), len(all))
+	var rows []dsv.Reference
+	var faults []dsv.Fault
+	count := a.progress("checked", len(all))
+	for _, q := range parts {
+		try := q.EnvRequest
+		for _, v := range q.Values { // has it ever existed?
+			try.Text, try.DryRun = append(slices.Clip(try.Text), "_=secret("+v.Key.String()+"@1)\n"...), true
+		}
+		got, err := c.Env(ctx, q.ns, try, nil)
+		if err != nil || len(got.References) != 2*len(q.Values) {
+			return cmp.Or(err, error(errOtherFile))
+		}
+		for i, v := range q.Values {
+			r, first := got.References[i], dsv.Code(got.References[len(q.Values)+i].State)
+			r.Reference = dsv.Path{NS: q.ns, Key: v.Key}.String()
+			f := dsv.Fault{Name: r.Reference, Code: dsv.CodeExists}
+			switch {
+			case first == dsv.CodeDenied || dsv.Code(r.State) == dsv.CodeDenied:
+				f.Code, f.Detail = dsv.CodeDenied, "takes the verbs read and create, or update if it exists"
+			case dsv.Code(r.State) == dsv.CodeExists:
+				f.Detail = "exists already, with another value: --update gives it a new version"
+			case r.State == dsv.RefNew && first != dsv.CodeNotFound && !a.update:
+				f.Detail = "was deleted: --update makes it again"
 			}
-			if err != nil {
-				return err
-			}
-			for _, f := range got.Faults {
-				if f.Line, f.Name = 0, keyOf(f.Name); f.Code == dsv.CodeExists {
-					f.Detail += ", with another value: --update gives it a new version"
-				}
+			if rows = append(rows, r); f.Detail != "" {
 				faults = append(faults, f)
 			}
-			for _, r := range got.References {
-				r.Reference = q.ns.String() + ":" + keyOf(r.Reference)
-				done = append(done, r)
-			}
-			count(len(q.Values))
 		}
-		if len(faults) > 0 {
-			return faulty(from, faults)
-		}
-		if dry {
-			return a.print(map[string]any{"secrets": done}, func(w io.Writer) {
-				for _, r := range done {
-					row(w, r.State, r.Reference)
-				}
-			})
-		}
+		count(len(q.Values))
 	}
-	a.tellStored(done, cmp.Or(ns, "/"))
+	if len(faults) > 0 {
+		return faulty(from, faults)
+	}
+	if dry {
+		return a.print(map[string]any{"secrets": rows}, func(w io.Writer) {
+			for _, r := range rows {
+				row(w, r.State, r.Reference)
+			}
+		})
+	}
+	count, done := a.progress("stored", len(all)), 0
+	for _, q := range parts {
+		if _, err := c.Env(ctx, q.ns, q.EnvRequest, nil); err != nil {
+			a.note("%d of %d are done before this. Run the same command again: it goes on from here", done, len(all))
+			return err
+		}
+		done += len(q.Values)
+		count(len(q.Values))
+	}
+	a.tellStored(rows, cmp.Or(ns, "/"))
 	return nil
-}
-
-// keyOf is the name in enc().
-func keyOf(reference string) string {
-	return strings.TrimSuffix(strings.TrimPrefix(reference, "enc("), ")")
 }
 
 func secretCopy(a *app) *cobra.Command {
@@ -178,6 +188,9 @@ func secretCopy(a *app) *cobra.Command {
 		to, sameKeys := strings.CutSuffix(list[1], ":")
 		if whole && !sameKeys || below && !whole || from == "" || to == "" {
 			return usage("a whole namespace is written with a colon at its end, in FROM and in TO: team-a/app:")
+		}
+		if below && strings.HasPrefix(to, from+"/") {
+			return usage(to + " lies below " + from + ", so each run would copy the copy: take another namespace")
 		}
 		if whole {
 			all, err := a.readAll(ctx, c, from, below)
@@ -198,6 +211,7 @@ func secretCopy(a *app) *cobra.Command {
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
+		a.note("copying %s to %s", source, target)
 		return a.storeAll(ctx, c, from, target.NS.String(), secrets{target.Key.String(): found.Value}, dry)
 	})
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
@@ -264,7 +278,7 @@ func (a *app) exportFolder(dir string, all secrets) error {
 	defer os.RemoveAll(temp)
 	for name, v := range all {
 		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
-		if _, err := os.Lstat(file); err == nil {
+		if _, err := os.Lstat(file); err == nil || !strings.HasPrefix(file, filepath.Clean(temp)+"/") {
 			return usage(name + " has the name of another secret or namespace in this folder: export to a file")
 		}
 		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {

@@ -103,7 +103,7 @@ func group(use, short string, commands ...*cobra.Command) *cobra.Command {
 // otherWords are what other tools call our verbs.
 var otherWords = map[string]string{"set": "put", "write": "put", "add": "create", "new": "create", "read": "get", "show": "get", "cat": "get",
 	"ls": "list", "find": "list", "search": "list", "rm": "delete", "remove": "delete", "del": "delete", "cp": "copy", "log": "history",
-	"versions": "history", "revert": "rollback", "exec": "run", "kv": "secret", "namespace": "ns", "namespaces": "ns"}
+	"versions": "history", "revert": "rollback", "exec": "run", "decrypt": "render", "kv": "secret", "namespace": "ns", "namespaces": "ns"}
 
 // onlyVerbs refuses a word that is none of the commands below cmd, and names those that may be meant.
 func onlyVerbs(cmd *cobra.Command, list []string) error {

@@ -43,8 +43,7 @@ systemd, may not be ignored any more.
 With --watch dsvctl stays as the program's parent. When a secret changes, it ends the program
 and starts it with the new values, or sends it --signal. It passes signals on, and ends with the
 program's exit code. While the secrets cannot be read, the program goes on with those that it has.
-The token needs the verb watch. On a terminal only the program itself is ended, not what it has
-started: write sh -c 'exec …'.
+The token needs the verb watch. A restart also ends what the program has started, but for daemons.
 
 Names that can make programs run other code are refused, unless --allow has them.
 No such list is complete: if others may write to the namespace, name the secrets with

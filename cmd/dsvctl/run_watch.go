@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -48,57 +47,77 @@ func (w *watcher) run(ctx context.Context, a *app, c *client.Client, e *envFile,
 			signal.Notify(signals, s)
 		}
 	}
-	tty, noTerminal := os.Open("/dev/tty")
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	tty, _ := os.Open("/dev/tty") // there may be none
 	program.Stdin, program.Stdout, program.Stderr = a.stdin, a.stdout, a.stderr
-	program.SysProcAttr = &syscall.SysProcAttr{Setpgid: noTerminal != nil} // in another group it could not read a terminal
-	for stopping := false; ; {
+	for {
 		child, ended := program, make(chan error, 1)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
 		if err := child.Start(); err != nil {
 			return a.notRun(program.Args[0], err)
 		}
 		go func() { ended <- child.Wait() }()
-		all := child.Process.Pid
-		if noTerminal != nil {
-			all = -all
-		}
-		var kill <-chan time.Time // set during a restart
+		var ending []int                  // during a restart: the program, and what it has started
+		var kill, resume <-chan time.Time // of a restart; of the pause after a signal
+		changes, restart := envs, false
 		for running := true; running; {
 			select {
 			case s := <-signals:
-				stopping = stopping || s == unix.SIGINT || s == unix.SIGQUIT || s == unix.SIGTERM
-				front, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP)
-				if front != unix.Getpgrp() || s != unix.SIGINT && s != unix.SIGQUIT { // else the terminal has sent it to both
+				typed := s == unix.SIGINT || s == unix.SIGQUIT
+				if typed || s == unix.SIGTERM { // a program that is ending must not be started again
+					if changes, restart, resume = nil, false, nil; typed {
+						resume = time.After(w.grace)
+					}
+				}
+				if front, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP); front != unix.Getpgrp() || !typed { // else the terminal has sent it to both
 					_ = child.Process.Signal(s)
 				}
-			case program.Env = <-envs:
+			case <-resume:
+				changes = envs
+			case program.Env = <-changes:
 				if tell != 0 {
 					a.note("dsvctl: a secret has changed; the program gets %s", unix.SignalName(tell))
 					_ = child.Process.Signal(tell)
-				} else if kill == nil {
+				} else if !restart {
 					a.note("dsvctl: a secret has changed; the program is restarted")
-					_, kill = unix.Kill(all, unix.SIGTERM), time.After(w.grace)
+					ending, restart, kill = send(family(child.Process.Pid), unix.SIGTERM), true, time.After(w.grace)
 				}
 			case <-kill:
-				_ = unix.Kill(all, unix.SIGKILL)
+				send(append(ending, family(child.Process.Pid)...), unix.SIGKILL)
 			case <-ended:
 				running = false
 			}
 		}
-		if status := child.ProcessState.Sys().(syscall.WaitStatus); (kill == nil || stopping) && status.Signaled() {
-			return exitError(128 + int(status.Signal()))
-		} else if kill == nil || stopping {
-			return exitError(status.ExitStatus())
-		}
-		for end := time.Now().Add(w.grace); all < 0 && unix.Kill(all, 0) == nil && time.Now().Before(end); { // what it has started may hold a port
+		for end := time.Now().Add(w.grace); len(ending) > 0 && time.Now().Before(end); ending = send(ending, 0) { // they may hold a port
 			time.Sleep(20 * time.Millisecond)
 		}
-		if all < 0 {
-			_ = unix.Kill(all, unix.SIGKILL)
+		send(ending, unix.SIGKILL)
+		if status := child.ProcessState.Sys().(syscall.WaitStatus); !restart && status.Signaled() {
+			return exitError(128 + int(status.Signal()))
+		} else if !restart {
+			return exitError(status.ExitStatus())
 		}
 	}
+}
+
+// family returns a process and all its descendants.
+func family(pid int) []int {
+	all, parent := []int{pid}, parents()
+	for i := 0; i < len(all); i++ {
+		for child, of := range parent {
+			if of == all[i] && !slices.Contains(all, child) {
+				all = append(all, child)
+			}
+		}
+	}
+	return all
+}
+
+// send sends a signal to those processes that still run, and returns them.
+func send(pids []int, s syscall.Signal) []int {
+	running := parents()
+	return slices.DeleteFunc(pids, func(pid int) bool { _, runs := running[pid]; return !runs || unix.Kill(pid, s) != nil })
 }
 
 // follow sends each environment that differs from the one before, as long as the process runs.
@@ -131,8 +150,9 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 		}()
 	}
 	go func() {
-		quiet, failed := *a, ""
-		quiet.stderr = io.Discard // its warnings were given at the start
+		var notes strings.Builder
+		quiet, failed, told := *a, "", ""
+		quiet.stderr = &notes
 		for retry := time.Tick(5 * time.Second); ; {
 			var err error
 			select {
@@ -144,9 +164,15 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 			}
 			now := env
 			if err == nil || dsv.KindOf(err) == dsv.KindGone {
+				notes.Reset()
 				now, err = read(context.Background(), &quiet)
 			}
-			if err != nil && failed != string(dsv.CodeOf(err)) {
+			for note := range strings.Lines(notes.String()) {
+				if !strings.Contains(told, note) && !slices.Equal(now, env) { // the others were given at the start
+					a.note("%s", strings.TrimSpace(note))
+				}
+			}
+			if told = notes.String(); err != nil && failed != string(dsv.CodeOf(err)) {
 				a.note("dsvctl: the program goes on with the values that it has:")
 				a.report(context.Background(), err)
 			}

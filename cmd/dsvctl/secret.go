@@ -187,7 +187,7 @@ func secretGenerate(a *app) *cobra.Command {
 			value[i] = letters[n.Int64()]
 		}
 		if a.update {
-			write = c.Put
+			write = c.Update
 		}
 		w, err := write(cmd.Context(), p, dsv.SecretOf(value), nil)
 		if dsv.CodeOf(err) == dsv.CodeExists {

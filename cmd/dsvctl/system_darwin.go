@@ -15,3 +15,13 @@ func mounted(string) bool { return false }
 
 // memoryDir: no folder is known to be in memory here.
 func memoryDir(...string) string { return "" }
+
+// parents returns the parent of each process.
+func parents() map[int]int {
+	of := map[int]int{}
+	all, _ := unix.SysctlKinfoProcSlice("kern.proc.all") // anybody may ask
+	for _, p := range all {
+		of[int(p.Proc.P_pid)] = int(p.Eproc.Ppid)
+	}
+	return of
+}

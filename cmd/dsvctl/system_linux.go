@@ -1,6 +1,13 @@
 package main
 
-import "golang.org/x/sys/unix"
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
 
 // The requests that read a terminal's state, set it, and set it after dropping
 // what was typed and not read.
@@ -27,4 +34,20 @@ func memoryDir(dirs ...string) string {
 		}
 	}
 	return ""
+}
+
+// parents returns the parent of each process that runs.
+func parents() map[int]int {
+	of := map[int]int{}
+	files, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is good
+	for _, file := range files {
+		var pid, parent int
+		var state string
+		text, _ := os.ReadFile(file) // it may have ended
+		_, _ = fmt.Sscan(string(text), &pid)
+		if _, err := fmt.Sscan(string(text[bytes.LastIndexByte(text, ')')+1:]), &state, &parent); err == nil && state != "Z" {
+			of[pid] = parent
+		}
+	}
+	return of
 }

@@ -16,7 +16,6 @@ import (
 type Coordinator interface {
 	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
 
-	Write(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, op dsv.Op, m coordinator.Meta) (dsv.Written, error)
 	coordinator.Vault
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)

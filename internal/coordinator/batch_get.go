@@ -65,6 +65,7 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 	if last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) }); !fresh {
 		c.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
 	}
+	head := c.rep.Head(p) // before the snapshot
 	out, size := make([]Answer, len(asked)), 0
 	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), fresh, func(tx store.Txn) (match, error) {
 		size = 0
@@ -75,7 +76,7 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 				return match{}, err
 			}
 			out[i] = Answer{found(path, m.version, q.At), m.err}
-			if out[i].NotFinal = c.notFinal(o, p); q.Value && m.err == nil {
+			if out[i].NotFinal = notFinal(o, head); q.Value && m.err == nil {
 				size += m.version.PaddedSize
 			}
 		}

@@ -44,7 +44,8 @@ type Coordinator struct {
 	cfg   Config
 	rep   *replica.Replica
 	peers *peer.Peers
-	clean sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	scans [64]chan struct{} // of the watchers of one token, one at a time reads its namespace
+	clean sync.Map          // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -59,7 +60,11 @@ func New(cfg Config) *Coordinator {
 		cfg.Timeout = 4 * time.Second
 	}
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
-	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
+	c := &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
+	for i := range c.scans {
+		c.scans[i] = make(chan struct{}, 1)
+	}
+	return c
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

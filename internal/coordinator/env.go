@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
@@ -18,12 +19,13 @@ import (
 // Vault is what Env needs of a Coordinator.
 type Vault interface {
 	Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error)
+	Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (dsv.BatchResult, error)
 }
 
 const (
-	envTries    = 8        // a file is read again if its secrets change before it is stored
-	maxRendered = 16 << 20 // bytes of values in one rendered file
+	envTries = 8        // a file is read again if its secrets change before it is stored
+	maxWork  = 16 << 20 // see dotenv.File.Work; it takes a second or two
 )
 
 // envRun is one try of a .env file.
@@ -32,6 +34,7 @@ type envRun struct {
 	s    *Session
 	ns   dsv.Namespace
 	refs []dotenv.Ref // each with its namespace
+	file *dotenv.File
 	plan dotenv.Plan
 
 	found  map[string]Answer     // by Ref.ID
@@ -52,6 +55,9 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 	}
 	if err := cmp.Or(m.check(), file.CheckLimits()); err != nil {
 		return dsv.Env{}, err
+	}
+	if work, _ := file.Work(0); work > maxWork {
+		return dsv.Env{}, errTooMuch
 	}
 	values := map[string]dsv.Secret{}
 	for _, op := range q.Values {
@@ -78,7 +84,7 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 		if key != "" { // the log keeps a refusal under its key
 			m.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, try, " ", key)))
 		}
-		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
+		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, file: file, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
 		err := e.run(ctx, v, m)
 		if err == nil && q.Answer == dsv.AnswerValues {
 			e.giveValues()
@@ -93,6 +99,8 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 }
 
 var errMoved = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others keep changing the secrets of this file; nothing was stored: try again")
+
+var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many variables, references in one line or bytes of values for a node: split it, or use dsvctl env render")
 
 // refusal is the error for the faults of a file.
 func refusal(faults []dsv.Fault) error {
@@ -118,13 +126,17 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 		return nil
 	case len(e.out.Faults) > 0:
 		return refusal(e.out.Faults)
-	case len(e.ops) == 0:
+	case len(e.ops) == 0 && (len(e.plan.Stores) == 0 || m.IdempotencyKey == "" || e.s.Caller.AllowNamespace(auth.Update, e.ns) != nil):
 		return nil
+	case len(e.ops) == 0: // an update that changes nothing uses the key up, so that a repetition undoes no later change
+		st := e.plan.Stores[0]
+		_, err := v.Write(ctx, e.s, e.ns, dsv.Op{Kind: dsv.OpUpdate, Key: st.Key, Value: st.Value, IfVersion: new(e.found[e.id(st.Key)].Version)}, m)
+		return e.refused(err)
 	}
 	m.checks = e.checks
 	done, err := v.Batch(ctx, e.s, e.ns, e.ops, m)
 	if err != nil {
-		return e.refused(dsv.AsError(err))
+		return e.refused(err)
 	}
 	for i, r := range e.refs {
 		if n := slices.IndexFunc(e.ops, func(op dsv.Op) bool { return e.id(op.Key) == r.ID() }); n >= 0 {
@@ -135,17 +147,17 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 }
 
 // refused explains why the log has not taken the write.
-func (e *envRun) refused(err *dsv.Error) error {
-	i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == e.ops[max(err.Index, 1)-1].Key })
+func (e *envRun) refused(err error) error {
+	code := dsv.CodeOf(err)
 	switch {
-	case !slices.Contains([]dsv.Code{dsv.CodeExists, dsv.CodeNotFound, dsv.CodeVersionMismatch, dsv.CodeIdempotencyReuse}, err.Code):
+	case code != dsv.CodeExists && code != dsv.CodeNotFound && code != dsv.CodeVersionMismatch:
 		return err
 	case e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil: // the next try sees what has changed
 		return errMoved
-	case err.Code == dsv.CodeIdempotencyReuse:
-		return err
 	}
-	return refusal([]dsv.Fault{e.fault(e.refs[i], err.Code)})
+	key := e.ops[max(dsv.AsError(err).Index, 1)-1].Key
+	i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret && r.Key == key })
+	return refusal([]dsv.Fault{e.fault(e.refs[i], code)})
 }
 
 func (e *envRun) id(key dsv.Key) string { return dotenv.Ref{NS: e.ns, Key: key}.ID() }
@@ -244,7 +256,9 @@ func (e *envRun) fault(r dotenv.Ref, code dsv.Code) dsv.Fault {
 	f := dsv.Fault{Line: r.Line, Name: r.String(), Code: code}
 	switch code {
 	case dsv.CodeNotFound:
-		f.Detail = "does not exist in " + r.NS.String()
+		if f.Detail = "does not exist in " + r.NS.String(); !r.At.IsZero() {
+			f.Detail += " at " + r.At.Format(time.RFC3339)
+		}
 	case dsv.CodeDestroyed:
 		f.Detail = "was destroyed"
 	case dsv.CodeExists:
@@ -266,10 +280,11 @@ func (e *envRun) render() error {
 	for _, r := range e.refs {
 		size += r.Size(e.known[r.ID()].Len())
 	}
-	if err == nil && size > maxRendered {
-		err = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the rendered file would be larger than 16 MiB")
+	work, memory := e.file.Work(size)
+	if work > maxWork {
+		return errTooMuch
 	}
-	if err = cmp.Or(err, e.s.hold(8*min(size, maxRendered))); err != nil {
+	if err = cmp.Or(err, e.s.hold(memory)); err != nil {
 		return err
 	}
 	text, faults := dotenv.RenderTemplate(e.plan.Template, dotenv.Lookup(e.ns, e.At, e.known), to)

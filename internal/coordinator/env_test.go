@@ -55,6 +55,19 @@ func TestAFileIsOnePointInTheOrder(t *testing.T) {
 		kind(t, "a secret that it reads is deleted", err, dsv.KindNotFound)
 		_, err = run("C=enc(\"d\")\nU=secret(USER)\n", 100, func(try int) { change(try + 2) })
 		kind(t, "a secret that it reads changes all the time", err, dsv.KindPrecondition)
+		_, err = run("R=enc(\"first\")", 0, nil)
+		c.Must(err)
+		put(t, n, "R", "rotated")
+		_, err = run("R=enc(\"first\")", 0, nil)
+		kind(t, "a request that has taken effect comes again after a rotation", err, dsv.KindUnprocessable)
+		for _, want := range []dsv.Code{"", "", dsv.CodeIdempotencyReuse} {
+			if want != "" {
+				put(t, n, "R", "rotated again")
+			}
+			if _, err = run("R=enc(\"rotated\")", 0, nil); dsv.CodeOf(err) != want {
+				t.Errorf("a request that found its value comes again: %v, want %q", err, want)
+			}
+		}
 		_, err = get(n, dsv.ReadOptions{}, path("C"))
 		kind(t, "of the files that failed", err, dsv.KindNotFound)
 		f, err := get(n, dsv.ReadOptions{}, path("A"))
@@ -87,6 +100,9 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 		put(t, n, "BIG", strings.Repeat("x", dsv.MaxValue))
 		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=secret(BIG)\n", 2000))}, coordinator.Meta{})
 		kind(t, "two gigabytes", err, dsv.KindTooLarge)
+		slow := "U=http://h/?" + strings.Repeat(`a=secret(X|default 'a b'|urlencode)&`, 300) + "\n" + strings.Repeat("B=${U}&b=1\n", 2000)
+		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(slow)}, coordinator.Meta{})
+		kind(t, "minutes of work", err, dsv.KindTooLarge)
 	})
 }
 

@@ -44,7 +44,7 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	if !fresh {
 		c.moveClock(ctx, o, p)
 	}
-	notFinal := c.notFinal(o, p)
+	open := notFinal(o, c.rep.Head(p))
 	q := &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
 	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
 	r, err := c.read(ctx, q)
@@ -60,13 +60,13 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 		c.cfg.Repair.Observe(ctx, r.version, r.states)
 	}
 	f := found(path, r.version, o.At)
-	f.Value, f.Position, f.NotFinal, f.Lag = r.value, r.position, notFinal, c.rep.Lag(p)
+	f.Value, f.Position, f.NotFinal, f.Lag = r.value, r.position, open, c.rep.Lag(p)
 	return f, nil
 }
 
 // moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
 func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
-	if c.notFinal(o, p) && c.rep.Idle(p) >= clockEvery {
+	if notFinal(o, c.rep.Head(p)) && c.rep.Idle(p) >= clockEvery {
 		_, _ = c.rep.Barrier(ctx, p)
 	}
 }
@@ -74,9 +74,8 @@ func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Pa
 // notFinal reports whether a read asks for an instant that the log clock, as
 // applied here, has not passed: its answer may still change. While that clock is wrong, none is
 // final.
-func (c *Coordinator) notFinal(o dsv.ReadOptions, p dsv.Partition) bool {
-	t := c.rep.Head(p).T
-	return !o.At.IsZero() && (o.At.UnixMicro() >= t || ahead(t) > 0)
+func notFinal(o dsv.ReadOptions, head meta.Head) bool {
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || ahead(head.T) > 0)
 }
 
 // ahead returns how far the log clock t is ahead of this node's, 0 for less than 10 s.

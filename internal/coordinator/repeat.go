@@ -34,7 +34,8 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
+	refusedFile := st.State == meta.TxRejected && len(req.Checks) > 0 // its operations follow from what it has read
+	if !refusedFile && !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
 		return nil, dsv.Position{}, reused()
 	}
 	if st.State == meta.TxRejected {

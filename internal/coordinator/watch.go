@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"hash/crc32"
 	"slices"
 	"time"
 
@@ -54,6 +55,13 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 			return out, nil
 		}
 	}
+	turn := c.scans[crc32.ChecksumIEEE([]byte(s.Caller.ID))%uint32(len(c.scans))]
+	select {
+	case turn <- struct{}{}:
+		defer func() { <-turn }()
+	case <-ctx.Done():
+		return out, ctx.Err()
+	}
 	var changed []meta.Listed
 	out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), true, func(tx store.Txn) (m match, err error) {
 		more := false
@@ -63,9 +71,12 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 		}
 		return m, err
 	})
+	if err = cmp.Or(err, s.hold(len(changed)*4*dsv.MaxKey)); err != nil {
+		return out, err
+	}
 	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
 	for _, n := range changed {
 		out.Changes = append(out.Changes, c.name(n))
 	}
-	return out, cmp.Or(err, s.hold(len(changed)*2*dsv.MaxKey))
+	return out, nil
 }

@@ -41,6 +41,17 @@ func (r Ref) Size(n int) int {
 	return 10 * (n + 4)
 }
 
+// Work estimates from above how often a byte is looked at when f is rendered with values of size bytes in all, and
+// how many bytes of memory that takes. Each reference looks at its line, and each variable may at any other.
+func (f *File) Work(size int) (work, memory int) {
+	variables := 0
+	for _, it := range f.items {
+		work += (it.all.to - it.all.from) * (1 + len(it.refs))
+		variables += bytes.Count(it.value.of(f.text), []byte("$"))
+	}
+	return (work + size) * (1 + variables), 8 * (size + min(variables, 1)*maxFilled)
+}
+
 // In returns r in a request to the namespace ns for the time at, which is zero for now.
 func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
 	if r.NS.IsZero() {
@@ -136,7 +147,7 @@ func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names [
 		}
 		v, _ := lookup(it.refs[0])
 		e, fault := smart.renderItem(f, it, [][]byte{v.Reveal()})
-		if again, _ := Parse(append([]byte(it.name+"="), e.with...)); fault == nil && again != nil && utf8.Valid(e.with) {
+		if again, _ := Parse(append([]byte(it.name+"="), e.with...)); fault == nil && again != nil && utf8.Valid(e.with) && !expanded.Match(e.with) {
 			if m, _ := again.Mark(nil, false); v.Len() > 0 && m.Values[it.name].Equal(v) {
 				edits, names = append(edits, e), append(names, it.name)
 			}

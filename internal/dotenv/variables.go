@@ -14,7 +14,7 @@ var written = regexp.MustCompile(`\\?\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))
 
 // maxFilled limits the bytes of all values with variables in one file: more than an
 // environment holds, less than what values that double from line to line would take.
-const maxFilled = 16 << 20
+const maxFilled = 4 << 20
 
 // WithVariables is f with a reference in the place of each variable that programs fill in,
 // like "${APP_NAME}", and lookup for it: all that holds for secrets in a value
@@ -132,7 +132,7 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 	if len(want) > MaxSecret {
 		return nil, false
 	}
-	size := it.value.to - it.value.from
+	v.left -= it.value.to - it.value.from
 	for _, m := range written.FindAllSubmatchIndex(it.value.of(v.text), -1) {
 		at := span{it.value.from + m[0], it.value.from + m[1]}
 		if v.text[at.from] == '\\' {
@@ -144,7 +144,7 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 			return nil, false
 		}
 		value, ref, ok := v.value(it, name, string(parts[2]), want[len(found)][3])
-		if size += len(value); !ok || size > v.left {
+		if v.left -= len(value); !ok || v.left < 0 {
 			return nil, false
 		}
 		if ref.Kind == 0 {
@@ -154,7 +154,6 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 		ref.Line, ref.at = it.line, at
 		found = append(found, ref)
 	}
-	v.left -= size
 	return found, len(found) == len(want)
 }
 

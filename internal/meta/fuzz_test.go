@@ -113,8 +113,9 @@ func TestDecodeRefuses(t *testing.T) {
 		"nothing": nil, "cut": b[:len(b)-1], "text": []byte("hello"), "unknown field": unknown, "in an ack": inAck,
 		"in a tick": marshal(inTick), "another body": {0x08, 1, 0xa2, 0x06, 0},
 		"no body": marshal(&metapb.Record{Version: 1}), "version 0": marshal(&metapb.Record{Body: good.Body}),
-		"a later version": marshal(&metapb.Record{Version: Level + 1, Body: good.Body}),
-		"too long":        marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: &metapb.Setting{Value: make([]byte, MaxRecord)}}}),
+		"a CONFIG that older versions cannot read": marshal(&metapb.Record{Version: 2, Body: &metapb.Record_Config{Config: &metapb.Config{}}}),
+		"a later version":                          marshal(&metapb.Record{Version: Level + 1, Body: good.Body}),
+		"too long":                                 marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: &metapb.Setting{Value: make([]byte, MaxRecord)}}}),
 	} {
 		if rec, err := Decode(b); !errors.Is(err, ErrRecord) || rec != nil {
 			t.Errorf("%s: %v %v", name, rec, err)

@@ -37,7 +37,7 @@ func Decode(body []byte) (*metapb.Record, error) {
 	if err := proto.Unmarshal(body, rec); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRecord, err)
 	}
-	if v := rec.GetVersion(); v < 1 || v > Level {
+	if v := rec.GetVersion(); v < 1 || v > Level || v > 1 && rec.GetConfig() != nil { // every version must read a CONFIG alike
 		return nil, fmt.Errorf("%w: version %d", ErrRecord, rec.GetVersion())
 	}
 	if rec.GetBody() == nil || unknown(rec) {

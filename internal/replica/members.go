@@ -177,6 +177,14 @@ func (r *Replica) Epoch(ns dsv.Namespace) uint64 {
 	return 0
 }
 
+// Level is Epoch for the level of records.
+func (r *Replica) Level(ns dsv.Namespace) uint32 {
+	if _, conf := r.placement(ns); conf != nil {
+		return conf.Level
+	}
+	return 0
+}
+
 // Holders returns the n members that hold shards of a namespace, in rank order. Before
 // the partition's CONFIG is applied it returns a not_ready error. The caller must not
 // change the slice.

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	compareTime = 2 * time.Minute // for all states: writes wait meanwhile
+	compareTime = 2 * time.Minute // for the states of one partition: writes wait meanwhile
 	maxLosses   = 100_000         // that are named of one state: a node can make up any number
 )
 
@@ -27,8 +27,10 @@ type losses struct {
 
 // compare reads each other state that nodes have of a partition, and finds the changes that the state of base lacks.
 func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported, i int) (l losses) {
+	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	defer cancel()
 	p := rescue.PartitionAt(i, r.t.Log.Partitions)
-	nodes = those(nodes, func(n *reported) bool { return n.Places[i] != base.Places[i] && n.Places[i].Next > 0 }) // 0: outvoted
+	nodes = those(nodes, func(n *reported) bool { return n.Places[i] != base.Places[i] })
 	if len(nodes) == 0 {
 		return losses{}
 	}
@@ -59,6 +61,9 @@ func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported,
 		}
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
+		}
+		if same[0].Places[i].Next == 0 { // outvoted: it may have acknowledged these, but its state is never taken
+			continue
 		}
 		if names != nil {
 			l.rivals = append(l.rivals, same...)

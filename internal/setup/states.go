@@ -120,8 +120,6 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
 // It says what may be lost. have are those of nodes whose word counts.
 func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
-	defer cancel()
 	q := r.t.Quorum.Quorum()
 	have = those(have, func(n *reported) bool { return !n.Follows })
 	_, now, _ := newestChain(have, r.t.Cluster.ID)

@@ -1,0 +1,38 @@
+package setup
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// n1 acknowledges a write; Kafka spoils it before the others read it. n1 is outvoted.
+func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		k := core.Path("app", "K")
+		_, err := c.Nodes[0].Put(k, "old")
+		c.Must(err)
+		time.Sleep(time.Second)
+		for i := 1; i < 5; i++ {
+			c.CutLog(i)
+			c.ResetLog(i)
+		}
+		w, err := c.Nodes[0].Put(k, "acknowledged")
+		c.Must(err)
+		c.Spoil("test.log", w.Position.Offset)
+		for i := 1; i < 5; i++ {
+			c.HealLog(i)
+		}
+		time.Sleep(40 * time.Second)
+		c.Hear(3)
+		r, out := closeCore(c)
+		_, from, _, err := r.states(t.Context(), reportsOf(c), false)
+		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: changes in partition 0 that n1 has") {
+			t.Errorf("%v, says:\n%s", err, out)
+		}
+	})
+}
