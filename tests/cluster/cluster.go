@@ -281,9 +281,7 @@ func (c *Cluster) waitPort(ctx context.Context, addr string, p *Process) error {
 
 // until asks again and again until f succeeds or the process has ended.
 func until(ctx context.Context, p *Process, f func() error) error {
-	t := time.NewTicker(20 * time.Millisecond)
-	defer t.Stop()
-	for {
+	for began := time.Now(); ; {
 		err := f()
 		if err == nil {
 			return nil
@@ -293,7 +291,7 @@ func until(ctx context.Context, p *Process, f func() error) error {
 			return fmt.Errorf("%s: %w (last: %w)\n%s", p.name, ctx.Err(), err, p.Output())
 		case <-p.Exited():
 			return fmt.Errorf("%s has ended\n%s", p.name, p.Output())
-		case <-t.C:
+		case <-again(began):
 		}
 	}
 }

@@ -42,9 +42,7 @@ func (p *Play) Run(ctx context.Context) error {
 func Within(ctx context.Context, limit time.Duration, f func() error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	tick := time.NewTicker(25 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	for began := time.Now(); ; {
 		err := f()
 		if err == nil {
 			return nil
@@ -52,7 +50,12 @@ func Within(ctx context.Context, limit time.Duration, f func() error) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("after %v: %w", limit, err)
-		case <-tick.C:
+		case <-again(began):
 		}
 	}
+}
+
+// again is when to ask once more. The longer a thing takes, the less often: the questions are work for the nodes too.
+func again(began time.Time) <-chan time.Time {
+	return time.After(min(max(20*time.Millisecond, time.Since(began)/20), time.Second))
 }
