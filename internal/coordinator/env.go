@@ -13,12 +13,14 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // Vault is what Env needs of a Coordinator.
 type Vault interface {
 	Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error)
+	Answered(s *Session, ns dsv.Namespace, key string) (meta.TxState, error)
 	Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (dsv.BatchResult, error)
 }
@@ -80,10 +82,7 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 	for i, r := range refs {
 		refs[i] = r.In(ns, q.At)
 	}
-	for try, key := 1, m.IdempotencyKey; ; try++ {
-		if key != "" { // the log keeps a refusal under its key
-			m.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, try, " ", key)))
-		}
+	for try := 1; ; try++ {
 		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, file: file, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
 		err := e.run(ctx, v, m)
 		if err == nil && q.Answer == dsv.AnswerValues {
@@ -121,9 +120,14 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 			return err
 		}
 	}
+	done, err := e.nextKey(v, &m) // after the reads, which have brought this node up to date
 	switch {
-	case e.DryRun:
+	case e.DryRun || err != nil:
+		return err
+	case done && len(e.ops)+len(e.out.Faults) == 0:
 		return nil
+	case done && e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil: // else the operations are the same as then
+		return dsv.E(dsv.KindUnprocessable, dsv.CodeIdempotencyReuse, "a request under this Idempotency-Key has taken effect already, and the secrets are not as this one says; nothing more was stored")
 	case len(e.out.Faults) > 0:
 		return refusal(e.out.Faults)
 	case len(e.ops) == 0 && (len(e.plan.Stores) == 0 || m.IdempotencyKey == "" || e.s.Caller.AllowNamespace(auth.Update, e.ns) != nil):
@@ -134,25 +138,38 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 		return e.refused(err)
 	}
 	m.checks = e.checks
-	done, err := v.Batch(ctx, e.s, e.ns, e.ops, m)
+	written, err := v.Batch(ctx, e.s, e.ns, e.ops, m)
 	if err != nil {
 		return e.refused(err)
 	}
 	for i, r := range e.refs {
 		if n := slices.IndexFunc(e.ops, func(op dsv.Op) bool { return e.id(op.Key) == r.ID() }); n >= 0 {
-			e.out.References[i].Version = done.Written[n].Version
+			e.out.References[i].Version = written.Written[n].Version
 		}
 	}
 	return nil
 }
 
+// nextKey gives m the idempotency key of this try. The log keeps a refusal under its key, so each try has one of
+// its own: the first that was not refused. done tells that it has taken effect.
+func (e *envRun) nextKey(v Vault, m *Meta) (done bool, err error) {
+	state := meta.TxRejected
+	for try, key := 1, m.IdempotencyKey; key != "" && state == meta.TxRejected && err == nil && try <= 8*envTries; try++ {
+		m.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, try, " ", key)))
+		state, err = v.Answered(e.s, e.ns, m.IdempotencyKey)
+	}
+	return state == meta.TxCommitted, err
+}
+
 // refused explains why the log has not taken the write.
 func (e *envRun) refused(err error) error {
 	code := dsv.CodeOf(err)
-	switch {
+	switch reads := e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil; {
+	case reads && code == dsv.CodeIdempotencyReuse: // the same request was under way at another node
+		return errMoved
 	case code != dsv.CodeExists && code != dsv.CodeNotFound && code != dsv.CodeVersionMismatch:
 		return err
-	case e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil: // the next try sees what has changed
+	case reads: // the next try sees what has changed
 		return errMoved
 	}
 	key := e.ops[max(dsv.AsError(err).Index, 1)-1].Key

@@ -55,8 +55,13 @@ func TestAFileIsOnePointInTheOrder(t *testing.T) {
 		kind(t, "a secret that it reads is deleted", err, dsv.KindNotFound)
 		_, err = run("C=enc(\"d\")\nU=secret(USER)\n", 100, func(try int) { change(try + 2) })
 		kind(t, "a secret that it reads changes all the time", err, dsv.KindPrecondition)
-		_, err = run("R=enc(\"first\")", 0, nil)
-		c.Must(err)
+		for range 2 { // the answer was lost
+			_, err = run("R=enc(\"first\")", 0, nil)
+			c.Must(err)
+		}
+		if _, err := run("A=enc(\"a\")\nU=secret(USER)\n", 0, nil); err != nil {
+			t.Errorf("a request whose third try has taken effect comes again: %v", err)
+		}
 		put(t, n, "R", "rotated")
 		_, err = run("R=enc(\"first\")", 0, nil)
 		kind(t, "a request that has taken effect comes again after a rotation", err, dsv.KindUnprocessable)

@@ -26,6 +26,16 @@ func (c *Coordinator) answered(req *txn.Request) (first dsv.TxID, ok bool, err e
 	return first, ok, err
 }
 
+// Answered returns what became of the request under an idempotency key, as far as this node has applied the log.
+func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (meta.TxState, error) {
+	first, ok, err := c.answered(&txn.Request{NS: ns, Caller: s.Caller.ID, IdempotencyKey: key})
+	if !ok {
+		return meta.TxNone, err
+	}
+	st, err := c.lookupTx(first)
+	return st.State, err
+}
+
 // repeat answers a repetition from the kept outcome. It must have the same
 // operations (the log compares their shape) with the same values, as far as
 // the caller may read them and they can be rebuilt.
@@ -34,8 +44,7 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	refusedFile := st.State == meta.TxRejected && len(req.Checks) > 0 // its operations follow from what it has read
-	if !refusedFile && !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
+	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
 		return nil, dsv.Position{}, reused()
 	}
 	if st.State == meta.TxRejected {

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 func (c *Coordinator) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
@@ -169,4 +170,8 @@ func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.
 		}
 	}
 	return out, err
+}
+
+func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (meta.TxState, error) {
+	return meta.TxNone, nil
 }
