@@ -44,8 +44,10 @@ Exit codes: 0 nothing differs; 5 something does.`,
 			return err
 		}
 		next.at = time.Time{}
-		was, err1 := a.valuesOf(ctx, c, old)
-		now, err2 := a.valuesOf(ctx, c, next)
+		was, missed, err1 := a.valuesOf(ctx, c, old, func(dsv.Fault) bool { return !a.at.IsZero() })
+		now, _, err2 := a.valuesOf(ctx, c, next, func(f dsv.Fault) bool { // it was deleted since; if it never existed, it is misspelt
+			return !a.at.IsZero() && len(list) == 1 && !slices.ContainsFunc(missed, func(m dsv.Fault) bool { return m.Name == f.Name })
+		})
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
@@ -74,14 +76,14 @@ Exit codes: 0 nothing differs; 5 something does.`,
 	return cmd
 }
 
-// valuesOf returns the variables of a file. With --at it leaves out those whose secret does not exist at its time.
-func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[string]dsv.Secret, error) {
+// valuesOf returns the variables of a file. It leaves out those whose secret does not exist and may be missing, and returns their faults.
+func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile, mayMiss func(dsv.Fault) bool) (map[string]dsv.Secret, []dsv.Fault, error) {
 	if e.stores() {
-		return nil, e.encLeft()
+		return nil, nil, e.encLeft()
 	}
 	got, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: true})
-	if err != nil && (a.at.IsZero() || got.Faults == nil || slices.ContainsFunc(got.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeNotFound })) {
-		return nil, err
+	if err != nil && (got.Faults == nil || slices.ContainsFunc(got.Faults, func(f dsv.Fault) bool { return f.Code != dsv.CodeNotFound || !mayMiss(f) })) {
+		return nil, nil, err
 	}
 	absent := rand.Text() // stands for a secret that did not exist
 	file, lookup := e.file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
@@ -92,7 +94,7 @@ func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[s
 	}, func(string) (string, bool) { return "", false })
 	variables, faults := file.Variables(lookup)
 	if len(faults) > 0 {
-		return nil, e.refuse(faults)
+		return nil, nil, e.refuse(faults)
 	}
 	values := map[string]dsv.Secret{}
 	for _, v := range variables {
@@ -100,5 +102,5 @@ func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile) (map[s
 			values[v.Name] = v.Value
 		}
 	}
-	return values, nil
+	return values, got.Faults, nil
 }

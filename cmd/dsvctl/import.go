@@ -62,7 +62,7 @@ off can be repeated: what is there with the same value is done. The token needs 
 		case len(in.faults) > 0:
 			return faulty(from, in.faults)
 		case len(in.all) == 0:
-			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, from+" has no secret to import")
+			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, from+" has no secret to import; a path in Vault is written as for vault kv get, without data/")
 		}
 		return a.storeAll(ctx, c, from, in.ns, in.all, dry)
 	})
@@ -155,12 +155,16 @@ func (in *importer) readFolder(dir, sub string) error {
 	for _, entry := range entries {
 		file, name := filepath.Join(dir, sub, entry.Name()), nameIn(sub, entry.Name())
 		var b []byte
+		top, _ := follow(dir)
+		target, _ := follow(file)
 		switch info, bad := os.Stat(file); {
 		case in.skips(name):
 		case strings.HasPrefix(entry.Name(), "."):
 			in.note("left out: %s is hidden", file)
 		case bad != nil:
 			err = bad
+		case !strings.HasPrefix(target, top+"/"):
+			in.fault(0, file, "is a link out of the folder: copy that file into it")
 		case info.IsDir() && strings.Count(sub, "/") < dsv.MaxSegments:
 			err = in.readFolder(dir, path.Join(sub, entry.Name()))
 		case !info.Mode().IsRegular() || info.Size() > dsv.MaxValue:

@@ -44,6 +44,8 @@ With --watch dsvctl stays as the program's parent. When a secret changes, it end
 and starts it with the new values, or sends it --signal. It passes signals on, and ends with the
 program's exit code. While the secrets cannot be read, the program goes on with those that it has.
 The token needs the verb watch. A restart also ends what the program has started, but for daemons.
+On a terminal, SIGINT and SIGQUIT are left to the terminal, which sends them to both. A program that
+runs as root, or on macOS, can read DSV_TOKEN from its parent; any can read a token file of its user.
 
 Names that can make programs run other code are refused, unless --allow has them.
 No such list is complete: if others may write to the namespace, name the secrets with

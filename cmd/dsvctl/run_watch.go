@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
+	"golang.org/x/term"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -51,7 +52,8 @@ func (w *watcher) run(ctx context.Context, a *app, c *client.Client, e *envFile,
 		return err
 	}
 	tty, _ := os.Open("/dev/tty") // there may be none
-	program.Stdin, program.Stdout, program.Stderr = a.stdin, a.stdout, a.stderr
+	mode, _ := term.GetState(int(tty.Fd()))
+	program.Stdin, program.Stdout, program.Stderr, program.SysProcAttr = a.stdin, a.stdout, a.stderr, asParent()
 	for {
 		child, ended := program, make(chan error, 1)
 		if err := child.Start(); err != nil {
@@ -97,6 +99,8 @@ func (w *watcher) run(ctx context.Context, a *app, c *client.Client, e *envFile,
 			return exitError(128 + int(status.Signal()))
 		} else if !restart {
 			return exitError(status.ExitStatus())
+		} else if front, _ := unix.IoctlGetInt(int(tty.Fd()), unix.TIOCGPGRP); front == unix.Getpgrp() {
+			_ = term.Restore(int(tty.Fd()), mode) // the program had no time for it
 		}
 	}
 }
@@ -166,6 +170,9 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 			if err == nil || dsv.KindOf(err) == dsv.KindGone {
 				notes.Reset()
 				now, err = read(context.Background(), &quiet)
+			}
+			if slices.ContainsFunc(now, func(v string) bool { return len(v) >= 128<<10 && !slices.Contains(env, v) }) {
+				err = usage("a new value is too large for an environment")
 			}
 			for note := range strings.Lines(notes.String()) {
 				if !strings.Contains(told, note) && !slices.Equal(now, env) { // the others were given at the start

@@ -25,3 +25,6 @@ func parents() map[int]int {
 	}
 	return of
 }
+
+// asParent can do nothing here.
+func asParent() *unix.SysProcAttr { return nil }

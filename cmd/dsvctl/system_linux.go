@@ -51,3 +51,10 @@ func parents() map[int]int {
 	}
 	return of
 }
+
+// asParent hides this process, which has the token, from other programs of the same user. A child that is
+// started with what it returns gets SIGTERM if this process is killed.
+func asParent() *unix.SysProcAttr {
+	_ = unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0) // it fails for other values only
+	return &unix.SysProcAttr{Pdeathsig: unix.SIGTERM}
+}

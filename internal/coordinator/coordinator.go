@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"hash/crc32"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -44,7 +45,7 @@ type Coordinator struct {
 	cfg   Config
 	rep   *replica.Replica
 	peers *peer.Peers
-	scans [64]chan struct{} // of the watchers of one token, one at a time reads its namespace
+	turns [64]chan struct{} // see Turn
 	clean sync.Map          // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
@@ -61,10 +62,23 @@ func New(cfg Config) *Coordinator {
 	}
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
 	c := &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
-	for i := range c.scans {
-		c.scans[i] = make(chan struct{}, 1)
+	for i := range c.turns {
+		c.turns[i] = make(chan struct{}, 1)
 	}
 	return c
+}
+
+// Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
+// as long as this one, so it gets half a processor at most.
+func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
+	turn := c.turns[crc32.ChecksumIEEE([]byte(s.Caller.ID))%uint32(len(c.turns))]
+	select {
+	case turn <- struct{}{}:
+		began := time.Now()
+		return sync.OnceFunc(func() { time.AfterFunc(time.Since(began), func() { <-turn }) }), nil
+	case <-ctx.Done():
+		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token keeps the node too busy", RetryAfter: time.Second}
+	}
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -20,6 +20,7 @@ import (
 // Vault is what Env needs of a Coordinator.
 type Vault interface {
 	Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error)
+	Turn(ctx context.Context, s *Session) (end func(), _ error)
 	Answered(s *Session, ns dsv.Namespace, key string) (meta.TxState, error)
 	Write(ctx context.Context, s *Session, ns dsv.Namespace, op dsv.Op, m Meta) (dsv.Written, error)
 	Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (dsv.BatchResult, error)
@@ -51,6 +52,11 @@ type envRun struct {
 // of one point. What it has read in ns is a precondition of the write, so all of that is one point in the order.
 // An enc() whose secret has the value already is done: a request can be repeated. The caller wipes the values.
 func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRequest, m Meta) (dsv.Env, error) {
+	end, err := v.Turn(ctx, s)
+	if err != nil {
+		return dsv.Env{}, err
+	}
+	defer end()
 	file, faults := dotenv.Parse(q.Text)
 	if len(faults) > 0 {
 		return dsv.Env{}, refusal(faults)
@@ -82,6 +88,7 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 	for i, r := range refs {
 		refs[i] = r.In(ns, q.At)
 	}
+	end()
 	for try := 1; ; try++ {
 		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, file: file, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
 		err := e.run(ctx, v, m)
@@ -103,7 +110,7 @@ var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too man
 
 // refusal is the error for the faults of a file.
 func refusal(faults []dsv.Fault) error {
-	e := dotenv.Refusal("text", faults)
+	e := dotenv.Refusal("text", faults[:min(len(faults), meta.MaxChecks)])
 	if e.Kind == dsv.KindInvalid { // the request is well-formed, the file is not
 		e.Kind, e.Code = dsv.KindUnprocessable, dsv.CodeUnprocessable
 	}
@@ -116,7 +123,7 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 	}
 	e.judge()
 	if len(e.out.Faults) == 0 && len(e.plan.Missing) == 0 && cmp.Or(e.Answer, dsv.AnswerRendered) == dsv.AnswerRendered {
-		if err := e.render(); err != nil {
+		if err := e.render(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -291,7 +298,7 @@ func (e *envRun) fault(r dotenv.Ref, code dsv.Code) dsv.Fault {
 	return f
 }
 
-func (e *envRun) render() error {
+func (e *envRun) render(ctx context.Context, v Vault) error {
 	to, err := dotenv.ParseDialect(cmp.Or(e.Dialect, "smart"))
 	size := 0
 	for _, r := range e.refs {
@@ -304,6 +311,11 @@ func (e *envRun) render() error {
 	if err = cmp.Or(err, e.s.hold(memory)); err != nil {
 		return err
 	}
+	end, err := v.Turn(ctx, e.s)
+	if err != nil {
+		return err
+	}
+	defer end()
 	text, faults := dotenv.RenderTemplate(e.plan.Template, dotenv.Lookup(e.ns, e.At, e.known), to)
 	defer clear(text)
 	if !utf8.Valid(text) {

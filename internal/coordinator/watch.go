@@ -3,7 +3,6 @@ package coordinator
 import (
 	"cmp"
 	"context"
-	"hash/crc32"
 	"slices"
 	"time"
 
@@ -55,13 +54,11 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 			return out, nil
 		}
 	}
-	turn := c.scans[crc32.ChecksumIEEE([]byte(s.Caller.ID))%uint32(len(c.scans))]
-	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
-	case <-ctx.Done():
-		return out, ctx.Err()
+	end, err := c.Turn(ctx, s)
+	if err != nil {
+		return out, err
 	}
+	defer end()
 	var changed []meta.Listed
 	out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), true, func(tx store.Txn) (m match, err error) {
 		more := false

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strconv"
+	"slices"
 	"strings"
 )
 
@@ -60,7 +61,7 @@ func (f *File) Plain() []string {
 	return out
 }
 
-// ownText reports text in a value beside references and variables, or in ${NAME:-text}.
+// ownText reports text in a value beside references and variables, in ${NAME:-text}, or in a default.
 func (f *File) ownText(it *item) bool {
 	own := it.own(f.text)
 	clear(own.value)
@@ -68,5 +69,5 @@ func (f *File) ownText(it *item) bool {
 	for _, m := range f.variables(it) {
 		size -= len(m[0]) - len(m[3])
 	}
-	return size > 0
+	return size > 0 || slices.ContainsFunc(it.refs, func(r Ref) bool { return r.fallback != "" })
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,13 @@ type losses struct {
 
 // compare reads each other state that nodes have of a partition, and finds the changes that the state of base lacks.
 func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported, i int) (l losses) {
-	ctx, cancel := context.WithTimeout(ctx, compareTime)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.hurry, compareTime))
 	defer cancel()
+	defer func() {
+		if ctx.Err() != nil {
+			r.hurry = compareTime / 12
+		}
+	}()
 	p := rescue.PartitionAt(i, r.t.Log.Partitions)
 	nodes = those(nodes, func(n *reported) bool { return n.Places[i] != base.Places[i] })
 	if len(nodes) == 0 {

@@ -121,7 +121,8 @@ type Runner struct {
 	t      Topology // in force
 	unlock func() error
 	out    io.Writer
-	made   int // files and folders
+	hurry  time.Duration // for comparing states, once a node has used up all the time for one
+	made   int           // files and folders
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
 	backups   map[dsv.NodeID]string // files of Options.Restore

@@ -175,3 +175,7 @@ func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.
 func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (meta.TxState, error) {
 	return meta.TxNone, nil
 }
+
+func (c *Coordinator) Turn(context.Context, *coordinator.Session) (func(), error) {
+	return func() {}, nil
+}
