@@ -49,7 +49,7 @@ func (a *app) personKey(file, cluster string) (*people.Key, error) {
 			return nil, usage(err.Error())
 		}
 	}
-	if k.Cluster == nil {
+	if k.Cluster == nil || len(k.Cluster.Nodes) == 0 {
 		return nil, usage(file + " names no cluster: give --cluster with the file people/cluster.yaml that dsvctl init made")
 	}
 	return k, nil

@@ -104,7 +104,7 @@ func Open(dir string, out io.Writer) (*Runner, error) {
 		return nil, err
 	}
 	t, err := readStored(r.lay) // another command may have changed it just now
-	if t == nil {
+	if t == nil || err != nil {
 		return nil, errors.Join(cmp.Or(err, fs.ErrNotExist), r.Close())
 	}
 	r.t = *t
