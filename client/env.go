@@ -39,7 +39,8 @@ func TokenOf(text []byte) dsv.Secret {
 }
 
 // Env stores the enc()s of a .env file in a namespace and reads its secret()s, all or none. The error has
-// a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most.
+// a Fault for each line that is wrong. A file has 1 MiB, 256 enc() and 2,000 secret() at most. Its refusals are not kept
+// under the idempotency key: after a try without an answer, one is KindUnknownOutcome.
 func (c *Client) Env(ctx context.Context, ns dsv.Namespace, r dsv.EnvRequest, o *WriteOptions) (dsv.Env, error) {
 	q := &call{op: "env", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/env", header: http.Header{"Content-Type": {"application/json"}}}
 	if q.read = r.DryRun || !bytes.Contains(r.Text, []byte("enc(")); !q.read {

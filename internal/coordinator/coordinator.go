@@ -75,7 +75,7 @@ func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error
 	select {
 	case turn <- struct{}{}:
 		began := time.Now()
-		return sync.OnceFunc(func() { time.AfterFunc(time.Since(began), func() { <-turn }) }), nil
+		return sync.OnceFunc(func() { time.AfterFunc(min(time.Since(began), 2*time.Second), func() { <-turn }) }), nil
 	case <-ctx.Done():
 		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token keeps the node too busy", RetryAfter: time.Second}
 	}

@@ -98,13 +98,15 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 		for _, a := range e.found {
 			a.Value.Wipe()
 		}
-		if !errors.Is(err, errMoved) || try == envTries {
+		if !errors.Is(err, errMoved) && err != errDone || try == envTries { // errDone too: it may have been done just after the reads
 			return e.out, err
 		}
 	}
 }
 
 var errMoved = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others keep changing the secrets of this file; nothing was stored: try again")
+
+var errDone = dsv.E(dsv.KindUnprocessable, dsv.CodeIdempotencyReuse, "a request under this Idempotency-Key has taken effect already, and the secrets are not as this one says; nothing more was stored")
 
 var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many variables, references in one line or bytes of values for a node: split it, or use dsvctl env render")
 
@@ -134,7 +136,7 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 	case done && len(e.ops)+len(e.out.Faults) == 0:
 		return nil
 	case done && e.s.Caller.AllowNamespace(auth.Read, e.ns) == nil: // else the operations are the same as then
-		return dsv.E(dsv.KindUnprocessable, dsv.CodeIdempotencyReuse, "a request under this Idempotency-Key has taken effect already, and the secrets are not as this one says; nothing more was stored")
+		return errDone
 	case len(e.out.Faults) > 0:
 		return refusal(e.out.Faults)
 	case len(e.ops) == 0 && (len(e.plan.Stores) == 0 || m.IdempotencyKey == "" || e.s.Caller.AllowNamespace(auth.Update, e.ns) != nil):
@@ -160,8 +162,11 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 // nextKey gives m the idempotency key of this try. The log keeps a refusal under its key, so each try has one of
 // its own: the first that was not refused. done tells that it has taken effect.
 func (e *envRun) nextKey(v Vault, m *Meta) (done bool, err error) {
-	state := meta.TxRejected
-	for try, key := 1, m.IdempotencyKey; key != "" && state == meta.TxRejected && err == nil && try <= 8*envTries; try++ {
+	state, most := meta.TxRejected, 8*envTries
+	if e.s.Caller.AllowNamespace(auth.Read, e.ns) != nil { // it has one try, whose refusal is its answer
+		most = 1
+	}
+	for try, key := 1, m.IdempotencyKey; key != "" && state == meta.TxRejected && err == nil && try <= most; try++ {
 		m.IdempotencyKey = fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, try, " ", key)))
 		state, err = v.Answered(e.s, e.ns, m.IdempotencyKey)
 	}

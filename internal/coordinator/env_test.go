@@ -102,6 +102,11 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 		}
 		_, err := coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("guess")`)}, coordinator.Meta{})
 		kind(t, "a create of what exists", err, dsv.KindConflict)
+		for range 2 { // the second time it is deleted, and the try is a late one
+			_, err = coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("old")`)}, coordinator.Meta{IdempotencyKey: "k"})
+			kind(t, "under a key that was refused", err, dsv.KindConflict)
+			_, _ = send(n, dsv.OpDelete, n.Session(), request{Path: path("THERE")})
+		}
 		put(t, n, "BIG", strings.Repeat("x", dsv.MaxValue))
 		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=secret(BIG)\n", 2000))}, coordinator.Meta{})
 		kind(t, "two gigabytes", err, dsv.KindTooLarge)

@@ -47,7 +47,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 		if c.rep.Touched(ns) > from.Offset {
 			break
 		}
-		if time.Now().After(end) && c.rep.Lag(p) > 0 { // another node may hear more
+		if time.Now().After(end) && (c.rep.Lag(p) > 0 || c.rep.Ended(p)) { // another node may hear more
 			return out, replica.ErrLogSilent
 		} else if time.Now().After(end) {
 			out.Position = *from
