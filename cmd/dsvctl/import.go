@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -149,6 +150,8 @@ func nameIn(sub, key string) string {
 	return strings.TrimPrefix(sub+":"+key, ":")
 }
 
+var hidden = regexp.MustCompile(`/\.[^.]`) // Kubernetes has two dots
+
 // readFolder follows links, as Kubernetes mounts secrets with them.
 func (in *importer) readFolder(dir, sub string) error {
 	entries, err := os.ReadDir(filepath.Join(dir, sub))
@@ -163,8 +166,8 @@ func (in *importer) readFolder(dir, sub string) error {
 			in.note("left out: %s is hidden", file)
 		case bad != nil:
 			err = bad
-		case !strings.HasPrefix(target, top+"/"):
-			in.fault(0, file, "is a link out of the folder: copy that file into it")
+		case !strings.HasPrefix(target, top+"/") || hidden.MatchString(target[len(top):]):
+			in.fault(0, file, "is a link out of the folder, or to something hidden: copy that file into it")
 		case info.IsDir() && strings.Count(sub, "/") < dsv.MaxSegments:
 			err = in.readFolder(dir, path.Join(sub, entry.Name()))
 		case !info.Mode().IsRegular() || info.Size() > dsv.MaxValue:

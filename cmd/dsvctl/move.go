@@ -278,8 +278,9 @@ func (a *app) exportFolder(dir string, all secrets) error {
 	defer os.RemoveAll(temp)
 	for name, v := range all {
 		file := filepath.Join(temp, strings.Replace(name, ":", "/", 1))
-		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") { // git runs what .git/config says
-			return usage(name + " would be in a hidden folder, or has the name of another secret or namespace: export to a file")
+		if _, err := os.Lstat(file); err == nil || strings.Contains("/"+strings.Replace(name, ":", "/", 1), "/.") ||
+			strings.EqualFold(filepath.Base(file), "HEAD") { // git runs what the file config says, in .git or beside HEAD
+			return usage(name + " would be in a hidden folder, could make one a git repository, or has the name of another secret or namespace: export to a file")
 		}
 		if err := cmp.Or(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, v.Reveal(), 0o600)); err != nil {
 			return cannotWrite(filepath.Join(dir, name), err)

@@ -155,6 +155,7 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 	}
 	go func() {
 		var notes strings.Builder
+		most := max(1<<20, len(strings.Join(env, ""))+1<<16) // bytes; Linux takes 2 MiB
 		quiet, failed, told := *a, "", ""
 		quiet.stderr = &notes
 		for retry := time.Tick(5 * time.Second); ; {
@@ -171,8 +172,8 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 				notes.Reset()
 				now, err = read(context.Background(), &quiet)
 			}
-			if slices.ContainsFunc(now, func(v string) bool { return len(v) >= 128<<10 && !slices.Contains(env, v) }) {
-				err = usage("a new value is too large for an environment")
+			if len(strings.Join(now, "")) > most || slices.ContainsFunc(now, func(v string) bool { return len(v) >= 128<<10 && !slices.Contains(env, v) }) {
+				err = usage("the new values are too large for an environment")
 			}
 			for note := range strings.Lines(notes.String()) {
 				if !strings.Contains(told, note) && !slices.Equal(now, env) { // the others were given at the start

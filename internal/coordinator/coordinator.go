@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"hash/crc32"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -45,8 +44,8 @@ type Coordinator struct {
 	cfg   Config
 	rep   *replica.Replica
 	peers *peer.Peers
-	turns [64]chan struct{} // see Turn
-	clean sync.Map          // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	turns sync.Map // caller -> chan struct{}, see Turn
+	clean sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -61,17 +60,14 @@ func New(cfg Config) *Coordinator {
 		cfg.Timeout = 4 * time.Second
 	}
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
-	c := &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
-	for i := range c.turns {
-		c.turns[i] = make(chan struct{}, 1)
-	}
-	return c
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
 }
 
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
 // as long as this one, so it gets half a processor at most.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	turn := c.turns[crc32.ChecksumIEEE([]byte(s.Caller.ID))%uint32(len(c.turns))]
+	own, _ := c.turns.LoadOrStore(s.Caller.ID, make(chan struct{}, 1))
+	turn := own.(chan struct{})
 	select {
 	case turn <- struct{}{}:
 		began := time.Now()
