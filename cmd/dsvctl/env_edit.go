@@ -217,6 +217,7 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 		}
 	}
 	if file == nil {
+		a.tellCutOff(plan.Template)
 		return nil
 	}
 	a.tellRest(file.name, plan.Template, plan.Stores)

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"regexp"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -71,4 +72,13 @@ func (a *app) fits(e *envFile, plan dotenv.Plan) error {
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.name+" stores more than 4 MiB: split it")
 	}
 	return nil
+}
+
+var beforeComment = regexp.MustCompile(`(?m)=(?:enc|secret)\(([\w.-]+)\)[ \t]+#`)
+
+// tellCutOff names the values before a comment in a template that no file keeps.
+func (a *app) tellCutOff(template []byte) {
+	for _, m := range beforeComment.FindAllSubmatch(template, -1) {
+		a.note("note: the value of %s ends before its #, and the rest is not stored: in quotes it would be", m[1])
+	}
 }

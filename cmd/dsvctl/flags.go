@@ -58,9 +58,9 @@ func parseInstant(s string, now time.Time) (time.Time, error) {
 			return t, nil
 		}
 	}
-	s = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(s), " ago"), "last ")
+	s = strings.TrimPrefix(strings.TrimSuffix(s, " ago"), "last ")
 	for back := 1; back <= 7; back++ {
-		if day := now.AddDate(0, 0, -back); s == strings.ToLower(day.Weekday().String()) || s == "yesterday" {
+		if day := now.AddDate(0, 0, -back); strings.EqualFold(s, day.Weekday().String()) || strings.EqualFold(s, "yesterday") {
 			return day, nil
 		}
 	}

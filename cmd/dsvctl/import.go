@@ -138,6 +138,7 @@ func (in *importer) readDotenv(ctx context.Context, name string, literal bool) e
 	for _, f := range m.Left {
 		in.note("left out: line %d: %s %s", f.Line, f.Name, f.Detail)
 	}
+	in.tellCutOff(m.Text)
 	in.all, in.faults = m.Values, faults
 	return nil
 }

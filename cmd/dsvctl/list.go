@@ -57,6 +57,10 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 	spaces := []string{ns}
 	if below {
 		spaces, err = namespaces(ctx, c, dsv.ListOptions{Prefix: strings.Trim(ns, "/"), Deleted: o.Deleted, Consistency: a.how})
+		top, _ := dsv.ParseNamespace(cmp.Or(strings.Trim(ns, "/"), "no-such-namespace")) // only a token for all may list that
+		if _, denied := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); err == nil && dsv.KindOf(denied) == dsv.KindDenied {
+			a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
+		}
 	} else if ns == "" {
 		_, err = a.namespace() // it says what to do
 	}

@@ -79,10 +79,6 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 	if more, _ := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local}); !below && len(more.Namespaces) > 0 {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, more.Namespaces[0])
 	}
-	top, _ := dsv.ParseNamespace(cmp.Or(ns, "no-such-namespace")) // only a token for all may list that
-	if _, err := c.List(ctx, top, &dsv.ListOptions{Limit: 1, Consistency: dsv.Local}); dsv.KindOf(err) == dsv.KindDenied {
-		a.note("WARNING: this token may list only a part of %s, and the rest is left out", cmp.Or(ns, "/"))
-	}
 	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, err := under(ns, name)
 		if err != nil {

@@ -159,6 +159,7 @@ func secretRollback(a *app) *cobra.Command {
 			return err
 		}
 		defer old.Value.Wipe()
+		a.note("taking the value of version %d, of %s", old.Version, when(old.ValidFrom))
 		w, err := c.Update(cmd.Context(), p, old.Value, nil)
 		if dsv.KindOf(err) == dsv.KindNotFound { // it is deleted
 			w, err = c.Create(cmd.Context(), p, old.Value, nil)
