@@ -62,6 +62,8 @@ cannot be run.`,
 			return usage("--env-file is empty: is a variable not set? Leave it out if nothing is meant")
 		case !w.on && (cmd.Flags().Changed("signal") || cmd.Flags().Changed("grace")):
 			return usage("--signal and --grace need --watch")
+		case w.on && a.how == dsv.Local:
+			return usage("--watch could miss a change with --consistency local")
 		case len(files) > 1: // other programs read them all
 			return usage("--env-file takes one file: join them, in bash with --env-file <(awk 1 FIRST SECOND)")
 		}

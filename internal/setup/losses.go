@@ -26,8 +26,9 @@ type losses struct {
 	changes []string    // these changes, and what could not be compared
 }
 
-// compare reads each other state that nodes have of a partition, and finds the changes that the state of base lacks.
-func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported, i int) (l losses) {
+// compare reads each other state that nodes have of a partition, and finds the changes that the state of have lacks.
+func (r *Runner) compare(ctx context.Context, have, nodes []*reported, i int) (l losses) {
+	base := have[0]
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.hurry, compareTime))
 	defer cancel()
 	defer func() {
@@ -47,7 +48,12 @@ func (r *Runner) compare(ctx context.Context, base *reported, nodes []*reported,
 	if i == r.t.Log.Partitions {
 		d = tokenDiff{}
 	}
-	noBase := base.state(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil })
+	var noBase error
+	for _, base = range have { // one that sends it whole is enough
+		if noBase = base.state(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil }); noBase == nil {
+			break
+		}
+	}
 	for len(nodes) > 0 {
 		same, err := newestOf(nodes, i, 1), noBase
 		nodes = without(nodes, same)

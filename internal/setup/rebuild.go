@@ -192,7 +192,7 @@ func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest", n.ID))
 		}
 		if n.err == nil && n.LacksKeepers > 0 {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again", n.ID))
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again. If that node may be in foreign hands, cut it off, and add --newest", n.ID))
 		}
 	}
 	return nil

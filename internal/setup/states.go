@@ -108,7 +108,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	for {
 		// A node that restarts forgets that the log has lost records. So only the rows tell whether a
 		// higher offset is of the same history. If k owners have changes that it lacks, theirs counts.
-		c.losses = r.compare(ctx, c.same[0], have, p)
+		c.losses = r.compare(ctx, c.same, have, p)
 		line = those(line, func(n *reported) bool { return slices.Contains(c.rivals, n) })
 		if c.closed || control || owners(c.same, now, p) >= k || owners(line, now, p) < k {
 			return c, nil
@@ -200,8 +200,8 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 func (r *Runner) undecided(nodes []*reported, p int) (paths []string) {
 	for _, n := range nodes {
 		for _, path := range n.Undecided {
-			name, _, _ := strings.Cut(path, ":")
-			if ns, err := dsv.ParseNamespace(name); err == nil && int(meta.PartitionOf(ns, r.t.Log.Partitions)) == p {
+			ns, key, _ := strings.Cut(path, ":")
+			if at, err := dsv.ParsePath(ns, key); err == nil && int(meta.PartitionOf(at.NS, r.t.Log.Partitions)) == p {
 				paths = append(paths, path)
 			}
 		}
