@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dev"
 )
 
@@ -99,5 +100,18 @@ func TestInstants(t *testing.T) {
 		if got, err := parseInstant(text, now); (err != nil) != (want == "") || err == nil && got.UTC().Format(time.RFC3339) != want {
 			t.Errorf("%s is %v, want %q: %v", text, got, want, err)
 		}
+	}
+}
+
+func TestDraw(t *testing.T) {
+	at := func(minute int64) dsv.Time { return dsv.TimeOf((1800000000 + 60*minute) * dsv.MicrosPerSecond) }
+	var got strings.Builder
+	draw(&got, dsv.History{Versions: []dsv.Version{
+		{Version: 1, Intervals: []dsv.Interval{{From: at(0), To: at(0)}}},
+		{Version: 2, Intervals: []dsv.Interval{{From: at(15), To: at(30)}, {From: at(45)}}},
+	}}, at(60).Time)
+	bars := "1\t█" + strings.Repeat("·", 59) + "\n2\t" + strings.Repeat("·", 15) + strings.Repeat("█", 16) + strings.Repeat("·", 14) + strings.Repeat("█", 15) + "\n"
+	if !strings.HasSuffix(got.String(), "now\n"+bars) {
+		t.Error(got.String())
 	}
 }
