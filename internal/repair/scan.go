@@ -74,7 +74,7 @@ func (r *Repairer) scanAll() (found, made int) {
 }
 
 // scan fills the due holes of one partition. It returns how many it found and how many it made.
-// After each page it rests for half of the time that it took, so that reads and writes get
+// After each page it rests for half of the time that it took, 250 ms at most, so that reads and writes get
 // their turn.
 func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
@@ -100,7 +100,7 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 			made += r.remake(r.tasks.Ctx, due)
 			select {
 			case <-r.tasks.Ctx.Done():
-			case <-time.After(time.Since(began) / 2):
+			case <-time.After(min(time.Since(began)/2, scanEvery/4)):
 			}
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
