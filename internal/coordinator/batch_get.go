@@ -67,7 +67,7 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 	}
 	head := c.rep.Head(p) // before the snapshot
 	out, size := make([]Answer, len(asked)), 0
-	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), fresh, func(tx store.Txn) (match, error) {
+	lookup := func(tx store.Txn) (match, error) {
 		size = 0
 		for i, q := range asked {
 			path, o := dsv.Path{NS: ns, Key: q.Key}, dsv.ReadOptions{Version: q.Version, At: q.At}
@@ -81,7 +81,13 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 			}
 		}
 		return match{}, nil
-	})
+	}
+	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), fresh, lookup)
+	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh { // the undecided write may be to a secret that nobody asks for
+		if err = c.confirmEach(ctx, s, ns, asked); err == nil {
+			pos, err = c.snapshot(ctx, ns, s.proof(auth.Read), true, lookup)
+		}
+	}
 	if err == nil && size > maxPadded {
 		err = &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}
 	} else if err == nil {
@@ -102,6 +108,19 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 		return nil, err
 	}
 	return out, nil
+}
+
+// confirmEach returns once this node has applied every acknowledged write to the secrets that are asked for.
+func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(getsAtOnce)
+	for _, q := range asked {
+		group.Go(func() error {
+			_, err := c.read(ctx, &query{path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 // rebuild adds its value to f. index is that of its question, from 1.

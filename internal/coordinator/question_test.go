@@ -114,3 +114,34 @@ func TestMoreStagedThanNamed(t *testing.T) {
 		l.want(t, "new", replica.MaxStaged+2)
 	})
 }
+
+// Kafka goes away in the middle of a write. A program still starts with the other secrets of that
+// namespace, and is not given the old value of the one whose write may have been acknowledged.
+func TestBatchBesideAnUndecidedWrite(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for _, key := range []string{"A", "B", "K"} {
+			put(t, n, key, "old")
+		}
+		c.Settled(time.Minute)
+		for i := range 4 {
+			c.CutLog(i)
+		}
+		c.Nodes[4].Applied(0, c.Begin("app", update("K", "new")).Stage(0, 1, 2, 3, 4).Commit())
+		c.CutLog(4)
+		time.Sleep(time.Minute)
+		read := func(keys ...string) (dsv.BatchResult, error) {
+			var ops []dsv.Op
+			for _, key := range keys {
+				ops = append(ops, dsv.Op{Kind: dsv.OpGet, Key: path(key).Key})
+			}
+			return n.Coord.Batch(ctx, n.Session(), path("K").NS, ops, coordinator.Meta{})
+		}
+		if r, err := read("A", "B"); err != nil || len(r.Found) != 2 || string(r.Found[1].Value.Reveal()) != "old" {
+			t.Errorf("the others: %d, %v", len(r.Found), err)
+		}
+		if _, err := read("A", "K"); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+			t.Errorf("with the one that was written: %v", err)
+		}
+	})
+}

@@ -2,9 +2,12 @@ package meta
 
 import (
 	"context"
+	"encoding/binary"
 	"flag"
 	"fmt"
 	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -18,6 +21,25 @@ type work struct{ rows, bytes, read int }
 type reading struct {
 	weighed
 	read int
+}
+
+// Put weighs each number of a row as ten bytes, the most that a varint takes. Places and counters
+// get longer as they count up, and that is no growth without a bound.
+func (t *reading) Put(key, value []byte) error {
+	extra := 0
+	for rest := value; len(rest) > 0; {
+		num, kind, n := protowire.ConsumeField(rest)
+		if n < 0 { // the row is no message
+			extra = 0
+			break
+		}
+		if kind == protowire.VarintType {
+			extra += binary.MaxVarintLen64 - (n - protowire.SizeTag(num))
+		}
+		rest = rest[n:]
+	}
+	t.bytes += extra
+	return t.weighed.Put(key, value)
 }
 
 func (t *reading) Get(key []byte) ([]byte, error) {
@@ -129,7 +151,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 				commit("create", w.op(create, "A"))
 				commit("undelete", w.op(undelete, "A"))
 				for kind, now := range got {
-					if was, ok := few[kind]; ok && (now.rows > was.rows || now.read > was.read || now.bytes > was.bytes*11/10) {
+					if was, ok := few[kind]; ok && (now.rows > was.rows || now.read > was.read || now.bytes > was.bytes*21/20) {
 						t.Errorf("%s after %d of %s: %+v, after 10 %+v", kind, n, name, now, was)
 					}
 				}
