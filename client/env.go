@@ -24,7 +24,7 @@ func FromEnv() (*Client, error) {
 	}
 	switch cfg.Token = TokenOf(token); {
 	case cfg.Endpoints[0] == "":
-		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8200,https://n2:8200")
+		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8400,https://n2:8400")
 	case err != nil:
 		return nil, dsv.Invalid("DSV_TOKEN_FILE", "cannot be read: "+err.Error())
 	case cfg.Token.Len() == 0:

@@ -70,7 +70,8 @@ var house = []row{
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},
 		why: "certificates, TLS and files with secrets; every wire stands on it"},
 	{pkg: "internal/disk", floor: ground, why: "locks and room of directories; the store, the broker and dsvctl init have the same disks"},
-	{pkg: "internal/crowd", floor: ground, why: "who goes when strangers hold too many connections; keepers and the API have the same strangers"},
+	{pkg: "internal/crowd", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
+	{pkg: "internal/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
 		users: []string{"internal/meta", "internal/auth", "internal/replica", "internal/txn", "internal/peer", "internal/rescue", "internal/coordinator", "internal/setup"},
 		why:   "generated data of the log's language; whoever builds, judges or reads a record speaks it, leaves and doors do not"},
@@ -103,7 +104,7 @@ var house = []row{
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
 
-	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/backup", "internal/people", "internal/auth"},
+	{pkg: "cmd/dsvctl", floor: commands, only: []string{"", "client", "internal/dotenv", "internal/setup", "internal/backup", "internal/people", "internal/auth", "internal/sleep"},
 		why: "what a user meets goes over the HTTP API; init is done before there is a cluster, unseal while it cannot open, and an administrator signs on his own machine"},
 	{pkg: "cmd/dsvnode", floor: commands, never: []string{"internal/store", "internal/shard", "internal/meta", "internal/coordinator", "internal/replica"},
 		why: "flags and environment -> a Config -> Run"},

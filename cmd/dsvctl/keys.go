@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 func keysCommand(a *app) *cobra.Command {
@@ -65,10 +66,8 @@ func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) e
 			said = now
 			a.note("waiting: %s", now)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
-		case <-time.After(time.Second):
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 func nodesCommand(a *app) *cobra.Command {
@@ -38,10 +39,8 @@ func nodesMayStop(a *app) *cobra.Command {
 			if again := len(m.MustRun) > 0 || dsv.KindOf(err) == dsv.KindUnavailable; !again || time.Now().After(end) {
 				return a.tell(list[0], m.MustRun, err)
 			}
-			select {
-			case <-cmd.Context().Done():
+			if !sleep.For(cmd.Context(), time.Second) {
 				return cmd.Context().Err()
-			case <-time.After(time.Second):
 			}
 		}
 	})

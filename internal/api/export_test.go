@@ -25,4 +25,4 @@ func WalkRoutes(t *testing.T, s *Server) []string {
 }
 
 // HoldAtMost sets how many bytes the requests under way may hold.
-func HoldAtMost(s *Server, n int64) { s.memory = newShare(n) }
+func HoldAtMost(s *Server, n int64) { s.mostHeld = n }

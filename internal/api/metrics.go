@@ -7,6 +7,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // metrics of the API. Labels are routes, methods and codes, never a name.
@@ -15,7 +17,7 @@ type metrics struct {
 	handler  http.Handler
 }
 
-func newMetrics(inFlight *share, gauges []Gauge) *metrics {
+func newMetrics(inFlight *crowd.Share, gauges []Gauge) *metrics {
 	reg := prometheus.NewRegistry()
 	m := &metrics{
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
@@ -26,7 +28,7 @@ func newMetrics(inFlight *share, gauges []Gauge) *metrics {
 		handler: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}),
 	}
 	reg.MustRegister(m.duration)
-	gauges = append(gauges, Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(inFlight.inUse()) }})
+	gauges = append(gauges, Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(inFlight.Used()) }})
 	for _, g := range gauges {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help}, g.Value))
 	}

@@ -127,20 +127,20 @@ func (c *call) run() error {
 	}
 	c.restart()
 	defer func() { c.cancel() }()
-	defer func() { s.memory.give(c.caller, c.held) }()
+	defer func() { s.memory.Give(c.caller, c.held) }()
 	if c.route.Guard != Signed { // a signed request stays unauthenticated until the coordinator verifies it
 		if err := c.authenticate(); err != nil {
 			return err
 		}
 		c.caller = c.session.Caller.ID
-		requests := s.inFlight
+		requests, most := &s.inFlight, s.cfg.MaxInFlight
 		if c.route.waits {
-			requests = s.watching
+			requests, most = &s.watching, maxWatching
 		}
-		if !requests.take(c.caller, 1) {
+		if !requests.Take(c.caller, 1, int64(most)) {
 			return errShare("this token has too many requests in flight on this node")
 		}
-		defer requests.give(c.caller, 1)
+		defer requests.Give(c.caller, 1)
 		if g := guestOf(c.r); g != nil {
 			g.enter()
 			defer g.leave()

@@ -43,7 +43,7 @@ type Config struct {
 	Other map[string]func(c *tls.Conn, known func())
 
 	MaxValue       int           // bytes
-	MaxInFlight    int           // requests at a time; see share
+	MaxInFlight    int           // requests at a time; see crowd.Share
 	RequestTimeout time.Duration // until the coordinator must have answered
 }
 
@@ -68,9 +68,10 @@ type Server struct {
 	cfg      Config
 	log      *slog.Logger
 	coord    atomic.Pointer[Coordinator]
-	inFlight *share // requests
-	watching *share // requests that wait for changes
-	memory   *share // bytes
+	inFlight crowd.Share // requests
+	watching crowd.Share // requests that wait for changes
+	memory   crowd.Share // bytes
+	mostHeld int64       // bytes
 	draining atomic.Bool
 	metrics  *metrics
 	router   chi.Router
@@ -81,8 +82,8 @@ type Server struct {
 
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), inFlight: newShare(int64(cfg.MaxInFlight)), watching: newShare(maxWatching), memory: newShare(maxHeld)}
-	s.metrics = newMetrics(s.inFlight, cfg.Gauges)
+	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), mostHeld: maxHeld}
+	s.metrics = newMetrics(&s.inFlight, cfg.Gauges)
 	s.register()
 	s.http = &http.Server{
 		Handler:           s.router,

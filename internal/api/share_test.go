@@ -9,26 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/crowd"
 )
 
-// However many callers take all they can, the next one gets some.
-func TestShare(t *testing.T) {
-	s := newShare(1024)
-	var got []int64
-	for _, caller := range []string{"a", "b", "c", "d"} {
-		n := int64(0)
-		for s.take(caller, 1) {
-			n++
-		}
-		got = append(got, n)
-	}
-	if got[0] != 512 || got[1] != 256 || got[2] != 128 || got[3] != 64 {
-		t.Errorf("they got %d", got)
-	}
-	s.give("a", 512)
-	if !s.take("d", 200) || s.take("a", 400) || s.inUse() != 256+128+64+200 {
-		t.Errorf("%d are in use: %v", s.inUse(), s.of)
-	}
-}
-
 // A connection counts among those of strangers while no known caller's request is under way on it.
 func TestGuest(t *testing.T) {
 	conn, other := net.Pipe()

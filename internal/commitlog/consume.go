@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -192,7 +193,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		if fetches.IsClientClosed() {
 			return Batch{}, ErrClosed
 		}
-		pause(ctx, errorPause)
+		sleep.For(ctx, errorPause)
 	}
 }
 

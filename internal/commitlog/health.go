@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -165,7 +166,7 @@ func (h *health) quiet() []int32 {
 
 // probe keeps the leaders known and asks those that are quiet, until Close.
 func (l *Log) probe() {
-	for down := false; pause(l.life, probeEvery); {
+	for down := false; sleep.For(l.life, probeEvery); {
 		l.health.look()
 		l.learnLeaders()
 		for _, id := range l.health.quiet() {
@@ -248,7 +249,7 @@ func (l *Log) guard() {
 			if lost != "" && time.Since(since) >= goneAfter {
 				l.health.gone.Store(&lost)
 			}
-			if l.Gone() != "" || !pause(l.life, silentAfter) {
+			if l.Gone() != "" || !sleep.For(l.life, silentAfter) {
 				return
 			}
 		}

@@ -116,16 +116,6 @@ func (l *Log) Close() error {
 	return nil
 }
 
-// pause waits for d, or returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // Stats is what a Log knows of itself and of the brokers, at one moment.
 type Stats struct {
 	Brokers  []string      // host:port of each

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -219,7 +220,7 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 		case last == nil || ctx.Err() == nil:
 			last = err
 		}
-		if pause(ctx, retryPause) {
+		if sleep.For(ctx, retryPause) {
 			continue
 		}
 		if st != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -45,7 +46,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 			good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cur.Epoch)
 		}
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || l.Gone() != "" || !pause(l.life, retryPause) {
+		if len(from) == 0 || l.Gone() != "" || !sleep.For(l.life, retryPause) {
 			return
 		}
 	}
@@ -151,7 +152,7 @@ func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, e
 		if err == nil {
 			return l.First() + at, nil
 		}
-		if !pause(ctx, retryPause/5) {
+		if !sleep.For(ctx, retryPause/5) {
 			return 0, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
 		}
 	}

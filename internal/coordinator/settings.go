@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -72,10 +73,8 @@ func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 		if err != nil || info.SettingsStopped || info.Settings >= revision {
 			return err == nil && !info.SettingsStopped
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return false
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }

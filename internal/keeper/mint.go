@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // A new root key is agreed on like a value in single-decree Paxos, with the
@@ -246,7 +247,7 @@ func (o *obtain) tally(views []view) error {
 // comes up late is still reached.
 func (o *obtain) rest(ctx context.Context) bool {
 	if !slices.Contains(o.try.failed, true) {
-		return pause(ctx, jitter(obtainEvery))
+		return sleep.For(ctx, jitter(obtainEvery))
 	}
-	return pause(ctx, time.Until(o.try.began.Add(o.cfg.Bootstrap.attempt())))
+	return sleep.For(ctx, time.Until(o.try.began.Add(o.cfg.Bootstrap.attempt())))
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // check refuses a set that no client can use.
@@ -123,7 +124,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 // error names the keepers that do not.
 func (c *Client) settle(ctx context.Context) error {
 	for !c.tend(ctx) {
-		if pause(ctx, jitter(obtainEvery)) {
+		if sleep.For(ctx, jitter(obtainEvery)) {
 			continue
 		}
 		var faults []string

@@ -180,16 +180,6 @@ func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
 	return held
 }
 
-// pause waits for d, or returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // jitter shortens d by up to a half, so that not all nodes ask at once.
 func jitter(d time.Duration) time.Duration { return d - rand.N(d/2+1) }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -143,16 +144,6 @@ func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check
 // roomRetry is the pause between two attempts while the disk is full.
 const roomRetry = 10 * time.Second
 
-// pause waits for d, or returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // withRoom calls f again while it fails because the disk is full.
 func (n *Node) withRoom(ctx context.Context, f func() error) error {
 	for {
@@ -162,7 +153,7 @@ func (n *Node) withRoom(ctx context.Context, f func() error) error {
 		}
 		n.log.Error("the disk is full; the node starts once there is room", "err", err)
 		n.seal("the disk is full: " + err.Error())
-		if !pause(ctx, roomRetry) {
+		if !sleep.For(ctx, roomRetry) {
 			return ctx.Err()
 		}
 	}

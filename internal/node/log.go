@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -66,7 +67,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 			n.log.Warn("this node waits for a log that it can follow (dsvctl log rebuild makes one)", "err", err)
 		}
 		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (dsvctl log rebuild makes one): %w", err))
-		pause(ctx, time.Second)
+		sleep.For(ctx, time.Second)
 	}
 }
 
@@ -137,7 +138,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 const inspectEvery = 2 * time.Minute
 
 func (n *Node) watchTopics(ctx context.Context, l *commitlog.Log) {
-	for wait := time.Duration(0); pause(ctx, wait); wait = inspectEvery {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		err := l.Inspect(attempt)
 		cancel()
@@ -217,7 +218,7 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 			n.log.Error("the log is not there until Kafka lets this node in", "err", err)
 		}
 		n.waitFor(fmt.Errorf("the log does not answer: %w", err))
-		if !pause(ctx, logRetry) {
+		if !sleep.For(ctx, logRetry) {
 			return ctx.Err()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // A node gets a new root key as it gets a new disk. It makes the directory movingDir and starts again.
@@ -84,7 +85,7 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 		return
 	}
 	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk
-		if !pause(ctx, 100*time.Millisecond) {
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return
 		}
 	}

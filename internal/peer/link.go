@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -119,6 +120,6 @@ func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, l *link) error {
 		if err == nil || ctx.Err() != nil || !time.Now().Before(end) {
 			return err
 		}
-		p.pause(10 * time.Millisecond)
+		sleep.For(p.ctx, 10*time.Millisecond)
 	}
 }

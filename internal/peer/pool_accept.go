@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -25,7 +26,7 @@ func (p *Pool) acceptLoop() {
 			return
 		default: // out of file descriptors and the like
 			p.log.Error("peer: accept", "err", err)
-			p.pause(backoffMin)
+			sleep.For(p.ctx, backoffMin)
 		}
 	}
 }

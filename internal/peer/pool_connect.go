@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -77,7 +78,7 @@ func (p *Pool) dialLoop(r *remote) {
 		began := time.Now()
 		m, err := p.connect(r, n)
 		if errors.Is(err, errSealed) { // this node is sealed
-			p.pause(backoffMin)
+			sleep.For(p.ctx, backoffMin)
 			continue
 		}
 		if err == nil {
@@ -97,16 +98,8 @@ func (p *Pool) dialLoop(r *remote) {
 		if m == nil && time.Since(began) >= admitFor { // the attempt has already waited to be admitted
 			backoff = backoffMin
 		}
-		p.pause(backoff/2 + rand.N(backoff/2+1))
+		sleep.For(p.ctx, backoff/2+rand.N(backoff/2+1))
 		backoff = min(2*backoff, backoffMax)
-	}
-}
-
-// pause waits, at most until the pool is closed.
-func (p *Pool) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-p.ctx.Done():
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -85,7 +86,7 @@ func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 		if tries%logEvery == 0 {
 			r.cfg.Logger.Error("the log is not applied for now; this node tries again every second", "err", err)
 		}
-		if !sleep(ctx, time.Second) {
+		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
 		}
 	}
@@ -295,7 +296,7 @@ func (r *Replica) publish(out *applied) {
 	r.stats.staged.Add(out.delta.staged)
 	r.stats.damaged.Add(out.delta.damaged)
 	for _, st := range out.freed {
-		r.stats.stagedBytes.give(dsv.NodeID(st.Coordinator), int64(st.Bytes))
+		r.stats.stagedBytes.Give(st.Coordinator, int64(st.Bytes))
 	}
 	for _, p := range out.walks {
 		r.part(p).walk.Store(true)

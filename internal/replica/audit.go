@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -23,11 +24,11 @@ const auditAgain = 10 * time.Second
 // unclean close, and else once in auditEvery, with rests.
 func (r *Replica) auditLoop(ctx context.Context) {
 	for !r.cfg.Clean && !(r.audit(ctx, 0) && r.noteChecked(ctx)) && ctx.Err() == nil { // till then nobody knows what is lost
-		sleep(ctx, auditAgain)
+		sleep.For(ctx, auditAgain)
 	}
 	close(r.audits)
 	// The first wait is random, so that a node that often starts anew has its turn, too.
-	for wait := rand.N(auditEvery); sleep(ctx, wait); wait = auditEvery {
+	for wait := rand.N(auditEvery); sleep.For(ctx, wait); wait = auditEvery {
 		r.audit(ctx, 10)
 	}
 }
@@ -52,7 +53,7 @@ func (r *Replica) noteChecked(ctx context.Context) bool {
 func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	for _, p := range r.parts {
 		for !r.joined(p.id) {
-			if !sleep(ctx, joinEvery) {
+			if !sleep.For(ctx, joinEvery) {
 				return false
 			}
 		}
@@ -111,7 +112,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 		if err != nil || next == nil && rest == 0 { // a check at full speed skips the search for strays
 			return err
 		}
-		sleep(ctx, rest*time.Since(began))
+		sleep.For(ctx, rest*time.Since(began))
 		if next == nil {
 			return r.dropStrays(ctx, p, rest, known, e)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -37,7 +38,7 @@ func (r *Replica) trimLoop(ctx context.Context) {
 	if r.cfg.KeepLog == 0 {
 		return
 	}
-	for wait := time.Second; sleep(ctx, wait); wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
+	for wait := time.Second; sleep.For(ctx, wait); wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
 		marked := false
 		for _, p := range r.parts {
 			if !p.complete.Load() || !r.joined(p.id) || p.diverged.Load() != nil || r.Stuck() != nil || r.cfg.Log.Silent(p.id) {
@@ -194,7 +195,7 @@ func (r *Replica) marked(ctx context.Context, rec entry) error {
 func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark entry) error {
 	began := time.Now()
 	pause := func() error {
-		sleep(ctx, pieceRest*time.Since(began))
+		sleep.For(ctx, pieceRest*time.Since(began))
 		began = time.Now()
 		return ctx.Err()
 	}
@@ -238,7 +239,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 		case len(row.GetWant()) > 0:
 			return errors.New("the other members have another state than this node")
 		}
-		if !sleep(ctx, 100*time.Millisecond) {
+		if !sleep.For(ctx, 100*time.Millisecond) {
 			return ctx.Err()
 		}
 	}
@@ -250,7 +251,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 func (r *Replica) appendWait(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
 	for end := time.Now().Add(markAgain); ; {
 		_, _, err := r.send(ctx, p, rec)
-		if err == nil || time.Now().After(end) || !sleep(ctx, time.Second) {
+		if err == nil || time.Now().After(end) || !sleep.For(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (
@@ -67,7 +68,7 @@ func (f *feed) decode() {
 // pause waits for d and then reads what came meanwhile: the answer of the fetch that was
 // under way, and that of the next one.
 func (f *feed) pause(ctx context.Context, d time.Duration) error {
-	if !sleep(ctx, d) {
+	if !sleep.For(ctx, d) {
 		return ctx.Err()
 	}
 	for range 2 {

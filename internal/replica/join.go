@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -146,7 +147,7 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			}
 			return
 		}
-		if !sleep(ctx, joinEvery) {
+		if !sleep.For(ctx, joinEvery) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -112,7 +113,7 @@ const membersEvery = 200 * time.Millisecond
 // completes a change of CONFIG that an operator's tool has only begun.
 func (r *Replica) membersLoop(ctx context.Context) {
 	late := map[*part]int{} // how often a partition had an older CONFIG than the control topic
-	for sleep(ctx, membersEvery) {
+	for sleep.For(ctx, membersEvery) {
 		for _, p := range r.parts {
 			err := r.walkNew(ctx, p)
 			if now, conf := r.control.conf.Load(), p.conf.Load(); err == nil && p.complete.Load() && now != nil && conf != nil && conf.Epoch < now.Epoch {

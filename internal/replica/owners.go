@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -43,7 +44,7 @@ func (r *Replica) ownersUnknown() bool {
 func (r *Replica) awaitOwners(ctx context.Context, p *part) error {
 	newest := p.headNow().OwnersChangedAt
 	for end := time.Now().Add(ownersWait); newest > p.ownersConfirmedAt.Load(); {
-		if !sleep(ctx, 5*time.Millisecond) || time.Now().After(end) {
+		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(end) {
 			return ErrOwners
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -96,7 +97,7 @@ type Replica struct {
 
 type counters struct {
 	shards, holes, staged, damaged atomic.Int64
-	stagedBytes                    quota
+	stagedBytes                    crowd.Share // by coordinator, so that one that stages without end cannot keep the others from writing
 }
 
 // New reads the state from the store. After an unclean close it checks all metadata, and
@@ -200,7 +201,7 @@ func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
 		return errRow
 	}
 	r.stats.staged.Add(1)
-	r.stats.stagedBytes.give(dsv.NodeID(s.Coordinator), -int64(s.Bytes))
+	r.stats.stagedBytes.Give(s.Coordinator, -int64(s.Bytes))
 	index := r.parts[t.Partition].index
 	index.begin(t, paths)
 	index.written(t, true)

@@ -168,14 +168,14 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	if err != nil {
 		return false, err
 	}
-	if !r.stats.stagedBytes.take(q.From, int64(st.Bytes), r.cfg.StagedBytes) {
+	if !r.stats.stagedBytes.Take(string(q.From), int64(st.Bytes), r.cfg.StagedBytes-int64(st.Bytes)) {
 		return false, ErrStagedFull
 	}
 	p.index.begin(q.Tx, paths)
 	err = r.put(ctx, rows)
 	p.index.written(q.Tx, err == nil)
 	if err != nil {
-		r.stats.stagedBytes.give(q.From, int64(st.Bytes))
+		r.stats.stagedBytes.Give(string(q.From), int64(st.Bytes))
 		return false, err
 	}
 	r.stats.staged.Add(1)

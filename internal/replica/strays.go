@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -67,7 +68,7 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 		if err != nil {
 			return err
 		}
-		sleep(ctx, rest*time.Since(began))
+		sleep.For(ctx, rest*time.Since(began))
 	}
 	return ctx.Err()
 }

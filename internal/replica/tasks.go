@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"sync"
-	"time"
 )
 
 // Tasks runs goroutines that have to end before their owner is closed. Create it
@@ -39,14 +38,4 @@ func (t *Tasks) Close() {
 	t.cancel()
 	t.mu.Unlock()
 	t.wg.Wait()
-}
-
-// sleep waits for d, and returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (
@@ -27,7 +28,7 @@ const (
 // no records it appends a TICK every quietFor while something is staged: without records the
 // log clock stands still, and the transaction would never expire.
 func (r *Replica) settleLoop(ctx context.Context) {
-	for sleep(ctx, settleEvery) {
+	for sleep.For(ctx, settleEvery) {
 		if err := r.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
 			r.cfg.Logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
 		}

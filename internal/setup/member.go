@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // MemberChange says who comes and who leaves.
@@ -301,10 +302,8 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 			said = now
 			r.say("waiting: %s", now)
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second) {
 			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all shards are there yet. Run this again: it goes on. If a new node runs and stays sealed, its log says what it needs")
-		case <-time.After(time.Second):
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // openTime is how long RebuildLog waits for a node that starts.
@@ -77,10 +78,8 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 	defer cancel()
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
 		for n.Generation < generation {
-			select {
-			case <-ctx.Done():
+			if !sleep.For(ctx, time.Second) {
 				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
-			case <-time.After(time.Second):
 			}
 			if now, err := n.Node.Report(ctx); err == nil {
 				n.Report = now
