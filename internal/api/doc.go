@@ -10,7 +10,7 @@
 // names in its path (400), the caller's rights for the route's verbs (403), its query and
 // headers (400), its body (400, 413, 415), and only then the coordinator. So
 // nothing is read of a body, and nothing looked up, for a caller who may not
-// have it, and a refusal says the same whatever exists. Probes, metrics and the
+// have it, and a refusal says the same whatever exists. Probes and the
 // OpenAPI document skip all of it: they name no secret.
 //
 // What a request costs falls on its sender (share.go, guest.go): a caller can have

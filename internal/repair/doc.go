@@ -4,7 +4,7 @@
 //
 // Only the owner of a shard asks for it. What is lost stands in the replica's holes: a COMMIT came
 // and its shard did not, a read did not find it, or the check of all shards did not. A loop fills
-// due holes in pages and rests between them. A holder that is merely away has no holes, and causes
+// due holes in pages; it and its helpers let reads go first (sleep.Yield). A holder that is merely away has no holes, and causes
 // no work.
 //
 // A read of the newest version may find a hole. If at most k + TriggerBuffer holders answer and

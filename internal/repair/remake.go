@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -208,6 +209,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	r.pace(holders, choice, took)
 	var remade []replica.Remade
 	for i, j := range jobs {
+		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
 		for at, rank := range choice {
 			switch p := answers[at][i]; {

@@ -74,8 +74,6 @@ func (r *Repairer) scanAll() (found, made int) {
 }
 
 // scan fills the due holes of one partition. It returns how many it found and how many it made.
-// After each page it rests for half of the time that it took, 250 ms at most, so that reads and writes get
-// their turn.
 func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
 	var putOff int64
@@ -98,10 +96,6 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 		found += len(due)
 		if len(due) > 0 {
 			made += r.remake(r.tasks.Ctx, due)
-			select {
-			case <-r.tasks.Ctx.Done():
-			case <-time.After(min(time.Since(began)/2, scanEvery/4)):
-			}
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
 			r.putOff[p].Store(putOff)

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -62,6 +63,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 				return err
 			}
 			size += len(out[i].Bytes)
+			sleep.Yield(i)
 		}
 		return nil
 	})

@@ -1,4 +1,4 @@
-// Package sleep has the pause that ends early when its caller gives up.
+// Package sleep has two ways to pause: for a time, and for other threads.
 package sleep
 
 import (

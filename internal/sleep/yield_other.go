@@ -1,0 +1,6 @@
+//go:build !linux
+
+package sleep
+
+// Yield does nothing here.
+func Yield(int) {}
