@@ -1,7 +1,9 @@
 package peer
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -90,6 +92,9 @@ func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof
 	store := rep.StoreOf(rep.PartitionOf(ns), to)
 	if store == (dsv.StoreID{}) {
 		return nil, replica.ErrNotJoined
+	}
+	if m, err := p.pool.mux(to); err != nil || !slices.ContainsFunc(m.proofs, func(s *wire.StoreProof) bool { return string(s.GetStoreId()) == string(store[:]) }) {
+		return nil, cmp.Or(err, error(replica.ErrNotJoined)) // a false state can give it the store of another
 	}
 	return proof.to(store), nil
 }

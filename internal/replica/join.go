@@ -44,7 +44,7 @@ func (r *Replica) openStoreKeys() error {
 		if len(seeds) == 0 || !r.cfg.Clean {
 			var err error
 			if seeds, err = r.renewSeeds(tx, seeds); err == nil && !r.cfg.Clean {
-				err = tx.Put(uncheckedKey, nil)
+				r.tookState, err = len(unchecked) > 0, tx.Put(uncheckedKey, unchecked)
 			}
 			if err != nil {
 				return err

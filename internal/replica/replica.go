@@ -81,6 +81,7 @@ type Replica struct {
 	filled     atomic.Bool   // this store had all its shards once
 	waits      atomic.Bool   // see EmptyDisk
 	rekeyed    bool          // the node has another member key than before: see compareKeys
+	tookState  bool          // from elsewhere, so it may give a former store of this node to another: see OwnStores
 	told       uint64        // the epoch that Config.Changed has heard of
 	clearing   atomic.Bool   // there may be work for clearDestroyed
 

@@ -56,6 +56,7 @@ var storeSeedKey = []byte{'r', 'i'}
 var homeKey, elsewhereKey = []byte{'r', 'l'}, []byte{'r', 'o'}
 
 // uncheckedKey exists until a store that may lack shards has looked for all of them. It survives restarts.
+// It is empty unless the store has taken a state from elsewhere.
 var uncheckedKey = []byte{'r', 'u'}
 
 // filledKey is there once this store had all its shards.

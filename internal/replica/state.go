@@ -307,7 +307,7 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 	return transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
 		_, err := tx.DeletePrefix([]byte{'r', 'e'})
 		if err == nil && recheck {
-			err = tx.Put(uncheckedKey, nil)
+			err = tx.Put(uncheckedKey, []byte{1})
 		}
 		return errors.Join(err, tx.Put(generationKey, row))
 	})

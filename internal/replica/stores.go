@@ -59,7 +59,7 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 		return err
 	}
 	pt, own := r.part(p), stores[r.cfg.Node].ID
-	if r.wasOwn(own) {
+	if r.wasOwn(own) && !r.tookState {
 		pt.before.Store(&own)
 	} else if pt.before.Load() != nil {
 		time.AfterFunc(beforeFor, func() { pt.before.Store(nil) })

@@ -41,6 +41,8 @@ type Node struct {
 
 	// Lie changes what the node answers to others, if it is set.
 	Lie func(kind byte, answer []byte) []byte
+	// Sees gets what others ask of the node, if it is set.
+	Sees func(kind byte, request []byte)
 	// Refuse is what the node answers to every fetch, if it is set.
 	Refuse error
 }
@@ -126,6 +128,9 @@ func (n *Node) Open(rc replica.Config) error {
 
 func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 	n.c.Asked.Add(1)
+	if n.Sees != nil {
+		n.Sees(kind, req)
+	}
 	if n.Refuse != nil && kind == 3 {
 		return nil, n.Refuse
 	}
