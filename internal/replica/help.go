@@ -51,7 +51,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 		return nil, ctx.Err()
 	}
 	out := make([]Part, len(q.Lost))
-	secrets := map[dsv.StoreID][]byte{}
+	secrets := map[string][]byte{}
 	err = r.View(func(tx store.Txn) error {
 		size := 0
 		tx = meta.InOrder(tx)
@@ -70,7 +70,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 	return out, err
 }
 
-func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[dsv.StoreID][]byte) (Part, error) {
+func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[string][]byte) (Part, error) {
 	p := r.PartitionOf(l.Path.NS)
 	if err := r.Usable(p); err != nil {
 		return Part{}, err
@@ -90,12 +90,13 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 		if holders[rank] == r.cfg.Node {
 			continue
 		}
-		if secrets[id] == nil {
-			if secrets[id], err = r.secretWith(p, holders[rank]); err != nil {
+		of := string(holders[rank]) + string(id[:]) // in a false state two nodes can have one id
+		if secrets[of] == nil {
+			if secrets[of], err = r.secretWith(p, holders[rank]); err != nil {
 				return Part{}, err
 			}
 		}
-		shared[rank] = secrets[id]
+		shared[rank] = secrets[of]
 	}
 	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
 	if err != nil || !ok || v.Destroyed {

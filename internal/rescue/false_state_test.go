@@ -1,6 +1,7 @@
 package rescue_test
 
 import (
+	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
@@ -171,6 +172,45 @@ func storeOfAnother(t *testing.T, late int) {
 		if len(shards) > 1 {
 			value, _, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: id, Path: target, Set: v.ShareSet}, v.Digests, shards)
 			t.Errorf("n5 has %d shards, and reads %q (%v)", len(shards), value.Reveal(), err)
+		}
+	})
+}
+
+// n4 and n5 give the state for a new log while n2 is off, and n4 names there the store of n2 as its own. n5 asks n1 for
+// help beside these two. n4 must not know both masks of that part: the key share under them would be their third.
+func TestMaskOfAnotherInAState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Partitions: 2}) // in the other one n4 keeps its store
+		n1, off, path := c.Nodes[0], c.Nodes[1].Rep.StoreID(), secretIn(c, 0)
+		_, err := n1.Put(path, "v")
+		c.Must(err)
+		time.Sleep(time.Second)
+		st := copyOf(c, c.Nodes[4])
+		claim(c, st, 0, 3, off)
+		c.Nodes[1].Stop()
+		rebuildFrom(c, st, n1, c.Nodes[2])
+
+		var v meta.Version
+		n1.View(func(tx store.Txn) (err error) {
+			v, _, err = meta.Newest(tx, 0, path)
+			return err
+		})
+		has, err := n1.Rep.Fetch(ctx, replica.FetchRequest{Path: path, Set: v.ShareSet})
+		c.Must(err)
+		third, err := shard.Parse(has.Shard)
+		c.Must(err)
+		known, err := c.Nodes[3].Keys().Mask.ECDH(n1.Keys().Mask.PublicKey())
+		c.Must(err)
+		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{0: n1.Rep.StoreID(), 1: off, 3: off}, Lost: []replica.Lost{{Path: path, Version: 1}}}
+		h, err := shard.NewHelpers(c.Config().Q, q.Rank, q.Stores)
+		c.Must(err)
+		open, err := h.Part(third, map[int][]byte{1: known, 3: known})
+		c.Must(err)
+		for try := range 100 {
+			parts, err := c.Nodes[4].Peers.Help(ctx, n1.ID, q)
+			if c.Must(err); bytes.Equal(parts[0].Bytes, open) {
+				t.Fatalf("at try %d n4 knows both masks over the key share of n1", try)
+			}
 		}
 	})
 }
