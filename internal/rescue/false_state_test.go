@@ -214,3 +214,24 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 		}
 	})
 }
+
+// n5 gives the state of one partition, where a destroyed version has the shards of a secret in another. All nodes
+// would remove these.
+func TestStateDestroysNothingElsewhere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Partitions: 2})
+		for p := range dsv.Partition(2) {
+			_, err := c.Nodes[4].Put(secretIn(c, p), "v")
+			c.Must(err)
+			c.Nodes[4].View(func(tx store.Txn) error {
+				v, _, err := meta.Newest(tx, p, secretIn(c, p))
+				row := &metapb.Row{Key: binary.BigEndian.AppendUint64(fmt.Appendf(meta.Prefix(1), "v%s\x00K\x00", secretIn(c, 1).NS), 1)}
+				row.Value, _ = proto.Marshal(&metapb.VersionRow{ShareSet: v.ShareSet.Bytes(), Destroyed: true})
+				if _, err := replica.JudgeState(1, &metapb.State{Rows: []*metapb.Row{row}}, nil, c.Config()); (err == nil) != (p == 1) {
+					t.Errorf("with shards of partition %d: %v", p, err)
+				}
+				return err
+			})
+		}
+	})
+}
