@@ -1,7 +1,7 @@
 package replica
 
 import (
-	"hash/crc32"
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 
@@ -55,7 +55,10 @@ func (r *Replica) Touched(ns dsv.Namespace) int64 {
 	return max(r.touched(ns).Load(), r.part(r.PartitionOf(ns)).first)
 }
 
+// touchSeed is random, so that nobody can choose a namespace whose watch shows the writes to a foreign one.
+var touchSeed = maphash.MakeSeed()
+
 // touched is shared by some namespaces of one partition.
 func (r *Replica) touched(ns dsv.Namespace) *atomic.Int64 {
-	return &r.part(r.PartitionOf(ns)).touched[byte(crc32.ChecksumIEEE([]byte(ns.String())))]
+	return &r.part(r.PartitionOf(ns)).touched[byte(maphash.String(touchSeed, ns.String()))]
 }

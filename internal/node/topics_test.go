@@ -1,0 +1,72 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// Somebody sets a retention while the node runs. It says so within minutes, and no more once that is mended.
+func TestChangedTopicIsTold(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		n, cfg := &Node{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
+		go n.watchTopics(t.Context(), c.OpenLog("10.0.2.1", dsv.Incarnation{1}))
+		kafka, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.Dialer(cfg.Dial))
+		c.Must(err)
+		defer kafka.Close()
+		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {
+			time.Sleep(time.Second)
+			_, err := kadm.NewClient(kafka).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &step.retention}}, "test.log")
+			c.Must(err)
+			time.Sleep(inspectEvery)
+			if got := strings.Join(n.alarms.all(), "\n"); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
+				t.Errorf("with retention.ms=%s: %q", step.retention, got)
+			}
+		}
+	})
+}
+
+// The authority that signs a node's certificate also signs a keeper's. That one gets nothing of the broker.
+func TestBrokerRefusesKeepers(t *testing.T) {
+	ca, err := identity.NewCA("prod", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	as := func(role identity.Role, name string) *identity.Identity {
+		id, err := identity.Load(issue(t, ca, t.TempDir(), role, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return id
+	}
+	b, err := StartBroker(as(identity.RoleBroker, "broker"), commitlog.BrokerConfig{Memory: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	for role, want := range map[identity.Role]bool{identity.RoleNode: true, identity.RoleKeeper: false} {
+		id := as(role, "x1")
+		kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs()...), kgo.DialTLSConfig(id.ClientTLS(id.ID().Peer(identity.RoleBroker, "broker"))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		if err := kafka.Ping(ctx); (err == nil) != want {
+			t.Errorf("a %s: %v", role, err)
+		}
+		cancel()
+		kafka.Close()
+	}
+}
