@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Searches secret.pml with SPIN: the model must hold, and each mistake in its list must be found.
+# Searches the models with SPIN: each must hold and reach its witnesses, and each mistake in its list must be found.
 #   run.sh         all sizes
 #   run.sh small   the smallest sizes
 #   run.sh NAME    one mistake, with the steps that lead to it
-#   run.sh "-DWRITES=3 -DJOINS=0"   another size; secret.pml has the names
+#   run.sh "secret -DWRITES=3 -DJOINS=0"   another size; each model has the names at its top
 set -euo pipefail
 cd "$(dirname "$0")"
 if ! type spin gcc >/dev/null 2>&1; then
@@ -11,41 +11,80 @@ if ! type spin gcc >/dev/null 2>&1; then
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends spin gcc libc6-dev >/dev/null
 fi
 
-# search DEFINITIONS prints a line, and the steps to a fault that should not be there.
+small='secret
+secret -DCHEAT=1
+members -DJOINS=1
+members
+members -DN=4 -DK=3 -DW=3 -DLIAR=3
+liar
+outcome
+checks'
+large='secret -DWRITES=2 -DJOINS=1 -DALL_COMMIT=1
+secret -DN=4 -DK=2 -DW=3 -DJOINS=2 -DALL_COMMIT=1
+secret -DN=5 -DK=3 -DW=4 -DALL_COMMIT=1
+secret -DWRITES=1 -DJOINS=2 -DALL_COMMIT=1
+members -DHEIRS=2
+members -DJOINS=2 -DNAMED=1
+members -DN=4 -DK=2 -DW=3 -DJOINS=1
+members -DN=4 -DK=2 -DW=3 -DJOINS=1 -DNAMED=1 -DLIAR=4 -DSTAY=1
+members -DN=5 -DK=3 -DW=4
+members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1
+members -DN=5 -DK=3 -DW=4 -DHEIRS=2 -DNAMED=1
+members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=0
+members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=4
+members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=5
+liar -DN=5 -DK=3 -DW=4
+outcome -DRECORDS=6
+checks -DOTHERS=6'
+
+# search MODEL DEFINITIONS... prints a line, and the steps to a fault that should not be there.
 search() {
-	local dir want=holds got=unknown breadth= # first: then the steps are few
-	[[ $1 != *BUG* ]] || want=found breadth=-DBFS
+	local dir want=holds got=unknown flags=-O0 # most searches take less time than the compiler
+	[[ $* != *BUG* ]] || want=found flags='-O0 -DBFS'
+	[[ $want = found ]] || grep -qxF -e "$*" <<<"$small" || flags=-O2
 	dir=$(mktemp -d)
 	trap "rm -rf $dir" EXIT
-	cp secret.pml "$dir"
+	cp model.h "$1.pml" "$dir"
 	cd "$dir"
-	run "$1" $breadth
-	grep -q 'errors: 0' log && ! grep -q 'not completed\|too small' log && got=holds
-	grep -q 'errors: 1' log && got=found
-	printf '%-7s %-45s %9d states\n' $got "${1//-D/}" "$(awk '/states, stored/ { print $1 }' log)"
+	run "$flags" "$@"
+	# A search that met the limit of depth or memory proves nothing, and an index out of range is a fault of the model.
+	if grep -q 'errors: 0' log && ! grep -q 'not completed\|too small\|MEMLIM\|out of memory' log; then
+		got=holds
+	elif grep -q '^pan:1: \(assertion violated\|invalid end state\)' log && ! grep -q 'invalid array index' log; then
+		got=found
+	fi
+	local missed=
+	[ $got != holds ] || missed=$(comm -23 <(sed -n 's/.*"witness %d.n", *\([0-9]*\).*/\1/p' pan.m | sort -u) <(sed -n 's/^witness //p' log | sort -u))
+	[ -z "$missed" ] || got=vacuous
+	local name=$*
+	printf '%-7s %-60s %9d states\n' $got "${name//-D/}" "$(awk '/states, stored/ { print $1 }' log)"
 	[ $got != $want ] || [ "${STEPS-}" ] || return 0
-	[ $got != found ] || { run "$1" -DBFS; spin -t -T $1 secret.pml | sed '/^spin: trail ends/,$d; s/^/    /'; }
+	case $got in
+	vacuous) for line in $missed; do echo "    the witness in $1.pml:$line is never reached"; done ;;
+	unknown) sed 's/^/    /' log ;;
+	found) # breadth first: then the steps are few
+		run '-O1 -DBFS' "$@" -DSTEPS
+		spin -t -T "${@:2}" -DSTEPS "$1.pml" | sed '/^spin: trail ends/,$d; s/^/    /'
+		;;
+	esac
 	[ $got = $want ]
 }
 run() {
-	spin -a $1 secret.pml
-	gcc -O1 -w -DSAFETY -DNOREDUCE -DCOLLAPSE -DMEMLIM=4000 ${2-} -o pan pan.c
-	./pan -m1000000 -w24 >log
+	spin -a "${@:3}" "$2.pml"
+	sed -i '/#error cannot use BFS on .* hidden/d' pan.h # here no hidden variable outlives its step
+	gcc $1 -w -DSAFETY -DNOREDUCE -DMEMLIM=4000 -o pan pan.c
+	./pan -m10000 -w$([ "$1" = -O2 ] && echo 24 || echo 20) >log
 }
 
-small='-DWRITES=1 -DJOINS=1
--DWRITES=1 -DJOINS=1 -DCHEAT=1'
-large='-DWRITES=2 -DJOINS=1 -DALL_COMMIT=1
--DN=4 -DK=2 -DW=3 -DJOINS=2 -DALL_COMMIT=1
--DN=5 -DK=3 -DW=4 -DALL_COMMIT=1
--DWRITES=1 -DJOINS=2 -DALL_COMMIT=1'
-mistakes=$(sed -n 's/^#define \([A-Z][a-z][A-Za-z]*\) .*/-DBUG=\1/p' secret.pml)
-
+mistakes=$(grep '^#define [A-Z][a-z][A-Za-z]* ' -- *.pml | sed 's/.pml:#define \([A-Za-z]*\) .*/ -DBUG=\1/')
 all() { printf '%s\n' "$@" "$mistakes" | xargs -d '\n' -n 1 -P "$(nproc)" "$PWD/run.sh"; }
 
 case ${1-} in
 '') all "$large" "$small" ;;
 small) all "$small" ;;
--D*) search "$1" ;;
-*) STEPS=1 search "-DBUG=$1" ;;
+[a-z]*) search $1 ;;
+*)
+	one=$(grep "=$1\$" <<<"$mistakes") || { echo "no model has the mistake $1" >&2 && exit 2; }
+	STEPS=1 search $one
+	;;
 esac

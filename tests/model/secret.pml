@@ -5,6 +5,7 @@
    from how many it has applied.
 
    Messages may be late or lost, and anybody may stop: each step comes at any time, or never. */
+#include "model.h"
 
 /* Mistakes that the search must find: BUG is one of them. */
 #define FewerAcks       1        /* w-1 acknowledgements are enough */
@@ -24,10 +25,6 @@
 #define TwoAtOnce      15        /* a new store need not know of the changes of owners behind its own */
 #define TwoProcesses   16        /* a process goes on in a directory that another one has, too: a copy, or a volume that was moved */
 #define TooManyOld     17        /* k old processes go on beside the new ones */
-#define bug(name) (BUG == name)
-#ifndef BUG
-#define BUG 0
-#endif
 
 /* How much is searched. */
 #ifndef N                        /* with K and W */
@@ -53,7 +50,7 @@
 #define CHEAT bug(UnnamedRevoked)
 #endif
 #ifndef ALL_COMMIT               /* no write ends without effect: that can only make a reader wait */
-#define ALL_COMMIT 0
+#define ALL_COMMIT (bug(OneStaged) || bug(TwoAtOnce) || bug(TooManyOld))
 #endif
 #define STORES (N+JOINS)         /* the first N are there from the beginning */
 
@@ -89,10 +86,6 @@ byte newest;                     /* the newest write in the log when the read be
 byte answers, heard;             /* how many holders have answered, and which */
 byte decided;                    /* the newest change of the secret that they named */
 byte staged;                     /* the writes that they named, one bit each */
-
-byte i, x, y, z;                 /* for one step only: it ends with done */
-#define done i = 0; x = 0; y = 0; z = 0
-#define EACH(n) i : 0 .. (n)-1
 
 #define isOver(t, at)  (over[t] && over[t] <= at)
 #define exists(s)      (s < N || joined[s])
@@ -138,19 +131,19 @@ end: do
   :: d_step { runs(_pid) && applied[_pid] < last ->
        applied[_pid]++; printf("store %d applies record %d\n", _pid, applied[_pid]);
        for (EACH(WRITES)) { if :: over[i] == applied[_pid] -> row[i].at[_pid] = NONE :: else fi }
-       if :: replaced[_pid] == applied[_pid] -> stop(_pid) :: else fi; done }
+       if :: replaced[_pid] == applied[_pid] -> stop(_pid) :: else fi }
   :: d_step { REPLACEABLE ->
        join(); since[x] = since[_pid]; if :: !bug(TwoProcesses) -> stop(_pid) :: else fi;
-       printf("store %d crashes; %d goes on in its directory, by record %d\n", _pid, x, last); done }
+       printf("store %d crashes; %d goes on in its directory, by record %d\n", _pid, x, last) }
   :: d_step { REPLACEABLE ->
        join(); since[x] = last; stop(_pid);
-       printf("store %d is lost; %d takes its place by record %d\n", _pid, x, last); done }
+       printf("store %d is lost; %d takes its place by record %d\n", _pid, x, last) }
   :: d_step { REPLACEABLE && old < K-1 + bug(TooManyOld) ->
        join(); since[x] = last; old++;
-       printf("store %d takes the place of %d by record %d, but the old process goes on\n", x, _pid, last); done }
-  :: d_step { bug(SameStore) && joins < JOINS && runs(_pid) -> joins++; for (EACH(WRITES)) { row[i].at[_pid] = NONE } done }
-  :: d_step { runs(_pid) && known < last -> judgeOwners(0); done }
-  :: d_step { runs(_pid) && known < last -> judgeOwners(known); done }
+       printf("store %d takes the place of %d by record %d, but the old process goes on\n", x, _pid, last) }
+  :: d_step { bug(SameStore) && joins < JOINS && runs(_pid) -> joins++; for (EACH(WRITES)) { row[i].at[_pid] = NONE } skip }
+  :: d_step { runs(_pid) && known < last -> judgeOwners(0) }
+  :: d_step { runs(_pid) && known < last -> judgeOwners(known) }
   :: d_step { reading && answers < K && runs(_pid) && !(heard >> holder(_pid) & 1) && inForce(_pid, reader) ->
        newestOwners(applied[_pid], x); newestOwners(reader, y);
        if
@@ -164,7 +157,7 @@ end: do
             fi
           }
        :: else                                                    /* the reader has to apply that change, and asks anew */
-       fi; done }
+       fi }
   od
 }
 
@@ -178,9 +171,9 @@ end: do
        :: x <= known || bug(UnknownOwners) ->
           row[t].at[s] = STAGED; ack[t].at[s] = !replaced[s] || bug(OldAcks); printf("store %d stages and acknowledges write %d\n", s, t)
        :: else
-       fi; done }
+       fi }
   :: d_step { (denied[t] || bug(RevokedTooLate)) && runs(s) && row[t].at[s] == STAGED ->
-       row[t].at[s] = REVOKED; printf("store %d removes the shard of write %d, which is revoked\n", s, t); done }
+       row[t].at[s] = REVOKED; printf("store %d removes the shard of write %d, which is revoked\n", s, t) }
   od
 }
 #undef t
@@ -201,13 +194,16 @@ end: do
           assert(!denied[t]);                                     /* what was called without effect has none */
           x = 0; for (EACH(STORES)) { if :: ack[t].at[i] -> assert(row[t].at[i] == STAGED); x++ :: else fi }
           assert(x >= W);                                         /* w holders have it on the disk */
+#else
+          witness(denied[t]);
 #endif
+          witness(t == WRITES-1 && committed[0] == (t > 0));      /* all commit */
           committed[t] = 1; finish()
        :: else
-       fi; done }
+       fi }
 #if !ALL_COMMIT
-  :: d_step { !over[t] && !denied[t] -> denied[t] = 1; printf("the client of write %d is told that nothing took effect\n", t); done }
-  :: d_step { TURN && !over[t] -> finish(); printf("write %d can have no effect behind record %d\n", t, last); done }
+  :: d_step { !over[t] && !denied[t] -> denied[t] = 1; printf("the client of write %d is told that nothing took effect\n", t) }
+  :: d_step { TURN && !over[t] -> finish(); printf("write %d can have no effect behind record %d\n", t, last) }
 #endif
   od
 }
@@ -216,18 +212,23 @@ end: do
 inline forget() { answers = 0; heard = 0; decided = 0; staged = 0 }
 active proctype Reader() {
 end: do
-  :: d_step { !reading -> newestWrite(last, newest); reading = 1; printf("a read begins; the newest write is that of record %d\n", newest); done }
+  :: d_step { !reading -> newestWrite(last, newest); reading = 1; printf("a read begins; the newest write is that of record %d\n", newest) }
   :: d_step { reading && reader < last ->
        newestOwners(reader, x); reader++; newestOwners(reader, y); printf("the reader applies record %d\n", reader);
-       if :: x != y && !bug(OldAnswers) -> forget() :: else fi; done }
+       if :: x != y && !bug(OldAnswers) -> forget() :: else fi }
   :: d_step { reading && answers == K && reader >= decided ->
-       for (EACH(WRITES)) { if :: (staged >> i & 1) && !isOver(i, reader) -> x = 1 :: else fi }
+       x = 0; for (EACH(WRITES)) { if :: has(staged, i) && !isOver(i, reader) -> x = 1 :: else fi }
        if
        :: !x ->
           newestWrite(reader, x); printf("the reader answers with the write of record %d\n", x);
           assert(x >= newest);                                    /* not older than what was acknowledged before */
+          witness(newest && staged && !decided);                  /* only what is staged leads to the write */
+          witness(newest && decided && !staged);
+#if JOINS
+          witness(joins == JOINS && newest > joined[STORES-1] && since[STORES-1]);   /* the write came behind a change of owners */
+#endif
           forget(); reading = 0; newest = 0; reader = 0
        :: else
-       fi; done }
+       fi }
   od
 }
