@@ -1,20 +1,17 @@
 package node
 
 import (
-	"context"
 	"log/slog"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // Somebody sets a retention while the node runs. It says so within minutes, and no more once that is mended.
@@ -23,13 +20,9 @@ func TestChangedTopicIsTold(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n, cfg := &Node{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
 		go n.watchTopics(t.Context(), c.OpenLog("10.0.2.1", dsv.Incarnation{1}))
-		kafka, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.Dialer(cfg.Dial))
-		c.Must(err)
-		defer kafka.Close()
 		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {
 			time.Sleep(time.Second)
-			_, err := kadm.NewClient(kafka).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: &step.retention}}, "test.log")
-			c.Must(err)
+			c.Must(faults.Alter(t.Context(), cfg, "test.log", "retention.ms", step.retention))
 			time.Sleep(inspectEvery)
 			if got := strings.Join(n.alarms.all(), "\n"); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
 				t.Errorf("with retention.ms=%s: %q", step.retention, got)
@@ -58,15 +51,8 @@ func TestBrokerRefusesKeepers(t *testing.T) {
 	defer b.Close()
 	for role, want := range map[identity.Role]bool{identity.RoleNode: true, identity.RoleKeeper: false} {
 		id := as(role, "x1")
-		kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs()...), kgo.DialTLSConfig(id.ClientTLS(id.ID().Peer(identity.RoleBroker, "broker"))))
-		if err != nil {
-			t.Fatal(err)
-		}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		if err := kafka.Ping(ctx); (err == nil) != want {
+		if err := faults.Ping(t.Context(), b, id.ClientTLS(id.ID().Peer(identity.RoleBroker, "broker"))); (err == nil) != want {
 			t.Errorf("a %s: %v", role, err)
 		}
-		cancel()
-		kafka.Close()
 	}
 }
