@@ -2,10 +2,14 @@
 package faults
 
 import (
+	"context"
+	"crypto/tls"
 	"sync/atomic"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
@@ -72,4 +76,25 @@ func Recreate(b *commitlog.Broker, topic string) error {
 		return err
 	}
 	return k.CreateTopic(topic, int32(partitions), settings)
+}
+
+// Alter changes a setting of a topic, as an administrator of Kafka could.
+func Alter(ctx context.Context, cfg commitlog.Config, topic, name, value string) error {
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(cfg.Brokers...), kgo.Dialer(cfg.Dial))
+	if err != nil {
+		return err
+	}
+	defer kafka.Close()
+	_, err = kadm.NewClient(kafka).AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	return err
+}
+
+// Ping asks the broker one question with a certificate.
+func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addrs()...), kgo.DialTLSConfig(as))
+	if err != nil {
+		return err
+	}
+	defer kafka.Close()
+	return kafka.Ping(ctx)
 }
