@@ -25,3 +25,14 @@ func TestNodesTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+// A node that is no member yet waits as well.
+func TestANewNodeWaitsForItsTurn(t *testing.T) {
+	n := &Node{cfg: Config{Members: []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
+	n.cfg.Node.ID = "n4"
+	for ms := range 5000 {
+		if d := n.turn(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
+			t.Fatalf("%d ms: it looks after %v", ms, d)
+		}
+	}
+}
