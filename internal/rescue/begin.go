@@ -65,7 +65,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		}
 	}
 	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
-		return nil, 0, errors.Join(ErrOther, err)
+		return nil, 0, cmp.Or(err, ErrOther)
 	}
 	next.Generation = cmp.Or(unused, max(cfg.Generation, used)+1)
 	for unused == 0 && slices.Contains(later, next.Generation) {
