@@ -86,6 +86,20 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	}
 }
 
+// With the keys of an earlier restore, nodes would take the state of its log in place of their backups.
+func TestRestoreRefusesADirectoryThatHadALog(t *testing.T) {
+	for _, file := range []func(Layout) string{Layout.known, Layout.Token} {
+		dir := t.TempDir()
+		if err := identity.WriteWhole(file(Layout{dir}), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := Run(t.Context(), Options{Dir: dir, Restore: []Backup{{}}}, io.Discard)
+		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "new directory") {
+			t.Errorf("with %s: %v", file(Layout{dir}), err)
+		}
+	}
+}
+
 // A token is kept only if k backups have the same row for it.
 func TestOneBackupKeepsNoToken(t *testing.T) {
 	for name, others := range map[string]map[string]string{"same": {"a": "key"}, "forged": {"a": "true key"}, "revoked": {}} {

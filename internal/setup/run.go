@@ -60,6 +60,9 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	}
 	r := &Runner{Options: o, lay: Layout{o.Dir}, out: out}
 	if len(o.Restore) > 0 {
+		if exists(r.lay.known()) || exists(r.lay.Token()) { // nodes would follow the log of that cluster, and drop what their backups have
+			return conflict(o.Dir, "is the directory of a cluster that has had a log: restore into a new directory, and with an empty Kafka")
+		}
 		r.Topology.fill()
 		if err := r.copies(); err != nil {
 			return err
