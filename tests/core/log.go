@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -19,8 +20,18 @@ type Logged struct {
 	Record      *metapb.Record
 }
 
-// ReadLog reads a partition from its beginning to its end.
+// ReadLog is Records, decoded.
 func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
+	c.T.Helper()
+	for _, r := range c.Records(p) {
+		m, _ := meta.Decode(r.Body)
+		out = append(out, Logged{Offset: r.Offset, Incarnation: r.Incarnation, Record: m})
+	}
+	return out
+}
+
+// Records reads a partition from its beginning to its end.
+func (c *Cluster) Records(p dsv.Partition) (out []commitlog.Record) {
 	c.T.Helper()
 	l := c.OpenLog("reader", dsv.NewIncarnation())
 	defer func() { _ = l.Close() }()
@@ -31,14 +42,9 @@ func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
 		b, err := l.Poll(context.Background())
 		c.Must(err)
 		for _, r := range b.Records {
-			if r.Partition != p || int64(len(out)) >= end {
-				continue
+			if r.Partition == p && int64(len(out)) < end {
+				out = append(out, r)
 			}
-			x := Logged{Offset: r.Offset, Incarnation: r.Incarnation}
-			if m, err := meta.Decode(r.Body); r.Body != nil && err == nil {
-				x.Record = m
-			}
-			out = append(out, x)
 		}
 	}
 	return out

@@ -1,0 +1,140 @@
+package reference
+
+import (
+	"bytes"
+	"math/big"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+const (
+	create, update, put = metapb.OpKind_CREATE, metapb.OpKind_UPDATE, metapb.OpKind_PUT
+	remove, undelete    = metapb.OpKind_DELETE, metapb.OpKind_UNDELETE
+	destroy, keep       = metapb.OpKind_DESTROY, metapb.OpKind_KEEP
+)
+
+func writesValue(k metapb.OpKind) bool { return k == create || k == update || k == put }
+
+// commit decides a transaction. It returns nil if the record is void.
+func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
+	p := new(metapb.Prepare)
+	if !read(c.Prepare, p) || !m.wellFormed(p) || len(p.Checks) > 0 && m.config.Level < 2 {
+		return nil
+	}
+	id, err := dsv.TxIDFromBytes(p.Txid)
+	if err != nil || id.Partition != m.partition || len(c.Preimage) != 32 ||
+		!bytes.Equal(id.Nonce[:], slices.Concat(sum([]byte(p.Coordinator))[:2], sum(c.Preimage)[:14])) {
+		return nil
+	}
+	for i, a := range c.Acks {
+		if a.Holder >= 255 || i > 0 && a.Holder <= c.Acks[i-1].Holder {
+			return nil
+		}
+	}
+	holders := m.holders(c)
+	if m.outcomes[id] != nil || p.Epoch != m.config.Epoch || id.T0 < m.head.EUs-life || len(holders) < int(m.config.W) {
+		return nil
+	}
+	o := &metapb.TxRow{State: metapb.TxState_REJECTED, DecidedOffset: m.head.Offset, Namespace: p.Namespace, Caller: p.Caller}
+	m.outcomes[id] = o
+	q := request{p.Namespace, p.Caller, p.IdempotencyKey}
+	if first, ok := m.answers[q]; ok && m.kept(first) {
+		o.Code, o.DuplicateOf = "idempotency_key_reused", first.Bytes()
+		if slices.EqualFunc(m.outcomes[first].Shapes, shapes(p), func(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }) {
+			o.Code = "duplicate"
+		}
+		return o
+	}
+	if q.key != "" {
+		m.answers[q], o.IdempotencyKey, o.Shapes = id, q.key, shapes(p)
+	}
+	for i, op := range p.Ops {
+		if code := m.secret(p.Namespace, op.Key).refuses(op); code != "" {
+			o.Code, o.FailedOp = string(code), uint32(i+1)
+			return o
+		}
+	}
+	for _, check := range p.Checks {
+		if m.secret(p.Namespace, check.Key).live() != check.Version {
+			o.Code = string(dsv.CodeVersionMismatch)
+			return o
+		}
+	}
+	o.State = metapb.TxState_COMMITTED
+	for i := range p.Ops {
+		o.Results = append(o.Results, m.change(p, i, holders))
+	}
+	return o
+}
+
+func (m *Machine) wellFormed(p *metapb.Prepare) bool {
+	_, badNamespace := dsv.ParseNamespace(p.Namespace)
+	_, badCoordinator := dsv.ParseNodeID(p.Coordinator)
+	home := new(big.Int).SetBytes(sum([]byte(p.Namespace)))
+	home.Mod(home, big.NewInt(int64(m.config.Partitions)))
+	ok := badNamespace == nil && badCoordinator == nil && home.Int64() == int64(m.partition) &&
+		len(p.Ops) >= 1 && len(p.Ops) <= 256 && len(p.Ops)*int(m.config.N) <= 4096 && len(p.Checks) <= 2256 &&
+		len(p.Caller) <= 128 && len(p.RequestId) <= 256 && len(p.IdempotencyKey) <= 128
+	seen, named := map[string]bool{}, 0
+	for _, op := range p.Ops {
+		ok = ok && isKey(op.Key) && !seen[op.Key] && op.Kind >= create && op.Kind <= keep
+		seen[op.Key], named = true, named+len(op.Versions)
+		if writesValue(op.Kind) {
+			ok = ok && len(op.Digests) == int(m.config.N) && allOf32(op.Digests)
+		} else {
+			ok = ok && len(op.Digests) == 0
+		}
+		if op.Kind == destroy {
+			ok = ok && op.All == (len(op.Versions) == 0) && rises(op.Versions)
+		} else {
+			ok = ok && !op.All && len(op.Versions) == 0
+		}
+		if op.Kind == keep {
+			ok = ok && (op.Asked == update || op.Asked == put)
+		} else {
+			ok = ok && op.Asked == 0 && op.KeptVersion == 0
+		}
+	}
+	for _, check := range p.Checks {
+		ok = ok && isKey(check.Key)
+	}
+	return ok && named <= 1000
+}
+
+func isKey(s string) bool {
+	_, err := dsv.ParseKey(s)
+	return err == nil
+}
+
+// holders are the ranks whose owner's store in force has signed for this PREPARE.
+func (m *Machine) holders(c *metapb.Commit) (ranks []uint32) {
+	owners := table(m.config, m.config.Owners, int(m.partition))
+	for _, a := range c.Acks {
+		if int(a.Holder) >= len(owners) {
+			continue
+		}
+		root, ok := proof.RootOf([32]byte(sum(c.Prepare)), a.Index, a.Size, a.Path)
+		if ok && bytes.Equal(a.StoreId, m.stores[owners[a.Holder]].GetStoreId()) &&
+			m.signed(a.StoreId, a.Signature, proof.Stage, eight(int64(a.Size)), root[:]) {
+			ranks = append(ranks, a.Holder)
+		}
+	}
+	return ranks
+}
+
+// shapes are what two requests under one idempotency key must have in common.
+func shapes(p *metapb.Prepare) (all []*metapb.OpShape) {
+	for _, op := range p.Ops {
+		s := &metapb.OpShape{Key: op.Key, Kind: op.Kind, IfVersion: op.IfVersion, All: op.All, Versions: op.Versions}
+		if op.Kind == keep {
+			s.Kind = op.Asked
+		}
+		all = append(all, s)
+	}
+	return all
+}

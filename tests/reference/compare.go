@@ -1,0 +1,128 @@
+package reference
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Agreed is what both machines made of a log.
+type Agreed struct {
+	Digest [32]byte       // after the last record: every node must have it at that place
+	Seen   map[string]int // how often each reason to be void, code of a rejection and kind of operation came up
+}
+
+// Compare gives the records of one partition, from its first, to internal/meta and to a Machine. The error
+// tells of the first difference: in a verdict or the head after each record, in the digest after each
+// but a TICK, or in a row at the end. From 1,000 outcomes on, it leaves out more and more of the digests. Like a
+// node it stops at a CONFIG that closes the log. core.Cluster.Records gives the records.
+func Compare(records []commitlog.Record) (Agreed, error) {
+	agreed := Agreed{Seen: map[string]int{}}
+	if len(records) == 0 {
+		return agreed, nil
+	}
+	st := store.OpenMemory()
+	defer st.Close()
+	tx, err := st.Begin(context.Background(), store.ReadWrite)
+	if err != nil {
+		return agreed, err
+	}
+	defer func() { _ = tx.Abort() }()
+	m, run := New(records[0].Partition), meta.NewRun(tx)
+	for i, r := range records {
+		record, _ := meta.Decode(r.Body)
+		effects, err := run.Apply(meta.Input{Partition: r.Partition, Offset: r.Offset, AppendTime: r.AppendTime, Record: record})
+		if err == nil {
+			err = m.differs(m.Apply(r), effects)
+		}
+		if n := len(m.outcomes) / 1000; err == nil && record.GetTick() == nil && i%(1+10*n*n) == 0 && m.Digest() != effects.Head.Digest {
+			err = cmp.Or(m.otherRows(tx), fmt.Errorf("the same rows, but another digest; the reference has the head %v", m.head))
+		}
+		if err != nil {
+			return agreed, fmt.Errorf("at offset %d: %w", r.Offset, err)
+		}
+		agreed.note(effects)
+		if m.config.GetClosed() {
+			break
+		}
+	}
+	if err := cmp.Or(m.otherRows(tx), run.Flush()); err != nil {
+		return agreed, fmt.Errorf("at the end: %w", err)
+	}
+	if head, err := meta.ReadHead(tx, m.partition); err != nil || head.Digest != m.Digest() {
+		return agreed, cmp.Or(err, fmt.Errorf("at the end: the same rows, but another digest; the reference has the head %v", m.head))
+	}
+	agreed.Digest = m.Digest()
+	return agreed, nil
+}
+
+func (m *Machine) differs(want Verdict, got meta.Effects) error {
+	if want.Void != (got.Void != "") || (want.Outcome != nil) != (got.Decided != nil) {
+		return fmt.Errorf("meta says void %q and decided %t, the reference %+v", got.Void, got.Decided != nil, want)
+	}
+	if h, w := got.Head, m.head; h.T != w.TUs || h.E != w.EUs || h.Void != w.Void || h.OwnersChangedAt != w.OwnersOffset {
+		return fmt.Errorf("meta has the head %+v, the reference %v", h, w)
+	}
+	if got.Decided == nil {
+		return nil
+	}
+	s, w := got.Decided.Status, want.Outcome
+	row := &metapb.TxRow{State: metapb.TxState(s.State), Code: string(s.Code), FailedOp: uint32(s.FailedOp), DecidedOffset: s.DecidedOffset,
+		Caller: s.Caller, Shapes: s.Shapes, Namespace: got.Decided.NS.String(), IdempotencyKey: w.IdempotencyKey}
+	if !s.DuplicateOf.IsZero() {
+		row.DuplicateOf = s.DuplicateOf.Bytes()
+	}
+	for _, r := range s.Results {
+		row.Results = append(row.Results, &metapb.OpResult{Key: r.Key.String(), Kind: r.Kind, Version: r.Version, ValidFromUs: r.ValidFrom, ValidToUs: r.ValidTo, Unchanged: r.Unchanged})
+	}
+	if !proto.Equal(row, w) {
+		return fmt.Errorf("meta decides {%v}, the reference {%v}", row, w)
+	}
+	return nil
+}
+
+// otherRows tells of the first row that is not the same in the store.
+func (m *Machine) otherRows(tx store.Txn) error {
+	want, got := m.Rows(), map[string][]byte{}
+	if err := meta.Scan(tx, nil, func(r store.Row) error {
+		got[string(r.Key)] = r.Value
+		return nil
+	}); err != nil {
+		return err
+	}
+	keys := slices.AppendSeq(slices.Collect(maps.Keys(want)), maps.Keys(got))
+	slices.Sort(keys)
+	for _, key := range keys {
+		if key != m.key('h') && !bytes.Equal(got[key], want[key]) {
+			return fmt.Errorf("row %q is %x in meta, and %x in the reference", key, got[key], want[key])
+		}
+	}
+	return nil
+}
+
+func (a Agreed) note(e meta.Effects) {
+	switch {
+	case e.Void != "":
+		a.Seen[e.Void]++
+	case e.Join != nil:
+		a.Seen["JOIN"]++
+	case e.Config != nil:
+		a.Seen["CONFIG"]++
+	case e.Decided != nil && e.Decided.Status.State == meta.TxRejected:
+		a.Seen[string(e.Decided.Status.Code)]++
+	case e.Decided != nil:
+		for _, op := range e.Decided.Ops {
+			a.Seen[op.Kind.String()]++
+		}
+	}
+}

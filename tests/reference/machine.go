@@ -1,0 +1,157 @@
+// Package reference is a second machine for the records of a partition. It follows docs/PROTOCOL.md, the
+// package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
+// Only compare.go imports internal/meta: start with Compare.
+//
+// It does not know the control topic, a log that is trimmed or made anew, or levels above 2.
+package reference
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+const (
+	second = dsv.MicrosPerSecond
+	life   = 10 * second // of a transaction
+	day    = 24 * 3600 * second
+)
+
+// Verdict is what a record did. Outcome is that of a COMMIT which is not void: committed or rejected.
+type Verdict struct {
+	Void    bool
+	Outcome *metapb.TxRow
+}
+
+// Machine is the state of one partition.
+type Machine struct {
+	partition dsv.Partition
+	head      *metapb.HeadRow
+
+	config     *metapb.ConfigDocument // in force
+	configRow  *metapb.ConfigRow
+	stores     map[string]*metapb.StoreEntry
+	joined     bool // some store has, ever
+	checkpoint *metapb.CheckpointRow
+
+	outcomes map[dsv.TxID]*metapb.TxRow
+	answers  map[request]dsv.TxID
+	secrets  map[name]*secret
+}
+
+// request is what an idempotency key stands for.
+type request struct{ namespace, caller, key string }
+
+type name struct{ namespace, key string }
+
+// New returns a partition before its first record.
+func New(p dsv.Partition) *Machine {
+	return &Machine{partition: p, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
+		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{}}
+}
+
+// Apply takes the next record.
+func (m *Machine) Apply(r commitlog.Record) Verdict {
+	h, at := m.head, min(max(r.AppendTime, 0), 1<<57)
+	if h.Applied > 0 {
+		h.EUs += min(max(at-h.LastAppendUs, 0), 5*second)
+	}
+	h.Offset, h.TUs, h.LastAppendUs = r.Offset, max(h.TUs, at), at
+	h.Applied++
+	m.forget()
+	outcome, counts := m.judge(r.Body)
+	if !counts {
+		h.Void++
+	}
+	return Verdict{Void: !counts, Outcome: outcome}
+}
+
+func (m *Machine) judge(body []byte) (outcome *metapb.TxRow, counts bool) {
+	r := new(metapb.Record)
+	if len(body) > 1_000_000 || !read(body, r) || r.Version == 0 {
+		return nil, false
+	}
+	if c := r.GetConfig(); c != nil {
+		return nil, r.Version == 1 && m.configure(c)
+	}
+	if m.config == nil || r.Version > m.config.Level {
+		return nil, false
+	}
+	switch b := r.Body.(type) {
+	case *metapb.Record_Commit:
+		outcome = m.commit(b.Commit)
+		return outcome, outcome != nil
+	case *metapb.Record_Join:
+		return nil, m.join(b.Join)
+	case *metapb.Record_Mark:
+		return nil, m.mark(b.Mark)
+	case *metapb.Record_Confirm:
+		return nil, m.confirm(b.Confirm)
+	case *metapb.Record_State:
+		m.piece(b.State)
+		return nil, true
+	}
+	return nil, r.GetTick() != nil
+}
+
+// forget removes up to 64 outcomes that are older than a day, the oldest first. It waits
+// until one of them may be a second over its time.
+func (m *Machine) forget() {
+	h := m.head
+	if h.ClearedUs >= h.EUs-second-day {
+		return
+	}
+	h.ClearedUs = h.EUs - life
+	byAge := func(a, b dsv.TxID) int {
+		return cmp.Or(cmp.Compare(a.T0, b.T0), bytes.Compare(a.Nonce[:], b.Nonce[:]))
+	}
+	for i, id := range slices.SortedFunc(maps.Keys(m.outcomes), byAge) {
+		if i == 64 || m.kept(id) {
+			h.ClearedUs = min(h.ClearedUs, id.T0)
+			return
+		}
+		o := m.outcomes[id]
+		if q := (request{o.Namespace, o.Caller, o.IdempotencyKey}); m.answers[q] == id {
+			delete(m.answers, q)
+		}
+		delete(m.outcomes, id)
+	}
+}
+
+func (m *Machine) kept(id dsv.TxID) bool { return id.T0 >= m.head.EUs-day }
+
+// read reports whether b is such a message, with no unknown field at any depth.
+func read(b []byte, into proto.Message) bool {
+	known := proto.Unmarshal(b, into) == nil
+	_ = protorange.Range(into.ProtoReflect(), func(at protopath.Values) error {
+		if inner, ok := at.Index(-1).Value.Interface().(protoreflect.Message); ok && len(inner.GetUnknown()) > 0 {
+			known = false
+		}
+		return nil
+	})
+	return known
+}
+
+func sum(parts ...[]byte) []byte {
+	s := sha256.Sum256(slices.Concat(parts...))
+	return s[:]
+}
+
+func two(n int) []byte     { return binary.BigEndian.AppendUint16(nil, uint16(n)) }
+func four(n int) []byte    { return binary.BigEndian.AppendUint32(nil, uint32(n)) }
+func eight(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
+
+// sized is b behind its length.
+func sized(b []byte) []byte { return append(four(len(b)), b...) }

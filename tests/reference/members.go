@@ -1,0 +1,158 @@
+package reference
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/hex"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+func (m *Machine) configure(c *metapb.Config) bool {
+	d := new(metapb.ConfigDocument)
+	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Owners) || d.Epoch != m.config.GetEpoch()+1 {
+		return false
+	}
+	old, operators, before := m.config, d.Operators, []byte(nil)
+	row := &metapb.ConfigRow{ClusterId: hex.EncodeToString(sum(c.Document)), Document: c.Document}
+	if old != nil {
+		operators, before = old.Operators, sum(m.configRow.Document)
+		row.ClusterId, row.Stolen = m.configRow.ClusterId, m.configRow.Stolen
+	}
+	if old != nil && !follows(old, d) || !slices.ContainsFunc(operators, func(key []byte) bool {
+		return proof.Verify(key, c.Signature, proof.Config, row.ClusterId, before, c.Document)
+	}) {
+		return false
+	}
+	m.config, m.configRow, m.head.Configured = d, row, true
+	if old == nil {
+		return true
+	}
+	m.head.OwnersOffset = m.head.Offset
+	for _, node := range old.Members {
+		if s := m.stores[node]; s != nil && !bytes.Equal(keyOf(old, node), keyOf(d, node)) {
+			m.stores[node] = &metapb.StoreEntry{Node: node, Number: s.Number, Since: m.head.Offset}
+		}
+		if keyOf(d, node) == nil && !slices.Contains(table(old, old.Owners, int(m.partition)), node) {
+			delete(m.stores, node) // no reader asks it
+		}
+		if r := rank(old, int(m.partition), node); r >= 0 && slices.Contains(d.Stolen, node) {
+			row.Stolen = append(row.Stolen, make([]int64, int(d.N)-len(row.Stolen))...)
+			row.Stolen[r] = m.head.Offset
+		}
+	}
+	if c := m.checkpoint; c != nil && !(slices.Equal(old.Members, d.Members) && slices.EqualFunc(old.MemberKeys, d.MemberKeys, bytes.Equal)) {
+		c.Due, c.Confirmed, c.Want, c.Moved = true, nil, nil, 0
+	}
+	return true
+}
+
+// sound reports whether a CONFIG makes sense by itself.
+func sound(d *metapb.ConfigDocument) bool {
+	ok := d.Cluster != "" && len(d.Cluster) <= 128 && d.Level >= 1 && len(d.Places) == 0 && d.Generation == 0 &&
+		len(d.Members) <= 255 && len(d.Removed) <= 1000 && len(d.Operators) <= 8 &&
+		dsv.Quorum{K: int(d.K), N: int(d.N), W: int(d.W)}.Validate() == nil &&
+		rises(d.Members) && rises(d.Removed) && rises(d.Stolen) && len(d.MemberKeys) == len(d.Members) && allOf32(d.MemberKeys) &&
+		len(d.Operators) > 0 && allOf32(d.Operators) && within(d.Stolen, d.Removed) &&
+		d.Partitions > 0 && len(d.Owners) == int(d.Partitions) && (len(d.Next) == 0 || len(d.Next) == len(d.Owners))
+	everybody := slices.Concat(d.Members, d.Removed)
+	for _, node := range everybody {
+		_, err := dsv.ParseNodeID(node)
+		ok = ok && err == nil
+	}
+	var addressed []string
+	for _, a := range d.Addresses {
+		addressed = append(addressed, a.Member)
+	}
+	ok = ok && rises(slices.Sorted(slices.Values(everybody))) && rises(addressed) && within(addressed, d.Members)
+	for _, owners := range slices.Concat(d.Owners, d.Next) {
+		ok = ok && len(owners) == int(d.N) && rises(slices.Sorted(slices.Values(owners))) && int(slices.Max(owners)) < len(d.Members)
+	}
+	for p := 0; ok && p < len(d.Next); p++ {
+		for r, heir := range table(d, d.Next, p) {
+			ok = ok && rank(d, p, heir) == r
+		}
+	}
+	return ok
+}
+
+// follows reports whether d keeps what must stay.
+func follows(old, d *metapb.ConfigDocument) bool {
+	ok := d.Cluster == old.Cluster && d.K == old.K && d.N == old.N && d.W == old.W && d.Partitions == old.Partitions &&
+		d.Level >= old.Level && within(old.Removed, d.Removed) && within(old.Stolen, d.Stolen) &&
+		within(old.Members, slices.Concat(d.Members, d.Removed)) && within(d.Removed, slices.Concat(old.Members, old.Removed)) &&
+		within(d.Stolen, slices.Concat(old.Members, old.Stolen))
+	for p := 0; ok && p < len(d.Owners); p++ {
+		for _, node := range d.Members {
+			had := rank(old, p, node)
+			ok = ok && (had < 0 || rank(d, p, node) == had)
+		}
+	}
+	return ok
+}
+
+// table returns who has each rank of a partition, by one of the two tables of d.
+func table(d *metapb.ConfigDocument, of [][]byte, p int) (nodes []string) {
+	if len(of) > 0 {
+		for _, i := range of[p] {
+			nodes = append(nodes, d.Members[i])
+		}
+	}
+	return nodes
+}
+
+// rank is that of an owner or an heir, -1 for anybody else.
+func rank(d *metapb.ConfigDocument, p int, node string) int {
+	if r := slices.Index(table(d, d.Owners, p), node); r >= 0 {
+		return r
+	}
+	return slices.Index(table(d, d.Next, p), node)
+}
+
+func keyOf(d *metapb.ConfigDocument, node string) []byte {
+	if i := slices.Index(d.Members, node); i >= 0 {
+		return d.MemberKeys[i]
+	}
+	return nil
+}
+
+func (m *Machine) signed(key, signature []byte, l proof.Label, fields ...[]byte) bool {
+	return proof.Verify(key, signature, l, m.configRow.ClusterId, fields...)
+}
+
+func (m *Machine) join(j *metapb.Join) bool {
+	by := func(key, signature []byte) bool {
+		return m.signed(key, signature, proof.Join, two(int(m.partition)), []byte(j.Node), eight(int64(j.Number)), j.StoreId, j.MaskKey)
+	}
+	old := m.stores[j.Node]
+	if j.Number != old.GetNumber()+1 || len(j.MaskKey) != 32 || m.config.Level >= 2 && bytes.Equal(j.StoreId, make([]byte, 32)) ||
+		!by(j.StoreId, j.Signature) || !by(keyOf(m.config, j.Node), j.MemberSignature) {
+		return false
+	}
+	goesOn, since := len(j.FormerSignature) > 0, old.GetSince()
+	if goesOn && !by(old.GetStoreId(), j.FormerSignature) {
+		return false
+	}
+	if old != nil && !goesOn {
+		since, m.head.OwnersOffset = m.head.Offset, m.head.Offset
+	}
+	m.joined = true
+	m.stores[j.Node] = &metapb.StoreEntry{Node: j.Node, Number: j.Number, StoreId: j.StoreId, MaskKey: j.MaskKey, Since: since, MemberSignature: j.MemberSignature}
+	return true
+}
+
+// rises reports whether a list is sorted and has nothing twice.
+func rises[T cmp.Ordered](list []T) bool {
+	return slices.IsSorted(list) && len(slices.Compact(slices.Clone(list))) == len(list)
+}
+
+func within(some, all []string) bool {
+	return !slices.ContainsFunc(some, func(s string) bool { return !slices.Contains(all, s) })
+}
+
+func allOf32(list [][]byte) bool {
+	return !slices.ContainsFunc(list, func(b []byte) bool { return len(b) != 32 })
+}

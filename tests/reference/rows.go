@@ -1,0 +1,82 @@
+package reference
+
+import (
+	"encoding/binary"
+	"maps"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// key is that of a row; the package comment of internal/meta lists them.
+func (m *Machine) key(kind byte, parts ...[]byte) string {
+	return "m" + string(two(int(m.partition))) + string(kind) + string(slices.Concat(parts...))
+}
+
+// Rows returns the state as a node must have it in its store, without the head.
+func (m *Machine) Rows() map[string][]byte {
+	rows := map[string][]byte{}
+	add := func(key string, row proto.Message) { rows[key] = marshal(row) }
+	if m.config != nil {
+		add(m.key('c'), m.configRow)
+	}
+	if m.joined {
+		row := new(metapb.StoresRow)
+		for _, node := range slices.Sorted(maps.Keys(m.stores)) {
+			row.Stores = append(row.Stores, m.stores[node])
+		}
+		add(m.key('j'), row)
+	}
+	if m.checkpoint != nil {
+		add(m.key('k'), m.checkpoint)
+	}
+	for id, outcome := range m.outcomes {
+		add(m.key('t', eight(id.T0^math.MinInt64), id.Nonce[:]), outcome)
+	}
+	for q, id := range m.answers {
+		rows[m.key('i', sum(sized([]byte(q.namespace)), sized([]byte(q.caller)), sized([]byte(q.key))))] = id.Bytes()
+	}
+	for n, s := range m.secrets {
+		path := []byte(n.namespace + "\x00" + n.key)
+		add(m.key('s', path), &metapb.SecretRow{LastVersion: s.last(), Live: s.live() != 0, BoundaryUs: s.boundary, ChangedOffset: s.changed, DestroyedTo: s.destroyedTo})
+		for i, v := range s.versions {
+			number, earlier := append([]byte{0}, eight(int64(i+1))...), v.intervals[:len(v.intervals)-1]
+			v.Interval, v.Earlier = v.interval(), uint32(len(earlier))
+			add(m.key('v', path, number), v.VersionRow)
+			for j, interval := range earlier {
+				add(m.key('n', path, number, four(j)), interval)
+			}
+		}
+	}
+	return rows
+}
+
+// Digest is the sum of the hashes of all rows and of the head, lowest byte first.
+func (m *Machine) Digest() (digest [32]byte) {
+	h, rows, configured := m.head, m.Rows(), int64(0)
+	if h.Configured {
+		configured = 1
+	}
+	for _, field := range []int64{h.Offset, h.TUs, h.EUs, h.LastAppendUs, int64(h.Applied), int64(h.Void), configured, h.ClearedUs, h.OwnersOffset} {
+		rows[m.key('h')] = binary.BigEndian.AppendUint64(rows[m.key('h')], uint64(field))
+	}
+	for key, value := range rows {
+		carry := 0
+		for i, b := range sum(two(len(key)), []byte(key), value) {
+			carry += int(digest[i]) + int(b)
+			digest[i], carry = byte(carry), carry>>8
+		}
+	}
+	return digest
+}
+
+func marshal(m proto.Message) []byte {
+	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
