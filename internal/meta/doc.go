@@ -34,7 +34,7 @@
 //   - writes it only where that level is in force,
 //   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
 //
-// Level 2 brought the checks of a PREPARE, the authors of deletes, undeletes and destroys, the names of
+// Level 2 brought the checks of a PREPARE, the authors (of 32 bytes at most) of deletes, undeletes and destroys, the names of
 // revoked tokens, and the rule that only the operator makes administrators.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
