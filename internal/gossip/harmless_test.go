@@ -1,8 +1,11 @@
 package gossip
 
 import (
+	"runtime/metrics"
 	"strings"
 	"testing"
+
+	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
 // What whoever has the key could send to make memberlist allocate hundreds of megabytes.
@@ -43,4 +46,30 @@ func TestDeepValues(t *testing.T) {
 	if harmlessStream([]byte("\x06\x81\xa1x" + strings.Repeat("\x91", 1<<19) + "\x00")) {
 		t.Error("it passes")
 	}
+}
+
+// FuzzHarmless: what passes for harmless is decoded as memberlist does it, without a panic and in little memory.
+func FuzzHarmless(f *testing.F) {
+	f.Add([]byte("\x06\x82\xa5Nodes\x01\xacUserStateLen\x00\x82\xa4Name\xa2n1\xa4Meta\xc4\x01x"))
+	f.Add([]byte("\x0csums\x07\x02\x00\x02\x00\x01\x00\x80\x08"))
+	f.Add([]byte("\x00\x82\xa5SeqNo\xcd\x01\x00\xa3Vsn\x92\x01\x02"))
+	allocated := func() uint64 {
+		sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
+	}
+	f.Fuzz(func(t *testing.T, m []byte) {
+		before := allocated()
+		if packet, stream := harmlessPacket(m), harmlessStream(m); stream || packet && m[0] < compoundType {
+			var message struct {
+				Name      string
+				SeqNo     uint32
+				Meta, Vsn []byte
+			}
+			_ = codec.NewDecoderBytes(m[1:], new(codec.MsgpackHandle)).Decode(&message)
+		}
+		if n := allocated() - before; n > 16<<20+100*uint64(len(m)) {
+			t.Fatalf("%d bytes of memory", n)
+		}
+	})
 }

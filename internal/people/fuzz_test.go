@@ -1,0 +1,109 @@
+package people
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/keeper"
+)
+
+func fixedKey(f *testing.F) *Key {
+	k := &Key{Name: "a", Private: make([]byte, 32), Cluster: &Cluster{Name: "prod", ID: clusterID, Nodes: []Node{{"n1", "a:8400"}}, Authority: "x"}}
+	if err := k.prepare(); err != nil {
+		f.Fatal(err)
+	}
+	return k
+}
+
+// FuzzFilesOfPeople reads any text as a person's key, as public keys and as a cluster. A key that
+// is taken is the same when it is written and read again.
+func FuzzFilesOfPeople(f *testing.F) {
+	k := fixedKey(f)
+	for _, v := range []any{k, Group{Need: 2, People: []Person{k.Person()}}, map[string]any{"cluster": k.Cluster}} {
+		text, err := yaml.Marshal(v)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(text)
+	}
+	path := filepath.Join(f.TempDir(), "file")
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if err := os.WriteFile(path, text, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if g, err := ReadGroup(path); err == nil {
+			_, _ = g.Check(), g.String()
+		}
+		if c, err := ReadCluster(path); err == nil {
+			_, _ = c.TLS("n1", "any")
+		}
+		k, err := ReadKey(path)
+		if err != nil {
+			return
+		}
+		k.Name, k.Cluster = "a", nil
+		if text, err = k.Text(); err == nil {
+			err = os.WriteFile(path, text, 0o600)
+		}
+		if again, unread := ReadKey(path); err != nil || unread != nil || !again.Person().SameKey(k.Person()) {
+			t.Fatal(err, unread)
+		}
+	})
+}
+
+// FuzzShares has a sealed node read any lines, each with a good checksum, as its file of shares. Two
+// people then say anything to it, and one opens what it answers. The node stays sealed.
+func FuzzShares(f *testing.F) {
+	k := fixedKey(f)
+	var lines, said []byte
+	for i, person := range [][]byte{k.Person().id(), make([]byte, idSize)} {
+		share := bytes.Repeat([]byte{byte(i + 1)}, shareSize)
+		digest := sha256.Sum256(share)
+		line, err := json.Marshal(Share{Generation: 1, Check: make([]byte, 32), Need: 2, Of: 2, Place: i + 1, Person: person, Digest: digest[:], Sealed: share})
+		if err != nil {
+			f.Fatal(err)
+		}
+		lines, said = fmt.Appendf(lines, "%s\n", line), append(append(said, person...), share...)
+	}
+	f.Add(lines, said)
+	keepers, err := keeper.NewClient(keeper.ClientConfig{Cluster: clusterID, Node: "n1", Threshold: 2, Insecure: true,
+		Keepers: []dsv.KeeperAddress{{Keeper: "k1", Addr: "127.0.0.1:1"}, {Keeper: "k2", Addr: "127.0.0.1:2"}}})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Cleanup(keepers.Close)
+	path := filepath.Join(f.TempDir(), "shares")
+	f.Fuzz(func(t *testing.T, lines, said []byte) {
+		var text []byte
+		for line := range bytes.SplitSeq(lines, []byte("\n")) {
+			sum := sha256.Sum256(line)
+			text = fmt.Appendf(text, "%x %s\n", sum[:4], line)
+		}
+		if err := os.WriteFile(path, append(text, lines...), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		g := &Gate{File: path, Cluster: clusterID, Keepers: keepers, Log: slog.New(slog.DiscardHandler)}
+		g.Wait(RootCheck(path))
+		for ; len(said) >= idSize+shareSize; said = said[idSize+shareSize:] {
+			a := g.answer(said[:idSize], said[idSize:][:shareSize])
+			if !a.Sealed {
+				t.Fatal("the node is open")
+			}
+			if a.Share == nil {
+				continue
+			}
+			if _, err := a.Share.open(k, "n1"); err == nil {
+				t.Fatal("a share opens that nobody has sealed")
+			}
+		}
+	})
+}
