@@ -79,12 +79,14 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 	if err != nil {
 		return Part{}, err
 	}
-	if r.part(p).conf.Load().Rank(p, from) != q.Rank {
+	conf := r.part(p).conf.Load()
+	if conf.Rank(p, from) != q.Rank {
 		return Part{}, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
 	}
 	shared := make(map[int][]byte, len(q.Stores))
 	for rank, id := range q.Stores {
-		if !r.CurrentStore(p, holders[rank], id) {
+		// Before the CONFIG that makes a new log, a false state can have stores that replaced keys have signed.
+		if int64(conf.Generation) < r.cfg.Log.First()/dsv.LogPlaces || !r.CurrentStore(p, holders[rank], id) {
 			return Part{}, ErrNotJoined
 		}
 		if holders[rank] == r.cfg.Node {

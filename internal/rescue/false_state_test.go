@@ -90,6 +90,15 @@ func claim(c *core.Cluster, st store.Store, p dsv.Partition, liar int, other dsv
 // rebuildFrom has some nodes follow a new log with this state, which dsvctl would take.
 func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	c.T.Helper()
+	startFrom(c, st, nodes...)
+	for _, n := range nodes {
+		n.Ready()
+	}
+}
+
+// startFrom is rebuildFrom, but does not wait for the nodes.
+func startFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
+	c.T.Helper()
 	all := configs(c, st)
 	view(c, st, func(tx store.Txn) error {
 		for p := range dsv.Partition(c.Config().Partitions) {
@@ -109,9 +118,6 @@ func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	for _, n := range nodes {
 		follow(c, n)
 		n.Start()
-	}
-	for _, n := range nodes {
-		n.Ready()
 	}
 }
 

@@ -22,6 +22,8 @@ import (
 
 // Node is one member. What is behind the store's line exists while it runs.
 type Node struct {
+	Key ed25519.PrivateKey // its member key, if it has got a new one
+
 	c    *Cluster
 	ID   dsv.NodeID
 	Host string
@@ -62,6 +64,11 @@ func rowKey(id dsv.NodeID) []byte {
 }
 
 func (c *Cluster) memberKey(id dsv.NodeID) ed25519.PrivateKey {
+	for _, n := range c.Nodes {
+		if n.ID == id && n.Key != nil {
+			return n.Key
+		}
+	}
 	seed := sha256.Sum256(append([]byte(id), byte(c.conf.Generation)))
 	return ed25519.NewKeyFromSeed(seed[:])
 }
