@@ -79,14 +79,16 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 	if err != nil {
 		return Part{}, err
 	}
-	conf := r.part(p).conf.Load()
+	conf, now := r.part(p).conf.Load(), r.control.conf.Load()
+	if now == nil || conf.Sum != now.Sum || int64(conf.Generation) < r.cfg.Log.First()/dsv.LogPlaces {
+		return Part{}, ErrEpoch // under another CONFIG, a false state can have stores that replaced keys have signed
+	}
 	if conf.Rank(p, from) != q.Rank {
 		return Part{}, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
 	}
 	shared := make(map[int][]byte, len(q.Stores))
 	for rank, id := range q.Stores {
-		// Before the CONFIG that makes a new log, a false state can have stores that replaced keys have signed.
-		if int64(conf.Generation) < r.cfg.Log.First()/dsv.LogPlaces || !r.CurrentStore(p, holders[rank], id) {
+		if !r.CurrentStore(p, holders[rank], id) {
 			return Part{}, ErrNotJoined
 		}
 		if holders[rank] == r.cfg.Node {

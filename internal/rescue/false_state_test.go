@@ -15,6 +15,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -90,14 +91,14 @@ func claim(c *core.Cluster, st store.Store, p dsv.Partition, liar int, other dsv
 // rebuildFrom has some nodes follow a new log with this state, which dsvctl would take.
 func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	c.T.Helper()
-	startFrom(c, st, nodes...)
+	startFrom(c, st, func(*commitlog.Log) {}, nodes...)
 	for _, n := range nodes {
 		n.Ready()
 	}
 }
 
-// startFrom is rebuildFrom, but does not wait for the nodes.
-func startFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
+// startFrom is rebuildFrom, but does not wait for the nodes. before writes to the new log ahead of the tool.
+func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nodes ...*core.Node) {
 	c.T.Helper()
 	all := configs(c, st)
 	view(c, st, func(tx store.Txn) error {
@@ -114,7 +115,9 @@ func startFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	for _, n := range nodes {
 		n.Stop()
 	}
-	begin(c, 0).fill(c, st)
+	m := begin(c, 0)
+	before(m.Log)
+	m.fill(c, st)
 	for _, n := range nodes {
 		follow(c, n)
 		n.Start()

@@ -105,7 +105,40 @@ func TestReplacedKeysInAState(t *testing.T) {
 		forge(c, st, 0, append(meta.Prefix(0), 'h'), head, func() { head.Offset, head.LastAppendUs = dsv.LogPlaces+2, 0 })
 		c.Nodes[1].Stop()
 		c.Nodes[2].Stop()
-		startFrom(c, st, c.Nodes[0], c.Nodes[3], c.Nodes[4])
+		startFrom(c, st, func(*commitlog.Log) {}, c.Nodes[0], c.Nodes[3], c.Nodes[4])
+		unmask(c, path, fake)
+	})
+}
+
+// n5 has a key of the operator that was replaced long ago. Its state has the CONFIG from before that, and in the new log
+// it is first with a CONFIG of its own, which gives n2 and n3 keys that it has.
+func TestReplacedOperatorInAState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		path, fake, first, stolen := core.Path("app", "K"), [2]proof.Store{core.NewStore(), core.NewStore()}, c.Config(), c.Operator
+		next, fresh := first, core.NewStore()
+		next.Operators = [][]byte{fresh.ID[:]}
+		c.Enforce(next, commitlog.Control, 0)
+		c.Operator = fresh.Sign
+		time.Sleep(time.Second)
+		_, err := c.Nodes[0].Put(path, "written after the key was replaced")
+		c.Must(err)
+		time.Sleep(time.Second)
+		st, row := copyOf(c, c.Nodes[4]), new(metapb.ConfigRow)
+		forge(c, st, 0, append(meta.Prefix(0), 'c'), row, func() { row.Document = configs(c, st)[0].GetDocument() })
+		own := first
+		own.Generation, own.Places, own.MemberKeys = 1, []meta.Place{{Next: 1}, {Next: 1}}, slices.Clone(first.MemberKeys)
+		own.MemberKeys[1], own.MemberKeys[2] = fake[0].ID[:], fake[1].ID[:]
+		pb, err := own.Sign(stolen, first)
+		c.Must(err)
+		c.Nodes[1].Stop()
+		c.Nodes[2].Stop()
+		startFrom(c, st, func(l *commitlog.Log) {
+			c.AppendAs(l, 0, &metapb.Record{Body: &metapb.Record_Config{Config: pb}})
+			for i, f := range fake {
+				c.AppendAs(l, 0, &metapb.Record{Body: &metapb.Record_Join{Join: meta.NewJoin(first.ClusterID, 0, c.Nodes[i+1].ID, 1, f, f.Sign)}})
+			}
+		}, c.Nodes[0], c.Nodes[3], c.Nodes[4])
 		unmask(c, path, fake)
 	})
 }
