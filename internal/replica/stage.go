@@ -211,7 +211,7 @@ func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status met
 	var late []Remade
 	err := r.View(func(tx store.Txn) error {
 		for i, s := range q.Shards {
-			if len(s) == 0 || i >= len(status.Results) { // more than were committed: of another PREPARE
+			if !meta.HasShards(q.Msg.GetOps()[i].GetKind()) || i >= len(status.Results) { // the caller was not judged for a write, or it is of another PREPARE
 				continue
 			}
 			v, ok, err := meta.LookupVersion(tx, q.Tx.Partition, q.Path(i), status.Results[i].Version)
