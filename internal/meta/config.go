@@ -289,6 +289,10 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
+	case bytes.Equal(r.GetKey(), headKey(p)):
+		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetOwnersOffset())/dsv.LogPlaces > int64(now.Generation) {
+			return errors.New("it names a place in a later log, so nodes would skip records there")
+		}
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):
 		if row := new(metapb.VersionRow); proto.Unmarshal(r.GetValue(), row) != nil || !bytes.HasPrefix(row.GetShareSet(), Prefix(p)[1:]) {
 			return errors.New("it has a version with the shards of another partition, which would be destroyed with it")

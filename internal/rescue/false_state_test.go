@@ -91,15 +91,6 @@ func claim(c *core.Cluster, st store.Store, p dsv.Partition, liar int, other dsv
 // rebuildFrom has some nodes follow a new log with this state, which dsvctl would take.
 func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 	c.T.Helper()
-	startFrom(c, st, func(*commitlog.Log) {}, nodes...)
-	for _, n := range nodes {
-		n.Ready()
-	}
-}
-
-// startFrom is rebuildFrom, but does not wait for the nodes. before writes to the new log ahead of the tool.
-func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nodes ...*core.Node) {
-	c.T.Helper()
 	all := configs(c, st)
 	view(c, st, func(tx store.Txn) error {
 		for p := range dsv.Partition(c.Config().Partitions) {
@@ -112,6 +103,15 @@ func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nod
 		}
 		return nil
 	})
+	startFrom(c, st, func(*commitlog.Log) {}, nodes...)
+	for _, n := range nodes {
+		n.Ready()
+	}
+}
+
+// startFrom is rebuildFrom, but neither judges the state nor waits for the nodes. before writes to the new log ahead of the tool.
+func startFrom(c *core.Cluster, st store.Store, before func(*commitlog.Log), nodes ...*core.Node) {
+	c.T.Helper()
 	for _, n := range nodes {
 		n.Stop()
 	}

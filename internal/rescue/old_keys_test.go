@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
@@ -103,6 +105,9 @@ func TestReplacedKeysInAState(t *testing.T) {
 			}
 		})
 		forge(c, st, 0, append(meta.Prefix(0), 'h'), head, func() { head.Offset, head.LastAppendUs = dsv.LogPlaces+2, 0 })
+		if value, _ := proto.Marshal(head); meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'h'), Value: value}, nil, c.Config()) == nil {
+			t.Error("dsvctl would take a state that skips records")
+		}
 		c.Nodes[1].Stop()
 		c.Nodes[2].Stop()
 		startFrom(c, st, func(*commitlog.Log) {}, c.Nodes[0], c.Nodes[3], c.Nodes[4])
