@@ -27,6 +27,7 @@ import (
 // newLog is a log whose topics were made just now.
 type newLog struct {
 	*commitlog.Log
+	cfg        commitlog.Config
 	generation int
 	used       int              // see Runner.used
 	configs    []*metapb.Config // that have counted
@@ -50,12 +51,16 @@ func (r *Runner) used() (int, error) {
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
 	l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used)
+	l.cfg, l.cfg.Generation = cfg, l.generation
 	return logError("topics", err)
 }
 
 // fill writes the state of all partitions. The control topic comes last: with it the log is
 // complete, and nodes follow it.
 func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Setting, from [][]*reported) error {
+	if err := l.chain(ctx); err != nil {
+		return err
+	}
 	g, filling := errgroup.WithContext(ctx)
 	data := len(from) - 1
 	for i := range data {
@@ -67,13 +72,35 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Set
 	return l.fillOne(ctx, commitlog.Control, next, filled, from[data])
 }
 
+// chain writes the CONFIGs that have counted. It fails if somebody has put another in the place of the last one:
+// that partition would never take the CONFIG of this log, nor any later one.
+func (l *newLog) chain(ctx context.Context) error {
+	var before, last meta.Config
+	for _, c := range l.configs {
+		if err := appendConfig(ctx, l.Log, c, l.Partitions()...); err != nil {
+			return err
+		}
+		before = last
+		last, _ = meta.Accept(before, c)
+	}
+	reader, err := commitlog.Open(ctx, l.cfg)
+	if err != nil {
+		return logError("topics", err)
+	}
+	defer func() { _ = reader.Close() }()
+	return scan(ctx, reader, l.Partitions(), func(_ commitlog.Record, m *metapb.Record) (bool, error) {
+		if c, void := meta.Accept(before, m.GetConfig()); before.Epoch > 0 && void == "" && c.Places == nil && c.Sum != last.Sum {
+			return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
+		}
+		return false, nil
+	})
+}
+
 // fillOne writes the state of a partition, which each node of from has. If one sends something else, the
 // next one is asked.
 func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, filled *auth.Setting, from []*reported) error {
-	for _, c := range append(slices.Clone(l.configs), next) {
-		if err := appendConfig(ctx, l.Log, c, p); err != nil {
-			return err
-		}
+	if err := appendConfig(ctx, l.Log, next, p); err != nil {
+		return err
 	}
 	if filled != nil {
 		if err := appendSetting(ctx, l.Log, filled); err != nil {

@@ -200,3 +200,32 @@ func TestANumberIsTakenOnce(t *testing.T) {
 		t.Errorf("it begins log %d", next.generation)
 	}
 }
+
+// A change that no node has read was given up. Somebody has read its CONFIG in the old log, and copies it into
+// the new one before the tool writes there. That partition would take no write any more, and no later log its state.
+func TestAChangeThatWasGivenUpInANewLog(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	ctx, r := t.Context(), commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	old, err := r.openLog(ctx, "test")
+	noFault(t, err)
+	defer old.close()
+	cfg, err := old.w.logConfig(ctx)
+	noFault(t, err)
+	change := old.found.config.Add("n6", make([]byte, 32))
+	givenUp, err := change.Sign(key, old.found.config)
+	noFault(t, err)
+	for _, into := range [][]dsv.Partition{{0}, {commitlog.Control}, nil} {
+		var n newLog
+		n.configs, n.now, err = r.closedChain(nodeOfTheFirstDay(r), key)
+		noFault(t, err)
+		noFault(t, n.begin(ctx, cfg, key))
+		noFault(t, appendConfig(ctx, n.Log, givenUp, into...))
+		if err := n.fill(ctx, n.configs[0], nil, make([][]*reported, 1)); (dsv.KindOf(err) == dsv.KindConflict) != (into != nil) || into == nil && err != nil {
+			t.Errorf("with a copy in %v: %v", into, err)
+		}
+		noFault(t, n.Close())
+	}
+}
