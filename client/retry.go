@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // Between two rounds over the addresses c rests, longer each time.
@@ -82,15 +83,7 @@ func (c *Client) round(ctx context.Context, q *call, failed *failures) (_ *answe
 func pause(ctx context.Context, d, need time.Duration) bool {
 	end, _ := ctx.Deadline()
 	d = min(d, (time.Until(end)-need)/2)
-	if d < firstRest/2 {
-		return false
-	}
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
+	return d >= firstRest/2 && sleep.For(ctx, d)
 }
 
 // failures are what the tries of one call came to.

@@ -72,16 +72,15 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Set
 	return l.fillOne(ctx, commitlog.Control, next, filled, from[data])
 }
 
-// chain writes the CONFIGs that have counted. It fails if somebody has put another in the place of the last one:
+// chain writes the CONFIGs that have counted. It fails if somebody has put another in the place of one of them:
 // that partition would never take the CONFIG of this log, nor any later one.
 func (l *newLog) chain(ctx context.Context) error {
-	var before, last meta.Config
-	for _, c := range l.configs {
+	all := make([]meta.Config, len(l.configs)+1) // by epoch
+	for i, c := range l.configs {
 		if err := appendConfig(ctx, l.Log, c, l.Partitions()...); err != nil {
 			return err
 		}
-		before = last
-		last, _ = meta.Accept(before, c)
+		all[i+1], _ = meta.Accept(all[i], c)
 	}
 	reader, err := commitlog.Open(ctx, l.cfg)
 	if err != nil {
@@ -89,8 +88,10 @@ func (l *newLog) chain(ctx context.Context) error {
 	}
 	defer func() { _ = reader.Close() }()
 	return scan(ctx, reader, l.Partitions(), func(_ commitlog.Record, m *metapb.Record) (bool, error) {
-		if c, void := meta.Accept(before, m.GetConfig()); before.Epoch > 0 && void == "" && c.Places == nil && c.Sum != last.Sum {
-			return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
+		for i := 2; i < len(all) && m.GetConfig() != nil; i++ {
+			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && c.Places == nil && c.Sum != all[i].Sum {
+				return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
+			}
 		}
 		return false, nil
 	})
