@@ -241,7 +241,7 @@ func (w *world) tooOld(before string) {
 	})
 	w.goOn()
 	if !w.Node(0).Running() {
-		w.t.Error("n1 has ended")
+		w.t.Errorf("n1 has ended:\n%s", w.Node(0).Output())
 	}
 }
 
