@@ -286,6 +286,9 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != now.ClusterID || !HasConfig(configs, row.GetDocument()) {
 			return errors.New("it has a CONFIG that never counted")
 		}
+		if n := len(row.GetStolen()); n != 0 && n != now.Q.N {
+			return errors.New("its marks of thefts are not one for each holder")
+		}
 		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
