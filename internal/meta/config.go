@@ -300,6 +300,10 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if row := new(metapb.VersionRow); proto.Unmarshal(r.GetValue(), row) != nil || !bytes.HasPrefix(row.GetShareSet(), Prefix(p)[1:]) {
 			return errors.New("it has a version with the shards of another partition, which would be destroyed with it")
 		}
+	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindSecret, 0)):
+		if row := new(metapb.SecretRow); proto.Unmarshal(r.GetValue(), row) != nil || row.GetDestroyedTo() > row.GetLastVersion() || row.GetLastVersion() > 1<<62 {
+			return errors.New("it has a secret whose next versions would count as destroyed")
+		}
 	case bytes.Equal(r.GetKey(), storesKey(p)):
 		row := new(metapb.StoresRow)
 		if err := proto.Unmarshal(r.GetValue(), row); err != nil {

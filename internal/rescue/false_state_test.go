@@ -257,3 +257,15 @@ func TestTheftsInAState(t *testing.T) {
 		}
 	})
 }
+
+// A state must not destroy versions that are written after it.
+func TestStateDestroysNothingLater(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		for i, row := range []*metapb.SecretRow{{LastVersion: 1, DestroyedTo: 1}, {LastVersion: 1, DestroyedTo: 2}, {LastVersion: 1<<64 - 1}} {
+			value, _ := proto.Marshal(row)
+			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config()); (err == nil) != (i == 0) {
+				t.Errorf("%v: %v", row, err)
+			}
+		}
+	})
+}
