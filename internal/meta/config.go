@@ -286,6 +286,9 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 		if proto.Unmarshal(r.GetValue(), row) != nil || row.GetClusterId() != now.ClusterID || !HasConfig(configs, row.GetDocument()) {
 			return errors.New("it has a CONFIG that never counted")
 		}
+		if n := len(row.GetStolen()); n != 0 && n != now.Q.N {
+			return errors.New("its marks of thefts are not one for each holder")
+		}
 		if c, _ := configOf(row.GetDocument(), now); c.Generation != now.Generation { // see applyConfig: it would take no later CONFIG
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
@@ -296,6 +299,10 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):
 		if row := new(metapb.VersionRow); proto.Unmarshal(r.GetValue(), row) != nil || !bytes.HasPrefix(row.GetShareSet(), Prefix(p)[1:]) {
 			return errors.New("it has a version with the shards of another partition, which would be destroyed with it")
+		}
+	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindSecret, 0)):
+		if row := new(metapb.SecretRow); proto.Unmarshal(r.GetValue(), row) != nil || row.GetDestroyedTo() > row.GetLastVersion() || row.GetLastVersion() > 1<<62 {
+			return errors.New("it has a secret whose next versions would count as destroyed")
 		}
 	case bytes.Equal(r.GetKey(), storesKey(p)):
 		row := new(metapb.StoresRow)

@@ -244,3 +244,28 @@ func TestStateDestroysNothingElsewhere(t *testing.T) {
 		}
 	})
 }
+
+// With too few marks of thefts all nodes would go on, and crash when n5 is removed as stolen.
+func TestTheftsInAState(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		all := configs(c, c.Nodes[0].Store)
+		for _, n := range []int{0, 1, c.Config().Q.N} {
+			value, _ := proto.Marshal(&metapb.ConfigRow{ClusterId: c.Config().ClusterID, Document: all[0].GetDocument(), Stolen: make([]int64, n)})
+			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config()); (err == nil) != (n != 1) {
+				t.Errorf("with %d marks: %v", n, err)
+			}
+		}
+	})
+}
+
+// A state must not destroy versions that are written after it.
+func TestStateDestroysNothingLater(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		for i, row := range []*metapb.SecretRow{{LastVersion: 1, DestroyedTo: 1}, {LastVersion: 1, DestroyedTo: 2}, {LastVersion: 1<<64 - 1}} {
+			value, _ := proto.Marshal(row)
+			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config()); (err == nil) != (i == 0) {
+				t.Errorf("%v: %v", row, err)
+			}
+		}
+	})
+}
