@@ -278,8 +278,8 @@ func convert[To, From ~string](list []From) (out []To) {
 }
 
 // JudgeRow returns an error for a row of a state that gives a CONFIG or a member that the cluster does not
-// have. Nodes take a state as it is, and judge everybody by the keys in it.
-func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Config) error {
+// have. Nodes take a state as it is, and judge everybody by the keys in it. newLog is the log that is to begin with it.
+func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Config, newLog int) error {
 	switch {
 	case bytes.Equal(r.GetKey(), configKey(p)):
 		row := new(metapb.ConfigRow)
@@ -290,7 +290,7 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 			return fmt.Errorf("it is of log %d, and another node tells of log %d: stop that node if it may be in foreign hands, else stop those that still follow the older log", c.Generation, now.Generation)
 		}
 	case bytes.Equal(r.GetKey(), headKey(p)):
-		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetOwnersOffset())/dsv.LogPlaces > int64(now.Generation) {
+		if row := new(metapb.HeadRow); proto.Unmarshal(r.GetValue(), row) != nil || max(row.GetOffset(), row.GetOwnersOffset())/dsv.LogPlaces >= int64(newLog) {
 			return errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):

@@ -27,7 +27,7 @@ func TestKeysInAState(t *testing.T) {
 		sums, err := replica.StateSums(tx, p, replica.GoOn)
 		c.Must(err)
 		c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-			ids, err := replica.JudgeState(p, piece, configs, now)
+			ids, err := replica.JudgeState(p, piece, configs, now, now.Generation+1)
 			tokens = append(tokens, ids...)
 			return err
 		}))
@@ -42,7 +42,7 @@ func TestKeysInAState(t *testing.T) {
 	later.Removed = []dsv.NodeID{"gone"}
 	b, err := proto.Marshal(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "gone"}}})
 	c.Must(err)
-	if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later); err != nil {
+	if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later, later.Generation+1); err != nil {
 		t.Errorf("the store of a member that was removed: %v", err)
 	}
 
@@ -65,7 +65,7 @@ func TestKeysInAState(t *testing.T) {
 	put("a token under another id", "dtoken:0123456789abcdef", conf(&metapb.Token{Id: c.Admin.ID}))
 	put("a token that no id names", "dtoken:x", conf(&metapb.Token{Id: "x"}))
 	for name, piece := range pieces {
-		if _, err := replica.JudgeState(commitlog.Control, piece, configs, now); err == nil {
+		if _, err := replica.JudgeState(commitlog.Control, piece, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}
@@ -74,7 +74,7 @@ func TestKeysInAState(t *testing.T) {
 		"a store of no member":   {Key: append(meta.Prefix(0), 'j'), Value: conf(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "zz"}}})},
 		"stores that are no row": {Key: append(meta.Prefix(0), 'j'), Value: []byte("x")},
 	} {
-		if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now); err == nil {
+		if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}

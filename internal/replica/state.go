@@ -221,9 +221,9 @@ func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
 
 // JudgeState returns an error for a piece of a state that one node could use to put its own keys in force,
 // and else the ids of the tokens in it. configs are those that have counted, and now is the newest.
-func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, now meta.Config) (ids []string, err error) {
+func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, now meta.Config, newLog int) (ids []string, err error) {
 	for _, r := range piece.GetRows() {
-		if err := meta.JudgeRow(p, r, configs, now); err != nil {
+		if err := meta.JudgeRow(p, r, configs, now, newLog); err != nil {
 			return nil, err
 		}
 		if bytes.HasPrefix(r.GetKey(), configsPrefix) {
@@ -232,7 +232,7 @@ func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, 
 				return nil, errors.New("it has a CONFIG that never counted")
 			}
 		}
-		if v := r.GetValue(); bytes.Equal(r.GetKey(), settingsKey) && (len(v) != 16 || binary.BigEndian.Uint64(v)/dsv.LogPlaces > uint64(now.Generation)) {
+		if v := r.GetValue(); bytes.Equal(r.GetKey(), settingsKey) && (len(v) != 16 || binary.BigEndian.Uint64(v)/dsv.LogPlaces >= uint64(newLog)) {
 			return nil, errors.New("it names a place in a later log, so nodes would skip records there")
 		}
 		if id, ok := TokenOfRow(r); ok {

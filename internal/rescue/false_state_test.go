@@ -97,7 +97,7 @@ func rebuildFrom(c *core.Cluster, st store.Store, nodes ...*core.Node) {
 			sums, err := replica.StateSums(tx, p, replica.GoOn)
 			c.Must(err)
 			c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-				_, err := replica.JudgeState(p, piece, all, c.Config())
+				_, err := replica.JudgeState(p, piece, all, c.Config(), c.Config().Generation+1)
 				return err
 			}))
 		}
@@ -236,7 +236,7 @@ func TestStateDestroysNothingElsewhere(t *testing.T) {
 				v, _, err := meta.Newest(tx, p, secretIn(c, p))
 				row := &metapb.Row{Key: binary.BigEndian.AppendUint64(fmt.Appendf(meta.Prefix(1), "v%s\x00K\x00", secretIn(c, 1).NS), 1)}
 				row.Value, _ = proto.Marshal(&metapb.VersionRow{ShareSet: v.ShareSet.Bytes(), Destroyed: true})
-				if _, err := replica.JudgeState(1, &metapb.State{Rows: []*metapb.Row{row}}, nil, c.Config()); (err == nil) != (p == 1) {
+				if _, err := replica.JudgeState(1, &metapb.State{Rows: []*metapb.Row{row}}, nil, c.Config(), c.Config().Generation+1); (err == nil) != (p == 1) {
 					t.Errorf("with shards of partition %d: %v", p, err)
 				}
 				return err

@@ -36,7 +36,7 @@ func TestForeignKeysInAState(t *testing.T) {
 				change(stores.Stores[0])
 				row.Value, _ = proto.Marshal(stores)
 				configs, err := replica.Configs(tx)
-				if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{row}}, configs, c.Config()); (err == nil) != (name == "nothing") {
+				if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{row}}, configs, c.Config(), c.Config().Generation+1); (err == nil) != (name == "nothing") {
 					t.Errorf("%s is changed: %v", name, err)
 				}
 				return err

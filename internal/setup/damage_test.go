@@ -120,7 +120,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
 		eachPiece(c.Nodes[0], func(p *metapb.State) error {
-			_, err := replica.JudgeState(0, p, configs, now)
+			_, err := replica.JudgeState(0, p, configs, now, now.Generation+1)
 			return err
 		})
 	})

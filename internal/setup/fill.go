@@ -126,7 +126,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 		if configured = configured || meta.HasConfigRow(p, piece); !configured && len(piece.GetRest()) == 0 {
 			return errors.New("it has no CONFIG, so anybody could bring one of their own")
 		}
-		if _, err := replica.JudgeState(p, piece, l.configs, l.now); err != nil {
+		if _, err := replica.JudgeState(p, piece, l.configs, l.now, l.generation); err != nil {
 			return err
 		}
 		return rescue.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: piece}}, p)
@@ -150,7 +150,7 @@ func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb
 func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, key ed25519.PrivateKey) error {
 	var old []string
 	if err := from.state(ctx, commitlog.Control, func(piece *metapb.State) error {
-		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now)
+		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now, l.generation)
 		old = append(old, ids...)
 		return err
 	}); err != nil {

@@ -106,7 +106,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			sums, err := replica.StateSums(tx, p, replica.GoOn)
 			c.Must(err)
 			c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-				_, err := replica.JudgeState(p, piece, l.configs, l.now)
+				_, err := replica.JudgeState(p, piece, l.configs, l.now, l.now.Generation+1)
 				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
 				return err
 			}))

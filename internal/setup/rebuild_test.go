@@ -239,11 +239,11 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now); err != nil {
+	if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1); err != nil {
 		t.Error(err)
 	}
 	now.Generation++ // as a node may claim after a new log was given up
-	if meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now) == nil {
+	if meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: row}, configs, now, now.Generation+1) == nil {
 		t.Error("a state is taken that could never follow the newest CONFIG")
 	}
 }
