@@ -137,10 +137,8 @@ func ParseNodeID(s string) (NodeID, error) {
 	if len(s) == 0 || len(s) > 64 {
 		return "", Invalid("node", "is not 1 to 64 characters long")
 	}
-	for i := range len(s) {
-		if c := s[i]; !('a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-') {
-			return "", Invalid("node", "has a character outside [a-z0-9-]")
-		}
+	if strings.ContainsFunc(s, func(c rune) bool { return !('a' <= c && c <= 'z' || '0' <= c && c <= '9' || c == '-') }) {
+		return "", Invalid("node", "has a character outside [a-z0-9-]")
 	}
 	return NodeID(s), nil
 }

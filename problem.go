@@ -1,6 +1,7 @@
 package dsv
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 	"time"
@@ -55,12 +56,9 @@ var titles = map[Code]string{
 // Problem is e as a caller gets it: without operation, path and cause.
 func (e *Error) Problem(requestID string) Problem {
 	p := Problem{
-		Type: "urn:dsv:problem:" + string(e.Code), Title: titles[e.Code], Status: e.Kind.Status(), Code: e.Code,
+		Type: "urn:dsv:problem:" + string(e.Code), Title: cmp.Or(titles[e.Code], http.StatusText(e.Kind.Status())), Status: e.Kind.Status(), Code: e.Code,
 		Detail: strings.TrimSpace(e.Field + " " + e.Detail), Field: e.Field, RequestID: requestID, Phase: e.Phase,
 		RetryAfter: e.RetryAfter.Seconds(), Operation: e.Operation, Index: e.Index, Silent: e.Silent, Faults: e.Faults,
-	}
-	if p.Title == "" {
-		p.Title = http.StatusText(p.Status)
 	}
 	if e.Detail == "" {
 		p.Detail = string(e.Code)

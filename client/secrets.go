@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -88,9 +89,7 @@ func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOpti
 
 // meta gives a write its idempotency key and the time of the request.
 func (c *Client) meta(q *call, o *WriteOptions) {
-	if o == nil {
-		o = &WriteOptions{}
-	}
+	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
 	if key == "" && !c.once {
 		key = rand.Text()

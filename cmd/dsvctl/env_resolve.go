@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // resolve makes the one request of a file: it stores plan and reads what q asks for. The node gets
@@ -104,8 +105,6 @@ func (a *app) settle(ctx context.Context, c *client.Client, unknown *dsv.Error) 
 	a.note("the outcome is not known yet; asking for operation %s", id)
 	ctx, cancel := context.WithTimeout(ctx, settleTime)
 	defer cancel()
-	tick := time.NewTicker(time.Second / 2)
-	defer tick.Stop()
 	for {
 		switch o, err := c.Operation(ctx, id); {
 		case err == nil && o.State == dsv.Committed:
@@ -114,10 +113,8 @@ func (a *app) settle(ctx context.Context, c *client.Client, unknown *dsv.Error) 
 		case err == nil && o.State != dsv.Pending:
 			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the write was not made ("+o.State+"): try again")
 		}
-		select {
-		case <-ctx.Done():
+		if !sleep.For(ctx, time.Second/2) {
 			return unknown
-		case <-tick.C:
 		}
 	}
 }

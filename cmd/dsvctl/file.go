@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,9 +72,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 	case mode == 0:
 		mode = was.Mode().Perm()
 	}
-	if mode == 0 {
-		mode = 0o600
-	}
+	mode = cmp.Or(mode, 0o600)
 	if was == nil || !mounted(path) && was.Sys().(*syscall.Stat_t).Nlink == 1 {
 		t.temp, err = renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(mode))
 		if err == nil && (was == nil || t.keepOwner(was)) {

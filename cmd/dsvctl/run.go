@@ -330,12 +330,9 @@ const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MO
  CC CXX SHELL BUN_OPTIONS YARN_YARN_PATH PYTEST_ADDOPTS PYTEST_PLUGINS PYTHONPLATLIBDIR GUNICORN_CMD_ARGS CATALINA_OPTS `
 
 func loader(name string) bool {
-	for _, prefix := range []string{"LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"} {
-		if strings.HasPrefix(strings.ToUpper(name), prefix) {
-			return true
-		}
-	}
-	return slices.Contains(strings.Fields(loaders), name)
+	prefixes := []string{"LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
+	return slices.Contains(strings.Fields(loaders), name) ||
+		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
 
 // loaderFaults lists the names of e that are passed only where allow names them.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -83,12 +84,8 @@ func (s *Server) register() {
 // allowed lists the methods of the path of r.
 func (s *Server) allowed(r *http.Request) string {
 	path := cmp.Or(r.URL.RawPath, r.URL.Path)
-	var list []string
-	for _, m := range []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete} {
-		if s.router.Match(chi.NewRouteContext(), m, path) {
-			list = append(list, m)
-		}
-	}
+	list := []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
+	list = slices.DeleteFunc(list, func(m string) bool { return !s.router.Match(chi.NewRouteContext(), m, path) })
 	return strings.Join(list, ", ")
 }
 

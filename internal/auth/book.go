@@ -165,10 +165,8 @@ func (c *Caller) AllowNamespace(v Verb, ns dsv.Namespace) error {
 	if c == nil || c.grant == nil || v&^AllVerbs != 0 || !c.grant.Verbs.Has(v) {
 		return ErrDenied
 	}
-	for _, p := range c.grant.Prefixes {
-		if p.Covers(ns) {
-			return nil
-		}
+	if slices.ContainsFunc(c.grant.Prefixes, func(p Prefix) bool { return p.Covers(ns) }) {
+		return nil
 	}
 	return ErrDenied
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -134,15 +135,8 @@ func (p *producer) unlock(kick bool) {
 		p.sent++
 	}
 	p.mu.Unlock()
-	_ = p.cl.Flush(ended)
+	_ = p.cl.Flush(sleep.Never) // so it only kicks, and does not wait
 }
-
-// ended is a context that has ended. With it Flush only kicks, and does not wait.
-var ended = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
 
 // settle takes one record off the list and tells its owner.
 func (p *producer) settle(at *list.Element, offset int64, err error) {

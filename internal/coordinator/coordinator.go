@@ -53,9 +53,7 @@ type Coordinator struct {
 
 // New makes a coordinator.
 func New(cfg Config) *Coordinator {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.Timeout <= 0 {
 		cfg.Timeout = 4 * time.Second
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
@@ -152,13 +153,7 @@ func (r *quorumRead) checkReachable() error {
 	if !r.needsShards() {
 		return nil
 	}
-	up := 0
-	for _, h := range r.holders {
-		if r.c.peers.Reachable(h) {
-			up++
-		}
-	}
-	if up < r.k {
+	if up := crowd.Count(r.holders, r.c.peers.Reachable); up < r.k {
 		return r.tooFew(up)
 	}
 	return nil

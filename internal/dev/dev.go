@@ -8,6 +8,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,7 @@ func (e *RunningError) Error() string { return "dev: another process runs this c
 // Start starts a cluster, and makes it first if Dir has none. It returns when every node
 // serves. A cluster that another process runs is a RunningError.
 func Start(ctx context.Context, opt Options) (*Cluster, error) {
-	if opt.Logger == nil {
-		opt.Logger = slog.New(slog.DiscardHandler)
-	}
+	opt.Logger = cmp.Or(opt.Logger, slog.New(slog.DiscardHandler))
 	if opt.Dir != "" {
 		opt.Dir = disk.Abs(opt.Dir) // the exports are for another shell
 	}

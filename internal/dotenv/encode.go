@@ -56,10 +56,8 @@ func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte,
 	if f.clean && (!bytes.Contains(b, []byte{'\n'}) || bytes.ContainsAny(b, d.escapes+"\r")) {
 		return dst, false
 	}
-	if f.quote == '\'' {
-		if len(keep) > 0 || bytes.IndexByte(b, '\'') >= 0 || d.folds && bytes.IndexByte(b, '\r') >= 0 {
-			return dst, false
-		}
+	if f.quote == '\'' && (len(keep) > 0 || bytes.IndexByte(b, '\'') >= 0 || d.folds && bytes.IndexByte(b, '\r') >= 0) {
+		return dst, false
 	}
 	kept := 0
 	for i, c := range b {

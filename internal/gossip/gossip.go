@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -154,13 +155,9 @@ func hostPort(s string) (host string, port int, err error) {
 
 // repeat calls f now, and again after each pause, until Close.
 func (g *Gossip) repeat(f func(), pause time.Duration) {
-	for {
+	f()
+	for sleep.For(g.ctx, pause) {
 		f()
-		select {
-		case <-time.After(pause):
-		case <-g.ctx.Done():
-			return
-		}
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (
@@ -106,8 +108,6 @@ func (s *source) replace(own, id ID, m *material) (bool, error) {
 // Watch looks at the files every 5 s and reloads them when they change, until ctx
 // ends. It warns of certificates that end soon or have ended: each day and each hour.
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
-	t := time.NewTicker(LookEvery)
-	defer t.Stop()
 	var last, told string // faults
 	warned := map[string]time.Time{}
 	for {
@@ -127,9 +127,7 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 		}
 		last = fault
 		i.warn(log, warned)
-		select {
-		case <-t.C:
-		case <-ctx.Done():
+		if !sleep.For(ctx, LookEvery) {
 			return
 		}
 	}

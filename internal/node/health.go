@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -50,13 +52,8 @@ func (n *Node) checks(context.Context) []api.Check {
 func (n *Node) keyAtRisk() bool { return n.keptBy() <= n.keepers.Threshold() }
 
 // keptBy is how many keepers hold a share of this node's root key and answer.
-func (n *Node) keptBy() (holding int) {
-	for _, k := range n.keepers.Status() {
-		if k.Holds {
-			holding++
-		}
-	}
-	return holding
+func (n *Node) keptBy() int {
+	return crowd.Count(n.keepers.Status(), func(k dsv.KeeperStatus) bool { return k.Holds })
 }
 
 // lacksKeepers is how many more keepers must hold this node's root key before it restarts for a new

@@ -150,26 +150,6 @@ func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
 	return q, nil
 }
 
-func encodeParts(parts []replica.Part) []byte {
-	m := new(wire.Parts)
-	for _, p := range parts {
-		m.Parts = append(m.Parts, &wire.Part{State: uint32(p.State), Part: p.Bytes})
-	}
-	return wire.Marshal(m)
-}
-
-func decodeParts(b []byte, want int) ([]replica.Part, error) {
-	m := new(wire.Parts)
-	if wire.Unmarshal(b, m, want) != nil || len(m.Parts) != want {
-		return nil, errMessage
-	}
-	out := make([]replica.Part, want)
-	for i, p := range m.Parts {
-		out[i] = replica.Part{State: replica.ShardState(p.State), Bytes: p.Part}
-	}
-	return out, nil
-}
-
 // SetStatus sets in m what a node tells of its keys, files and disk, and that it stops.
 func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor

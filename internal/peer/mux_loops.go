@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // maxSpare is the largest write buffer kept for the next batch.
@@ -71,8 +72,7 @@ func (m *mux) write(buf []byte) error {
 // keepalive sends a ping each second, and ends the connection when the peer has
 // not answered one for hungAfter, or when its certificate does not count any more.
 func (m *mux) keepalive() {
-	t := time.NewTicker(pingEvery)
-	defer t.Stop()
+	tick := time.Tick(pingEvery)
 	for n := 1 + rand.N(recheckPings); ; n++ { // not all connections at once
 		if n%recheckPings == 0 {
 			if err := m.recheck(); err != nil {
@@ -87,7 +87,7 @@ func (m *mux) keepalive() {
 			m.fail(errHung)
 		}
 		select {
-		case <-t.C:
+		case <-tick:
 		case <-m.done:
 			return
 		}
@@ -244,19 +244,13 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 	if kind != kindFetch || m.hasQueued() { // an answer may wait for what is queued
 		return false
 	}
-	resp, err := m.handle(ended, kind, body)
+	resp, err := m.handle(sleep.Never, kind, body)
 	if err != nil {
 		return false
 	}
 	m.finish(id, req, resp, nil)
 	return true
 }
-
-var ended = func() context.Context {
-	ctx, cancel := context.WithCancel(context.Background())
-	cancel()
-	return ctx
-}()
 
 func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)

@@ -129,13 +129,17 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 }
 
 // Help asks a holder for its parts of shards that this node has lost.
-func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]replica.Part, error) {
+func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]*replica.Part, error) {
 	resp, err := p.pool.Call(ctx, to, kindHelp, encodeHelp(q))
 	if err != nil {
 		return nil, err
 	}
 	defer clear(resp)
-	return decodeParts(resp, len(q.Lost))
+	m := new(wire.Parts)
+	if wire.Unmarshal(resp, m, len(q.Lost)) != nil || len(m.Parts) != len(q.Lost) {
+		return nil, errMessage
+	}
+	return m.Parts, nil
 }
 
 // AskRemake asks a holder to make its shard of a version again before all others. It returns when

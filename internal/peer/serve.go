@@ -49,7 +49,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err != nil {
 			return nil, err
 		}
-		return encodeParts(parts), nil
+		return wire.Marshal(&wire.Parts{Parts: parts}), nil
 	case kindRemake:
 		m := new(wire.Lost)
 		if wire.Unmarshal(req, m, 0) != nil {

@@ -183,7 +183,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	if err != nil {
 		return jobs
 	}
-	answers, refused := make([][]replica.Part, len(choice)), make([]bool, len(choice))
+	answers, refused := make([][]*replica.Part, len(choice)), make([]bool, len(choice))
 	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
 	defer cancel()
 	var wg sync.WaitGroup
@@ -195,7 +195,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			took[i] = time.Since(began)
 			if err != nil {
 				r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
-				answers[i] = make([]replica.Part, len(jobs)) // nothing is known of its shards
+				answers[i] = make([]*replica.Part, len(jobs)) // nothing is known of its shards
 				_, refused[i] = errors.AsType[*dsv.Error](err)
 			}
 			if err == nil || refused[i] {
@@ -212,12 +212,12 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
 		for at, rank := range choice {
-			switch p := answers[at][i]; {
+			switch state := replica.ShardState(answers[at][i].GetState()); {
 			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
-			case p.State == replica.ShardGood:
-				parts[rank] = p.Bytes
-			case p.State == replica.ShardNotAsked:
+			case state == replica.ShardGood:
+				parts[rank] = answers[at][i].Part
+			case state == replica.ShardNotAsked:
 				j.later, j.lacks = true, append(j.lacks, rank)
 			default:
 				j.lacks = append(j.lacks, rank)

@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // HelpRequest asks a holder for its parts of shards that another one has lost.
@@ -25,11 +26,8 @@ type Lost struct {
 }
 
 // Part is what a helper gives for one lost shard. State is that of the helper's own
-// shard, ShardNotAsked if it cannot tell; only with ShardGood there are Bytes.
-type Part struct {
-	State ShardState
-	Bytes []byte
-}
+// shard, ShardNotAsked if it cannot tell; only with ShardGood there are bytes. Nil is ShardNotAsked.
+type Part = wire.Part
 
 // HelpBytes is how many bytes a helper gives at once, beside one part. Further parts are ShardNotAsked.
 const HelpBytes = 1 << 20
@@ -37,7 +35,7 @@ const HelpBytes = 1 << 20
 // Help returns this node's parts of shards that the node from has lost, one for each. Only the
 // owner of a rank gets its shards made again, and all helpers must be stores in force: the parts
 // are masked with secrets that only these stores share.
-func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]Part, error) {
+func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*Part, error) {
 	h, err := shard.NewHelpers(r.cfg.Quorum, q.Rank, q.Stores)
 	if err != nil {
 		return nil, err
@@ -50,7 +48,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	out := make([]Part, len(q.Lost))
+	out := make([]*Part, len(q.Lost))
 	secrets := map[string][]byte{}
 	err = r.View(func(tx store.Txn) error {
 		size := 0
@@ -62,7 +60,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 			if out[i], err = r.help(tx, from, q, h, l, secrets); err != nil {
 				return err
 			}
-			size += len(out[i].Bytes)
+			size += len(out[i].GetPart())
 			sleep.Yield(i)
 		}
 		return nil
@@ -70,26 +68,26 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]P
 	return out, err
 }
 
-func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[string][]byte) (Part, error) {
+func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[string][]byte) (*Part, error) {
 	p := r.PartitionOf(l.Path.NS)
 	if err := r.Usable(p); err != nil {
-		return Part{}, err
+		return nil, err
 	}
 	holders, err := r.Holders(l.Path.NS)
 	if err != nil {
-		return Part{}, err
+		return nil, err
 	}
 	conf, now := r.part(p).conf.Load(), r.control.conf.Load()
 	if now == nil || conf.Sum != now.Sum || int64(conf.Generation) < r.cfg.Log.First()/dsv.LogPlaces {
-		return Part{}, ErrEpoch // under another CONFIG, a false state can have stores that replaced keys have signed
+		return nil, ErrEpoch // under another CONFIG, a false state can have stores that replaced keys have signed
 	}
 	if conf.Rank(p, from) != q.Rank {
-		return Part{}, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
 	}
 	shared := make(map[int][]byte, len(q.Stores))
 	for rank, id := range q.Stores {
 		if !r.CurrentStore(p, holders[rank], id) {
-			return Part{}, ErrNotJoined
+			return nil, ErrNotJoined
 		}
 		if holders[rank] == r.cfg.Node {
 			continue
@@ -97,27 +95,27 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 		of := string(holders[rank]) + string(id[:]) // in a false state two nodes can have one id
 		if secrets[of] == nil {
 			if secrets[of], err = r.secretWith(p, holders[rank]); err != nil {
-				return Part{}, err
+				return nil, err
 			}
 		}
 		shared[rank] = secrets[of]
 	}
 	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
 	if err != nil || !ok || v.Destroyed {
-		return Part{}, err
+		return nil, err
 	}
 	state, b, err := r.ownShard(tx, v)
 	defer clear(b)
 	if err != nil || state != ShardGood {
 		r.reportLost(tx, l)
-		return Part{State: state}, err
+		return &Part{State: uint32(state)}, err
 	}
 	s, err := shard.Parse(b)
 	if err != nil {
-		return Part{}, err
+		return nil, err
 	}
 	part, err := h.Part(s, shared)
-	return Part{ShardGood, part}, err
+	return &Part{State: uint32(ShardGood), Part: part}, err
 }
 
 // secretWith returns what only this store and another node's store know.

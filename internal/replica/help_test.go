@@ -30,7 +30,7 @@ func TestHelp(t *testing.T) {
 		}
 		n := helper[holders[1]]
 		change(c, n, func(tx store.Txn) error { _, err := tx.Delete(shardKey(h.Set(2))); return err })
-		ask := func(from int, change func(*replica.HelpRequest)) ([]replica.Part, error) {
+		ask := func(from int, change func(*replica.HelpRequest)) ([]*replica.Part, error) {
 			q := replica.HelpRequest{Stores: map[int]dsv.StoreID{}}
 			for rank := 1; rank <= 3; rank++ {
 				q.Stores[rank] = helper[holders[rank]].Rep.StoreID()
@@ -49,8 +49,8 @@ func TestHelp(t *testing.T) {
 			t.Fatalf("%v, %v", parts, err)
 		}
 		for i, want := range []replica.ShardState{replica.ShardGood, replica.ShardNotAsked, replica.ShardMissing, replica.ShardNotAsked, replica.ShardNotAsked} {
-			if p := parts[i]; p.State != want || (want == replica.ShardGood) != (len(p.Bytes) > 0) {
-				t.Errorf("%d: %v with %d bytes, want %v", i, p.State, len(p.Bytes), want)
+			if p := parts[i]; replica.ShardState(p.GetState()) != want || (want == replica.ShardGood) != (len(p.GetPart()) > 0) {
+				t.Errorf("%d: %v with %d bytes, want %v", i, replica.ShardState(p.GetState()), len(p.GetPart()), want)
 			}
 		}
 		for name, c := range map[string]struct {
@@ -118,7 +118,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		n.Applied(0, at)
 		parts, err := n.Rep.Help(context.Background(), holders[0], replica.HelpRequest{Lost: []replica.Lost{{Path: core.Path("app", "K"), Version: 1}},
 			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.StoreID(), 3: n.Rep.StoreID()}})
-		if err != nil || parts[0].State != replica.ShardGood {
+		if err != nil || replica.ShardState(parts[0].GetState()) != replica.ShardGood {
 			t.Fatalf("%v, %v", parts, err)
 		}
 		share := h.Shard(0, 3)[36:68]
@@ -127,7 +127,7 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 			for i, b := range share {
 				scaled[i] = times(b, byte(factor))
 			}
-			if bytes.Equal(scaled, parts[0].Bytes[:len(share)]) {
+			if bytes.Equal(scaled, parts[0].Part[:len(share)]) {
 				t.Fatal("they have the key share of a third node")
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -250,12 +251,7 @@ func (r *Replica) Ready() error {
 	if err := r.Readable(); err != nil {
 		return err
 	}
-	join := 0
-	for _, p := range r.parts {
-		if p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) {
-			join++
-		}
-	}
+	join := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) })
 	switch {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
 		return errNotMember

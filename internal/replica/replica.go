@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/binary"
@@ -113,9 +114,7 @@ func New(cfg Config) (*Replica, error) {
 	if cfg.Partitions < 1 || cfg.Partitions >= int(commitlog.Control) {
 		return nil, dsv.Invalid("log.partitions", "must be 1 to 65534")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
 		cfg:    cfg,
 		member: ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
@@ -275,7 +274,7 @@ func (r *Replica) View(f func(store.Txn) error) error {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.noteFailure(transact(ctx, r.cfg.Store, mode, withSync, f))
+	return r.noteFailure(store.Transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
 // sync returns when all that is committed is on the disk.
@@ -288,7 +287,7 @@ func (r *Replica) sync(ctx context.Context) error {
 // shards are looked at anyway.
 func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func(store.Txn) error, f func(tx store.Txn, out *applied) error) error {
 	out := &applied{}
-	err := transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
+	err := store.Transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
 	if err == nil {
 		r.publish(out)
 	}
@@ -297,19 +296,6 @@ func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func
 
 // The two ways to commit: one waits for the disk.
 var withSync, noSync = store.Txn.Commit, store.Txn.CommitNoSync
-
-// transact runs f in a transaction and commits it, unless f returns an error.
-func transact(ctx context.Context, st store.Store, mode store.Mode, commit, f func(store.Txn) error) error {
-	tx, err := st.Begin(ctx, mode)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	if err := f(tx); err != nil {
-		return err
-	}
-	return commit(tx)
-}
 
 func (r *Replica) begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 	tx, err := r.cfg.Store.Begin(ctx, mode)

@@ -29,7 +29,7 @@ func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv
 		if err != nil {
 			return nil, err
 		}
-		if err := view(ctx, st, func(tx store.Txn) error {
+		if err := store.View(ctx, st, func(tx store.Txn) error {
 			next, err := nextIn(l, tx, p)
 			if next < begin {
 				lacks[p] = begin

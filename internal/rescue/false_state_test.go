@@ -217,7 +217,7 @@ func TestMaskOfAnotherInAState(t *testing.T) {
 		c.Must(err)
 		for try := range 100 {
 			parts, err := c.Nodes[4].Peers.Help(ctx, n1.ID, q)
-			if c.Must(err); bytes.Equal(parts[0].Bytes, open) {
+			if c.Must(err); bytes.Equal(parts[0].GetPart(), open) {
 				t.Fatalf("at try %d n4 knows both masks over the key share of n1", try)
 			}
 		}

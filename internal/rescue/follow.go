@@ -174,7 +174,7 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	now, own := &t.now, &t.own
-	if err := view(ctx, st, func(tx store.Txn) (err error) {
+	if err := store.View(ctx, st, func(tx store.Txn) (err error) {
 		if *now, err = replica.ReadGeneration(tx); err == nil {
 			*own, _, err = meta.ReadConfig(tx, commitlog.Control)
 		}
@@ -260,7 +260,7 @@ func (t *taking) plan(cfg commitlog.Config) error {
 			return err
 		}
 		need := t.settings && p == commitlog.Control
-		if err := view(t.ctx, t.st, func(tx store.Txn) error {
+		if err := store.View(t.ctx, t.st, func(tx store.Txn) error {
 			if follows {
 				next, err := nextIn(l, tx, p)
 				need = need || !t.settings && p != commitlog.Control && next < begin
@@ -328,13 +328,4 @@ func (t *taking) pieces(cfg commitlog.Config, each func(dsv.Partition, *metapb.S
 		return fmt.Errorf("%w: %w", ErrNoState, err)
 	}
 	return err
-}
-
-func view(ctx context.Context, st store.Store, f func(store.Txn) error) error {
-	tx, err := st.Begin(ctx, store.ReadOnly)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	return f(tx)
 }

@@ -42,7 +42,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 			}
 			q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{rank: liar.Rep.StoreOf(0, n.ID), 1: fake[0].ID, 2: fake[1].ID}, Lost: []replica.Lost{{Path: path, Version: 1}}}
 			parts, err := liar.Peers.Help(ctx, n.ID, q)
-			if err != nil || parts[0].State != replica.ShardGood {
+			if err != nil || replica.ShardState(parts[0].GetState()) != replica.ShardGood {
 				continue
 			}
 			stores, secrets := map[dsv.NodeID]meta.Store{}, map[int][]byte{}
@@ -60,7 +60,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 			c.Must(err)
 			s, err := shard.Parse(has.Shard)
 			c.Must(err)
-			if open, _ := h.Part(s, secrets); slices.Equal(open, parts[0].Bytes) { // so n5 can take the masks off
+			if open, _ := h.Part(s, secrets); slices.Equal(open, parts[0].GetPart()) { // so n5 can take the masks off
 				shards[rank] = has.Shard
 			}
 		}

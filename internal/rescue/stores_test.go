@@ -106,7 +106,7 @@ func TestHelpHasALimit(t *testing.T) {
 		parts, err := c.Nodes[0].Rep.Help(ctx, "n5", q)
 		size := 0
 		for _, p := range parts {
-			size += len(p.Bytes)
+			size += len(p.GetPart())
 		}
 		if err != nil || size == 0 || size > 2*replica.HelpBytes {
 			t.Errorf("an answer of %d bytes, %v", size, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -282,12 +283,9 @@ func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now m
 			err = fmt.Errorf("%s: %w", n.ID, e)
 			continue
 		}
-		follow := 0
-		for _, o := range nodes {
-			if len(o.Configs) <= len(n.Configs) && slices.EqualFunc(o.Configs, n.Configs[:len(o.Configs)], bytes.Equal) {
-				follow++
-			}
-		}
+		follow := crowd.Count(nodes, func(o *reported) bool {
+			return len(o.Configs) <= len(n.Configs) && slices.EqualFunc(o.Configs, n.Configs[:len(o.Configs)], bytes.Equal)
+		})
 		if cmp.Or(cmp.Compare(follow, most), cmp.Compare(last.Epoch, now.Epoch)) > 0 {
 			out, now, most = list, last, follow
 		}

@@ -34,10 +34,8 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 	if len(digests) != q.N {
 		return dsv.Secret{}, nil, dsv.Invalid("digests", fmt.Sprintf("are %d, not %d", len(digests), q.N))
 	}
-	for _, d := range digests {
-		if len(d) != sha256.Size {
-			return dsv.Secret{}, nil, dsv.Invalid("digests", "are not of 32 bytes each")
-		}
+	if slices.ContainsFunc(digests, func(d []byte) bool { return len(d) != sha256.Size }) {
+		return dsv.Secret{}, nil, dsv.Invalid("digests", "are not of 32 bytes each")
 	}
 	good, bad := sift(q, b.Set, digests, shards)
 	if len(good) < q.K {

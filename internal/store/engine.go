@@ -68,8 +68,7 @@ func recovered(err *error) {
 
 // engineError turns what Badger says of a directory into an error of this package.
 func engineError(err error) error {
-	var machine syscall.Errno
-	if errors.As(err, &machine) {
+	if _, machine := errors.AsType[syscall.Errno](err); machine {
 		return err
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n") // the rest sends to Badger's manual, which is no help here
