@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"time"
 	"unicode"
@@ -28,6 +29,7 @@ type Node struct {
 	Cluster string // id
 	Author  string // auth.Operator, or an administrator's token id
 	Key     ed25519.PrivateKey
+	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer
 }
 
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
@@ -107,12 +109,19 @@ func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.Sta
 func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 	dialing, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	d := tls.Dialer{Config: n.TLS}
-	c, err := d.DialContext(dialing, "tcp", n.API)
+	dial := n.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	c, err := dial(dialing, "tcp", n.API)
 	if err != nil {
 		return nil, fmt.Errorf("%s does not answer: %w", n.ID, err)
 	}
-	conn := c.(*tls.Conn)
+	conn := tls.Client(c, n.TLS)
+	if err := conn.HandshakeContext(dialing); err != nil {
+		c.Close()
+		return nil, fmt.Errorf("%s does not answer: %w", n.ID, err)
+	}
 	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	q.Author = n.Author
 	fields, err := q.fields(conn)

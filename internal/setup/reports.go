@@ -39,7 +39,7 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key}})
+		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial}})
 	}
 	return out, nil
 }

@@ -39,7 +39,7 @@ type Options struct {
 	Offline bool
 	// Timeout bounds the work on the log; default one minute.
 	Timeout time.Duration
-	// Dial reaches the brokers; nil is the network.
+	// Dial reaches the brokers and nodes; nil is the network.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Logger of the log's client; nil is silent.
 	Logger *slog.Logger
