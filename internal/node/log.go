@@ -50,7 +50,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	g, err = replica.ReadGeneration(tx)
 	_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
 	_ = tx.Abort()
-	if err = cmp.Or(err, err2); err != nil || has && g.Whole && !n.newLogThere {
+	if err = cmp.Or(err, err2); err != nil || has && g.Whole && !n.world.NewLog {
 		return g, err
 	}
 	n.noLog.Store(true)

@@ -70,7 +70,6 @@ type Node struct {
 	peopleFault string        // what keepPeople has met last
 	hangup      chan struct{} // has an element if watchFiles is to look now
 	restarts    bool          // Serve starts another Node when this one asks for that
-	newLogThere bool          // the log was made anew, as an earlier Node of this process has seen
 
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup

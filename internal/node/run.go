@@ -23,24 +23,25 @@ func Serve(ctx context.Context, cfg Config, world World) error {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(gcPercent)
 	}
-	err := serve(ctx, cfg, world, false)
+	err := serve(ctx, cfg, world)
 	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
 			if file, bad := world.Config(); bad == nil {
 				cfg = file
 			}
 		}
-		err = serve(ctx, cfg, world, errors.Is(err, errNewLog))
+		world.NewLog = errors.Is(err, errNewLog)
+		err = serve(ctx, cfg, world)
 	}
 	return err
 }
 
-func serve(ctx context.Context, cfg Config, world World, newLog bool) error {
+func serve(ctx context.Context, cfg Config, world World) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
 	}
-	n.restarts, n.newLogThere = true, newLog
+	n.restarts = true
 	if err := n.retire(); err != nil {
 		return fmt.Errorf("node.data_dir: %w", err)
 	}

@@ -39,6 +39,8 @@ type World struct {
 	Identity *identity.Identity
 	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
 	Memory bool
+	// NewLog says that the Node before this one has ended to follow another log. Serve sets it.
+	NewLog bool
 	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
 	PollKeepers time.Duration
 	// Bootstrap limits the first start; zero is the keeper package's default.
