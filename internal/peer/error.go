@@ -46,6 +46,9 @@ func isCode(s string) bool {
 	return s != "" && len(s) <= 64 && !strings.ContainsFunc(s, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '_' })
 }
 
+// passedOn are the kinds that reach callers. With a code or faults of its choice, a holder could tell them that a secret exists, or is missing.
+var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
+
 // decodeError never fails: what it cannot read becomes an internal error, and so
 // does a kind that it does not know. It does not trust the sender to keep the limits.
 func decodeError(p []byte) *dsv.Error {
@@ -61,6 +64,10 @@ func decodeError(p []byte) *dsv.Error {
 		Kind: kind, Code: dsv.Code(m.Code), Op: clip(m.Op), Path: clip(m.Path), Field: clip(m.Field), Detail: clip(m.Detail), Phase: clip(m.Phase),
 		RetryAfter: time.Duration(max(0, min(m.RetryMs, 3_600_000))) * time.Millisecond, Operation: clip(m.Operation),
 		Index: int(m.Index), Have: int(m.Have), Need: int(m.Need),
+	}
+	if code, ok := passedOn[kind]; ok {
+		e.Code = code
+		return e
 	}
 	for _, s := range m.Silent[:min(len(m.Silent), maxList)] {
 		e.Silent = append(e.Silent, clip(s))

@@ -179,6 +179,16 @@ func TestErrorIsBoundedOnArrival(t *testing.T) {
 	}
 }
 
+// A coordinator passes some refusals of holders on to its caller, who goes by the code.
+func TestHolderChoosesNoCodeForCallers(t *testing.T) {
+	for kind, want := range map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: "unauthenticated", dsv.KindDenied: "denied", dsv.KindTooMany: "too_many_requests", dsv.KindDiskFull: "disk_full"} {
+		lie := &dsv.Error{Kind: kind, Code: dsv.CodeExists, Faults: []dsv.Fault{{Name: "KEY", Code: dsv.CodeNotFound}}}
+		if e := decodeError(encodeError(lie)); e.Kind != kind || e.Code != want || e.Faults != nil {
+			t.Errorf("a %d arrives with the code %s and the faults %v", kind.Status(), e.Code, e.Faults)
+		}
+	}
+}
+
 // FuzzConnection feeds any bytes to a proven connection: the pool must stay
 // whole, and take the next connection.
 func FuzzConnection(f *testing.F) {
