@@ -3,6 +3,7 @@ package memnet
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
 	"sync"
@@ -133,6 +134,14 @@ func (n *Net) Crash(host string) {
 		}
 	}
 	n.changed.Broadcast()
+}
+
+// Abandon frees the addresses of a host for another process. The one before does not notice: it keeps
+// its connections, and its listeners get no more.
+func (n *Net) Abandon(host string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	maps.DeleteFunc(n.listeners, func(addr string, _ *listener) bool { return hostOf(addr) == host })
 }
 
 // Listen is net.Listen of this network: it opens a listener at "host:port",

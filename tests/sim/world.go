@@ -1,4 +1,4 @@
-// Package sim runs a whole cluster inside a testing/synctest bubble: five real
+// Package sim runs a whole cluster inside a testing/synctest bubble: real
 // nodes with real Badger directories, keepers, gossip and the embedded broker,
 // over networks in memory, on simulated time. What happens is drawn from a seed.
 package sim
@@ -6,6 +6,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"log/slog"
@@ -21,7 +22,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
@@ -31,7 +32,9 @@ import (
 
 // world is the cluster and everything around it.
 type world struct {
+	options
 	t       *testing.T
+	dir     string
 	lay     setup.Layout
 	topo    setup.Topology
 	net     *memnet.Net
@@ -44,30 +47,35 @@ type world struct {
 	stop    context.CancelFunc
 }
 
-// slot is the place of one node: the process in it changes.
-type slot struct {
-	id   dsv.NodeID
-	host string
-	mu   sync.Mutex
-	node *node.Node
-}
-
 const brokerHost = "10.0.2.1"
 
 func host(i int) string { return "10.0.0." + strconv.Itoa(i+1) }
 
+// options of a world.
+type options struct {
+	quorum     dsv.Quorum
+	partitions int
+	tls        bool // between nodes and to keepers; the operator's commands need it
+	// between, if set, may put something between a node and a connection that it has opened.
+	between func(from *slot, addr string, c net.Conn) (net.Conn, error)
+}
+
 func newWorld(t *testing.T, dir string, out io.Writer) *world {
-	w := &world{t: t, lay: setup.Layout{Dir: filepath.Join(dir, "cluster")}, net: memnet.New(),
-		log: slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))}
-	var err error
-	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(dir, "broker"), Listen: brokerHost + ":9092", NetListen: w.net.Listen, Logger: w.log,
-		Room: func() bool { return !w.full.Load() }})
-	w.must(err)
-	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}, Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: 3, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
-	for i := range 5 {
-		id := dsv.NodeID("n" + strconv.Itoa(i+1))
-		w.topo.Nodes = append(w.topo.Nodes, setup.Node{ID: id, Host: host(i), Ports: setup.Ports{API: 8400, Peer: 8401, Gossip: 8402}})
-		w.nodes = append(w.nodes, &slot{id: id, host: host(i)})
+	w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 3}}
+	w.build(t, dir, out)
+	return w
+}
+
+// build makes the cluster, and returns when all its nodes serve.
+func (w *world) build(t *testing.T, dir string, out io.Writer) {
+	w.t, w.dir, w.lay, w.net = t, dir, setup.Layout{Dir: filepath.Join(dir, "cluster")}, memnet.New()
+	w.log = slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	w.startBroker()
+	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: node.QuorumConfig{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
+		Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: w.partitions, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	for i := range w.quorum.N {
+		s := w.newSlot(i)
+		w.topo.Nodes, w.nodes = append(w.topo.Nodes, s.described()), append(w.nodes, s)
 	}
 	for i := range 3 {
 		w.topo.Keepers.Keepers = append(w.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: dsv.NodeID("k" + strconv.Itoa(i+1)), Addr: net.JoinHostPort("10.0.1."+strconv.Itoa(i+1), strconv.Itoa(8410))})
@@ -86,7 +94,6 @@ func newWorld(t *testing.T, dir string, out io.Writer) *world {
 	for i := range w.nodes {
 		w.ready(i)
 	}
-	return w
 }
 
 func (w *world) must(err error) {
@@ -96,17 +103,38 @@ func (w *world) must(err error) {
 	}
 }
 
+// startBroker starts the broker on its directory. There is only one: with more, the Kafka client waits for a
+// mutex while it asks the network, and simulated time stands still for good.
+func (w *world) startBroker() {
+	var err error
+	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "broker"), Listen: brokerHost + ":9092", NetListen: w.net.Listen, Logger: w.log,
+		Room: func() bool { return !w.full.Load() }})
+	w.must(err)
+}
+
 func (w *world) startKeepers() {
 	ctx, cancel := context.WithCancel(context.Background())
 	w.stop = cancel
 	for _, k := range w.topo.Keepers.Keepers {
 		l, err := w.net.Listen("tcp", k.Addr)
 		w.must(err)
-		s, err := keeper.NewServer(keeper.ServerConfig{Listener: l, Insecure: true, Logger: w.log})
+		cfg := keeper.ServerConfig{Listener: l, Insecure: !w.tls, Logger: w.log}
+		if w.tls {
+			id, err := identity.Load(setup.Identity(w.lay.Keeper(k.Keeper)))
+			w.must(err)
+			cfg.Identity, cfg.TLS = id, id.ForRootKeys().ServerTLS(anybody)
+			cfg.Caller = func(cs *tls.ConnectionState) (string, error) {
+				who, err := identity.PeerID(cs)
+				return who.String(), err
+			}
+		}
+		s, err := keeper.NewServer(cfg)
 		w.must(err)
 		w.keepers.Go(func() { _ = s.Run(ctx) })
 	}
 }
+
+func anybody(identity.ID) error { return nil }
 
 // trimLog has the nodes delete the first records of every partition.
 func (w *world) trimLog() {
@@ -127,25 +155,6 @@ func (w *world) trimLog() {
 	})
 }
 
-// start builds the node of a slot from its configuration file and starts it.
-func (w *world) start(i int) {
-	s := w.nodes[i]
-	cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
-	w.must(err)
-	cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = s.host+":8400", s.host+":8401", s.host+":8402"
-	cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes = 0, 0
-	transport, err := w.net.Transport(cfg.Gossip.Listen)
-	w.must(err)
-	n, err := node.New(cfg, node.World{
-		Logger: w.log, Listen: w.net.Listen, Dial: w.net.DialFrom(s.host), Gossip: transport, Insecure: true, PollKeepers: 5 * time.Second,
-	})
-	w.must(err)
-	w.must(n.Start(context.Background()))
-	s.mu.Lock()
-	s.node = n
-	s.mu.Unlock()
-}
-
 func (w *world) ready(i int) {
 	n := w.nodes[i].get()
 	select {
@@ -155,28 +164,6 @@ func (w *world) ready(i int) {
 	case <-time.After(2 * time.Minute):
 		w.t.Fatalf("node %d is not ready after two minutes: %v", i, n.Replica().Ready())
 	}
-}
-
-func (s *slot) get() *node.Node {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.node
-}
-
-// session is a caller at node i; ok is false while that does not serve.
-func (w *world) session(i int) (*coordinator.Coordinator, *coordinator.Session, bool) {
-	n := w.nodes[i].get()
-	if n == nil {
-		return nil, nil, false
-	}
-	select {
-	case <-n.Ready():
-	default:
-		return nil, nil, false
-	}
-	c := n.Coordinator()
-	s, err := c.Authenticate(context.Background(), w.token)
-	return c, s, err == nil
 }
 
 // administer signs a setting as the administrator and sends it through the first node.
@@ -192,37 +179,6 @@ func (w *world) administer(s *metapb.Setting) {
 	c, _, _ := w.session(0)
 	_, err = c.PutSetting(context.Background(), auth.ToSend(s))
 	w.must(err)
-}
-
-// crash ends a node as a power cut would: what its store had synced is what
-// the next start finds, with no mark of a clean close. wipe takes all of it.
-func (w *world) crash(i int, wipe bool) {
-	s := w.nodes[i]
-	s.mu.Lock()
-	n := s.node
-	s.node = nil
-	s.mu.Unlock()
-	w.net.Crash(s.host)
-	dir := filepath.Join(w.lay.Node(s.id), "data")
-	kept := dir + ".crashed"
-	w.must(os.CopyFS(kept, os.DirFS(dir)))
-	_ = n.Close()
-	w.must(os.RemoveAll(dir))
-	if wipe {
-		w.must(os.RemoveAll(kept))
-		return
-	}
-	w.must(os.Rename(kept, dir))
-}
-
-// stopNode ends a node as SIGTERM does.
-func (w *world) stopNode(i int) {
-	s := w.nodes[i]
-	s.mu.Lock()
-	n := s.node
-	s.node = nil
-	s.mu.Unlock()
-	w.must(n.Close())
 }
 
 // cutLog takes the log away from all nodes, healLog gives it back.

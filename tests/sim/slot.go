@@ -1,0 +1,182 @@
+package sim
+
+import (
+	"context"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/memnet"
+)
+
+// slot is the place of one node: the process in it changes.
+type slot struct {
+	id      dsv.NodeID
+	host    string
+	logHost string // it reaches the brokers from there
+	data    string // its directory
+	leaving bool   // it is being removed, or another process has its place
+
+	mu   sync.Mutex
+	node *node.Node
+	dead *atomic.Bool // the process has crashed, and opens no connection any more
+}
+
+func (w *world) newSlot(i int) *slot {
+	id := dsv.NodeID("n" + strconv.Itoa(i+1))
+	return &slot{id: id, host: host(i), logHost: host(i), data: filepath.Join(w.lay.Node(id), "data")}
+}
+
+func (s *slot) described() setup.Node {
+	return setup.Node{ID: s.id, Host: s.host, Ports: setup.Ports{API: 8400, Peer: 8401, Gossip: 8402}}
+}
+
+func (s *slot) get() *node.Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.node
+}
+
+// take empties the slot, and returns the node that was in it.
+func (s *slot) take() *node.Node {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.node
+	s.node = nil
+	return n
+}
+
+// replica is nil while the node is off, or has not opened its store.
+func (s *slot) replica() *replica.Replica {
+	if n := s.get(); n != nil {
+		return n.Replica()
+	}
+	return nil
+}
+
+func (s *slot) whole() bool {
+	r := s.replica()
+	return r != nil && r.Whole()
+}
+
+func (w *world) start(i int) { w.boot(w.nodes[i], false) }
+
+// boot builds the node of a slot from its configuration file and starts it.
+func (w *world) boot(s *slot, newLog bool) {
+	cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
+	w.must(err)
+	cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = s.host+":8400", s.host+":8401", s.host+":8402"
+	cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, s.data
+	transport, err := w.net.Transport(cfg.Gossip.Listen)
+	w.must(err)
+	dead := new(atomic.Bool)
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		from := s.host
+		if to, _, _ := net.SplitHostPort(addr); to == brokerHost {
+			from = s.logHost
+		}
+		c, err := w.net.DialFrom(from)(ctx, network, addr)
+		switch {
+		case err != nil:
+			return nil, err
+		case dead.Load():
+			_ = c.Close()
+			return nil, memnet.ErrRefused
+		case w.between != nil:
+			return w.between(s, addr, c)
+		}
+		return c, nil
+	}
+	n, err := node.New(cfg, node.World{
+		Logger: w.log, Listen: w.net.Listen, Dial: dial, Gossip: transport, Insecure: !w.tls, PollKeepers: 5 * time.Second, NewLog: newLog,
+	})
+	w.must(err)
+	w.must(n.Start(context.Background()))
+	s.mu.Lock()
+	s.node, s.dead = n, dead
+	s.mu.Unlock()
+}
+
+// session is a caller at node i; ok is false while that does not serve.
+func (w *world) session(i int) (*coordinator.Coordinator, *coordinator.Session, bool) {
+	return w.sessionAt(w.nodes[i])
+}
+
+func (w *world) sessionAt(at *slot) (*coordinator.Coordinator, *coordinator.Session, bool) {
+	n := at.get()
+	if n == nil {
+		return nil, nil, false
+	}
+	select {
+	case <-n.Failed():
+		return nil, nil, false
+	default:
+	}
+	select {
+	case <-n.Ready():
+	default:
+		return nil, nil, false
+	}
+	c := n.Coordinator()
+	s, err := c.Authenticate(context.Background(), w.token)
+	return c, s, err == nil
+}
+
+// crash kills node i. wipe takes its directory too.
+func (w *world) crash(i int, wipe bool) {
+	w.kill(false, w.nodes[i])
+	if wipe {
+		w.must(os.RemoveAll(w.nodes[i].data))
+	}
+}
+
+// kill ends nodes in the same moment. The next start finds the files as they were then, with no mark of
+// a clean close. Unless inPlace, it takes them for a copy, as on another machine.
+func (w *world) kill(inPlace bool, slots ...*slot) {
+	var nodes []*node.Node
+	for _, s := range slots {
+		nodes = append(nodes, s.take())
+		s.dead.Store(true)
+		w.net.Crash(s.host)
+		w.net.Crash(s.logHost)
+	}
+	for _, s := range slots {
+		w.copyData(s, s.data+".crashed")
+	}
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		wg.Go(func() { _ = n.Close() })
+	}
+	wg.Wait()
+	for _, s := range slots {
+		if lock := filepath.Join("store", "STORE.LOCK"); inPlace { // a store knows its place by this file
+			_ = os.Rename(filepath.Join(s.data, lock), filepath.Join(s.data+".crashed", lock))
+		}
+		w.putBack(s, s.data+".crashed")
+	}
+}
+
+// copyData copies the directory of a node while nothing writes there.
+func (w *world) copyData(s *slot, to string) {
+	synctest.Wait()
+	w.must(os.MkdirAll(s.data, 0o700))
+	w.must(os.CopyFS(to, os.DirFS(s.data)))
+}
+
+func (w *world) putBack(s *slot, from string) {
+	w.must(os.RemoveAll(s.data))
+	w.must(os.Rename(from, s.data))
+}
+
+// stopNode ends a node as SIGTERM does.
+func (w *world) stopNode(i int) { w.must(w.nodes[i].take().Close()) }
