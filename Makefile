@@ -51,6 +51,11 @@ race: ## the same under the race detector
 fuzz: ## every fuzz target for FUZZTIME (10s) each
 	FUZZTIME=$(FUZZTIME) tests/fuzz.sh
 
+.PHONY: sim
+sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 that one
+	[ ! -w /dev/shm ] || export TMPDIR=$${TMPDIR:-/dev/shm}; \
+	go test -count=1 -timeout 0 -v -run TestRandom ./tests/sim -seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
+
 .PHONY: model
 model: ## every order of steps of a write and a read, with SPIN (root on Debian installs it); MODEL=small
 	tests/model/run.sh $(MODEL)

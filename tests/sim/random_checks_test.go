@@ -1,0 +1,151 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/history"
+)
+
+// The numbers in this file are those of docs/PROTOCOL.md.
+
+// seen is what the nodes have shown so far.
+type seen struct {
+	digests map[dsv.Position][32]byte
+	places  map[storePart]int64
+	looks   int
+}
+
+type storePart struct {
+	store dsv.StoreID
+	p     dsv.Partition
+}
+
+// checkRunning looks at all processes, ten times a second. One state has one digest (I1), and a store
+// never goes back (I11). Now and then it reads all rows of one.
+func (r *run) checkRunning() {
+	if r.seen.looks++; r.seen.digests == nil {
+		r.seen.digests, r.seen.places = map[dsv.Position][32]byte{}, map[storePart]int64{}
+	}
+	all := *r.all.Load()
+	for i, s := range all {
+		rep := s.replica()
+		if rep == nil || rep.Err() != nil {
+			continue
+		}
+		for p := range dsv.Partition(r.partitions) {
+			h := rep.Head(p)
+			at, own := dsv.Position{Partition: p, Offset: h.Offset}, storePart{rep.StoreID(), p}
+			if d, ok := r.seen.digests[at]; ok && d != h.Digest {
+				r.t.Fatalf("I1: %s has another state at %v than a node had before", s.id, at)
+			}
+			if was, ok := r.seen.places[own]; ok && h.Offset < was {
+				r.t.Fatalf("I11: the store of %s is at %v, and was at %d", s.id, at, was)
+			}
+			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
+			if r.seen.looks%50 == 0 && r.seen.looks/50%len(all) == i {
+				r.versions(rep, p)
+			}
+		}
+	}
+}
+
+// versions returns those of a partition that are not destroyed. It checks I3, I7 and I10, and that w
+// holders have signed each (I4).
+func (r *run) versions(rep *replica.Replica, p dsv.Partition) (list []meta.Version) {
+	err := rep.View(func(tx store.Txn) (err error) {
+		if list, _, err = meta.Versions(tx, p, nil, 1_000_000); err != nil {
+			return err
+		}
+		return core.CheckHistories(tx, p)
+	})
+	if err != nil {
+		r.t.Fatalf("%s: %v", rep.Node(), err)
+	}
+	list = slices.DeleteFunc(list, func(v meta.Version) bool { return v.Destroyed })
+	for _, v := range list {
+		if len(v.Holders) < r.quorum.W {
+			r.t.Fatalf("I4: version %d of %s was committed with the holders %v", v.Number, v.Path, v.Holders)
+		}
+	}
+	return list
+}
+
+// checkServes: once the faults have ended, every honest node writes and reads again. A hostile one
+// is still at work (I16).
+func (r *run) checkServes() {
+	n := 0
+	for _, s := range *r.asked.Load() {
+		for _, ns := range namespaces {
+			path := pathOf(ns, keys[0])
+			r.until(3*time.Minute, string(s.id)+" does not serve "+ns, func() error {
+				n++
+				put := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf(fmt.Append(nil, "last-", n))}
+				if err := r.read(s, history.Request{NS: path.NS, Ops: []dsv.Op{put}}, time.Minute).err; err != nil {
+					return err
+				}
+				return r.read(s, history.Request{NS: path.NS, Ops: []dsv.Op{{Kind: dsv.OpGet, Key: path.Key}}}, time.Minute).err
+			})
+		}
+	}
+}
+
+// checkEnd waits until nothing is staged (I6) and no shard is missing (I12). Then all nodes have one
+// state, and every owner has its shard of every version (I5). It reads all versions, and has the
+// history checked (I2, I8, I9).
+func (r *run) checkEnd() {
+	r.until(5*time.Minute, "the cluster is not whole", func() error {
+		for _, s := range r.nodes {
+			rep := s.replica()
+			if rep == nil {
+				return fmt.Errorf("%s has no open store", s.id)
+			}
+			if st := rep.Stats(); !rep.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
+				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v", s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.Sound())
+			}
+		}
+		for p := range dsv.Partition(r.partitions) {
+			if err := r.samePartition(p); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for p := range dsv.Partition(r.partitions) {
+		if rep := r.nodes[0].replica(); rep.Log().LastBegin(p) > rep.Log().First() {
+			r.done.add("(partition is trimmed at the end)")
+		}
+		for i, v := range r.versions(r.nodes[0].replica(), p) {
+			r.checkShards(v)
+			at := r.nodes[i%len(r.nodes)]
+			if err := r.read(at, history.Request{NS: v.Path.NS, Ops: []dsv.Op{{Kind: dsv.OpGet, Key: v.Path.Key, Version: v.Number}}}, time.Minute).err; err != nil {
+				r.t.Fatalf("%s does not read version %d of %s: %v", at.id, v.Number, v.Path, err)
+			}
+		}
+	}
+	for _, ns := range namespaces {
+		r.must(r.read(r.nodes[0], history.Request{NS: pathOf(ns, "A").NS}, time.Minute).err)
+	}
+	r.must(r.history.Check())
+}
+
+func (r *run) checkShards(v meta.Version) {
+	holders, good := r.nodes[0].replica().Config().Holders(v.Path.NS), 0
+	for _, s := range r.nodes {
+		if slices.Contains(holders, s.id) {
+			a, err := s.replica().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
+			if good++; err != nil || a.State != replica.ShardGood {
+				r.t.Fatalf("I5: %s says that it is whole, and its shard of version %d of %s is %v: %v", s.id, v.Number, v.Path, a.State, err)
+			}
+		}
+	}
+	if good != r.quorum.N {
+		r.t.Fatalf("%d of the holders %v are members", good, holders)
+	}
+}

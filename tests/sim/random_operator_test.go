@@ -1,0 +1,172 @@
+package sim
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// operate runs a command of dsvctl beside all else, again and again until it succeeds. The first
+// time it may be interrupted. Then it calls ended.
+func (r *run) operate(rnd *rand.Rand, command func(context.Context, *setup.Runner, ed25519.PrivateKey) error, ended func()) {
+	key, err := setup.OperatorKey(r.lay.OperatorKey(1))
+	r.must(err)
+	limit := time.Minute
+	if rnd.IntN(3) == 0 {
+		limit = time.Duration(rnd.IntN(pick(rnd, []int{100, 500, 5000}))) * time.Millisecond
+	}
+	r.net.DelayBoth("operator", brokerHost, 2*time.Millisecond)
+	once := func() error {
+		ctx, cancel := context.WithTimeout(r.ctx, limit)
+		defer cancel()
+		tool, err := setup.Open(r.lay.Dir, r.story)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = tool.Close() }()
+		tool.Dial = r.net.DialFrom("operator")
+		return command(ctx, tool, key)
+	}
+	var done atomic.Bool
+	r.command = true
+	r.wg.Go(func() {
+		for err := once(); err != nil && r.ctx.Err() == nil; err = once() {
+			_, _ = fmt.Fprintln(r.story, time.Now().UTC().Format("15:04:05.000"), "dsvctl:", err)
+			limit = time.Minute
+			time.Sleep(2 * time.Second)
+		}
+		done.Store(true)
+	})
+	r.when(done.Load, func() {
+		r.say("the command has ended")
+		r.command = false
+		ended()
+	})
+}
+
+// change runs dsvctl member. One of old and fresh may be nil. The new node starts when it has its files,
+// and the old one goes on for a while after its removal.
+func (r *run) change(rnd *rand.Rand, old, fresh *slot, gone bool) {
+	ch := setup.MemberChange{Gone: gone}
+	if old != nil {
+		ch.Old, ch.Stolen, old.leaving = old.id, gone && r.enemy.is(old), true
+	}
+	if fresh != nil {
+		ch.New = fresh.described()
+		r.when(func() bool { _, err := os.Stat(r.lay.NodeConfig(fresh.id)); return err == nil }, func() {
+			r.nodes = append(r.nodes, fresh)
+			r.wire(fresh, rnd)
+			r.boot(fresh, false)
+			r.publish()
+			if gone {
+				r.lost(fresh)
+			}
+		})
+	}
+	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
+		return tool.ChangeMembers(ctx, key, ch)
+	}, func() {
+		if old != nil && !gone {
+			r.dismiss(old, aWhile(rnd))
+		}
+		r.filling = slices.DeleteFunc(r.filling, func(s *slot) bool { return s == old })
+	})
+}
+
+func (r *run) dismiss(s *slot, d time.Duration) {
+	r.nodes = slices.DeleteFunc(r.nodes, func(o *slot) bool { return o == s })
+	r.haunt(s, d)
+}
+
+func (r *run) newcomer() *slot {
+	r.slots++
+	return r.newSlot(r.slots - 1)
+}
+
+// replaceMember gives the place of a node to a new one. The old one may not learn that it was removed, and
+// another may learn it late.
+func (r *run) replaceMember(rnd *rand.Rand) string {
+	if r.command {
+		return ""
+	}
+	old, late, fresh := pick(rnd, r.nodes), pick(rnd, r.nodes), r.newcomer()
+	r.change(rnd, old, fresh, false)
+	if d := aWhile(rnd); rnd.IntN(2) == 0 && r.enemy == nil {
+		r.when(func() bool { return fresh.whole() || r.mending }, func() {
+			r.cut(brokerHost, old.logHost, 2*d)
+			r.cut(brokerHost, late.logHost, d)
+		})
+	}
+	return fmt.Sprint(old.id, " by ", fresh.id)
+}
+
+// loseMember replaces a machine that does not come back. A hostile one is removed as stolen, and goes on.
+func (r *run) loseMember(rnd *rand.Rand) string {
+	old := r.running(rnd)
+	if old == nil || r.command || !r.mayLose() {
+		return ""
+	}
+	if !r.enemy.is(old) {
+		r.kill(false, old)
+	}
+	fresh := r.newcomer()
+	r.filling = append(r.filling, old)
+	r.dismiss(old, aWhile(rnd))
+	r.change(rnd, old, fresh, true)
+	return fmt.Sprint(old.id, ", replaced by ", fresh.id)
+}
+
+func (r *run) addOrRemove(rnd *rand.Rand) string {
+	switch spare := len(r.nodes) - r.quorum.N; {
+	case r.command:
+		return ""
+	case spare == 0 || spare == 1 && rnd.IntN(3) == 0:
+		fresh := r.newcomer()
+		r.change(rnd, nil, fresh, false)
+		return fmt.Sprint(fresh.id, " comes")
+	}
+	old := pick(rnd, r.nodes)
+	r.change(rnd, old, nil, false)
+	return fmt.Sprint(old.id, " leaves")
+}
+
+func (r *run) rebuild(rnd *rand.Rand, how setup.Rebuilding, ended func()) {
+	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
+		return tool.RebuildLog(ctx, key, how)
+	}, ended)
+}
+
+func (r *run) closeLog(rnd *rand.Rand) string {
+	if r.command {
+		return ""
+	}
+	r.rebuild(rnd, setup.Rebuilding{Close: true}, func() {})
+	return "begins"
+}
+
+// deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:
+// the newest state may be that of one.
+func (r *run) deleteLog(rnd *rand.Rand) string {
+	if r.command || r.enemy != nil || len(r.ghosts) > 0 || slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() }) {
+		return ""
+	}
+	suffix, g := "", 0
+	for _, s := range r.nodes {
+		g = max(g, s.replica().Log().Generation())
+	}
+	if g > 0 {
+		suffix = fmt.Sprint(".", g)
+	}
+	r.must(r.broker.Fake().DeleteTopic("sim.log" + suffix))
+	r.must(r.broker.Fake().DeleteTopic("sim.control" + suffix))
+	r.calm = true
+	r.rebuild(rnd, setup.Rebuilding{Newest: true}, func() { r.calm = false })
+	return fmt.Sprint("generation ", g)
+}

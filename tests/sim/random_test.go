@@ -1,0 +1,277 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"runtime/debug"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/history"
+)
+
+var (
+	seeds  = flag.Uint64("seeds", 2, "how many random runs, from -seed on")
+	length = flag.Duration("length", 30*time.Second, "for how long faults come in a random run, on simulated time")
+	logs   = flag.Bool("logs", false, "print all that happened in a random run")
+)
+
+// TestRandom runs a cluster for each seed. The seed gives the quorum, the faults and their times, and
+// what the clients ask. It does not give the order of goroutines, nor the keys.
+func TestRandom(t *testing.T) {
+	began, simulated, done := time.Now(), time.Duration(0), &counts{}
+	for s := *seed; s < *seed+*seeds; s++ {
+		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) {
+			dir := t.TempDir()
+			defer time.AfterFunc(5*time.Minute+*length, func() {
+				debug.SetTraceback("all")
+				panic(t.Name() + " hangs. Simulated time stands still while a goroutine waits for a mutex")
+			}).Stop()
+			synctest.Test(t, func(t *testing.T) {
+				from := time.Now()
+				r := newRun(t, dir, s, done)
+				defer r.close()
+				r.play()
+				simulated += time.Since(from)
+			})
+		})
+	}
+	t.Logf("%d seeds, %.0f simulated minutes, %.1f per real minute\n%v", *seeds, simulated.Minutes(), float64(simulated)/float64(time.Since(began)), done)
+}
+
+// run is a world in which faults come. One goroutine makes and ends them all, and owns what has no lock.
+type run struct {
+	*world
+	seed  uint64
+	done  *counts
+	story lockedWriter // the faults, and what nodes and commands have said
+	steps []string     // the faults alone
+
+	history history.Namespaces
+	asked   atomic.Pointer[[]*slot] // by clients
+	all     atomic.Pointer[[]*slot] // the members, and processes that do not count any more
+	wg      sync.WaitGroup
+	ctx     context.Context // ends with the run
+	cancel  context.CancelFunc
+
+	todo    []func() bool // each is called again and again, until it says that it is done
+	mending bool          // all faults end now
+	ghosts  []*slot       // processes that go on though they were removed or replaced
+	slots   int           // made so far
+	filling []*slot       // no more shards may be lost until these have theirs
+	command bool          // one of the operator is under way
+	calm    bool          // no node may be off
+	enemy   *enemy        // nil if all nodes are honest
+	seen    seen
+}
+
+// The seed's remainder by 4 chooses the cluster. With 2 of 4, a read and a write may have only one
+// holder in common, so mistakes show sooner; but it does not bear a liar.
+func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
+	o := options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 2, tls: true}
+	if seed%4 == 1 || seed%4 == 3 {
+		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
+	}
+	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	if seed%4 == 2 {
+		r.enemy = &enemy{run: r, id: dsv.NodeID(fmt.Sprint("n", 1+r.random(0).IntN(o.quorum.N)))}
+		o.between = r.enemy.between
+	}
+	r.world = &world{options: o}
+	r.build(t, dir, r.story)
+	r.publish()
+	return r
+}
+
+// random is one of the seed's streams.
+func (r *run) random(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) }
+
+func (r *run) play() {
+	for i, s := range r.nodes {
+		r.wire(s, r.random(uint64(10+i)))
+	}
+	load, stop := context.WithCancel(r.ctx)
+	defer stop()
+	var asking sync.WaitGroup
+	for id := range clients {
+		asking.Add(1)
+		r.wg.Go(func() {
+			defer asking.Done()
+			r.client(load, id, &asking)
+		})
+	}
+	if r.enemy != nil {
+		r.enemy.begin()
+	}
+	for _, s := range schedule(r.random(1), *length) {
+		r.pass(s.pause)
+		if what := s.do(r, rand.New(rand.NewPCG(r.seed, s.stream))); what != "" {
+			r.say("%s: %s", s.name, what)
+			r.done.add(s.name)
+		}
+	}
+	r.say("all faults end")
+	r.mending = true
+	r.until(10*time.Minute, "faults and commands have not ended", func() error {
+		if len(r.todo) > 0 {
+			return fmt.Errorf("%d are left", len(r.todo))
+		}
+		return nil
+	})
+	stop()
+	r.checkServes()
+	if r.enemy != nil {
+		r.enemy.end()
+	}
+	var answered atomic.Bool
+	r.wg.Go(func() { asking.Wait(); answered.Store(true) })
+	for !answered.Load() {
+		r.pass(time.Second)
+	}
+	r.checkEnd()
+}
+
+// pass lets time go by. Meanwhile it ends faults, starts nodes that ask for it, and checks invariants.
+func (r *run) pass(d time.Duration) {
+	for end := time.Now().Add(d); time.Now().Before(end); {
+		time.Sleep(min(time.Until(end), 97*time.Millisecond))
+		now := r.todo
+		r.todo = nil
+		now = slices.DeleteFunc(now, func(f func() bool) bool { return f() })
+		r.todo = append(now, r.todo...)
+		r.supervise()
+		r.checkRunning()
+		if r.t.Failed() {
+			r.t.FailNow()
+		}
+	}
+}
+
+// until passes time until f has nothing to say.
+func (r *run) until(limit time.Duration, what string, f func() error) {
+	r.t.Helper()
+	for end := time.Now().Add(limit); ; r.pass(500 * time.Millisecond) {
+		err := f()
+		if err == nil {
+			return
+		}
+		if time.Now().After(end) {
+			r.t.Fatalf("%s after %v: %v", what, limit, err)
+		}
+	}
+}
+
+// when calls f once, as soon as a condition holds.
+func (r *run) when(holds func() bool, f func()) {
+	r.todo = append(r.todo, func() bool {
+		if !holds() {
+			return false
+		}
+		f()
+		return true
+	})
+}
+
+// after calls f in a while, or when all faults end.
+func (r *run) after(d time.Duration, f func()) {
+	at := time.Now().Add(d)
+	r.when(func() bool { return r.mending || !time.Now().Before(at) }, f)
+}
+
+// supervise does for nodes that have ended what dsvnode and systemd do. An honest member may end only
+// to follow another log (I16).
+func (r *run) supervise() {
+	for _, s := range slices.Concat(r.nodes, r.ghosts) {
+		n := s.get()
+		if n == nil {
+			continue
+		}
+		select {
+		case <-n.Failed():
+		default:
+			continue
+		}
+		_ = s.take().Close()
+		switch {
+		case slices.Contains(r.ghosts, s):
+		case strings.Contains(n.Err().Error(), "it starts again to follow it"):
+			r.done.add("(node takes a state from the log)")
+			r.boot(s, true)
+		case s.leaving:
+		case r.enemy.is(s):
+			r.boot(s, false)
+		default:
+			r.t.Fatalf("%s has ended: %v", s.id, n.Err())
+		}
+	}
+}
+
+// publish tells other goroutines which processes there are. Clients do not ask a hostile node: it
+// could tell them anything, and use their token.
+func (r *run) publish() {
+	all := slices.Concat(r.nodes, r.ghosts)
+	honest := slices.DeleteFunc(slices.Clone(all), r.enemy.is)
+	r.all.Store(&all)
+	r.asked.Store(&honest)
+}
+
+func (r *run) say(format string, a ...any) {
+	line := time.Now().UTC().Format("15:04:05.000 ") + fmt.Sprintf(format, a...)
+	r.steps = append(r.steps, line)
+	_, _ = fmt.Fprintln(r.story, "==", line)
+}
+
+func (r *run) close() {
+	r.cancel()
+	r.wg.Wait()
+	r.nodes = append(r.nodes, r.ghosts...)
+	r.world.close()
+	if r.enemy != nil {
+		r.enemy.relays.Wait()
+	}
+	if *logs {
+		_, _ = os.Stdout.Write(r.story.b.Bytes())
+	}
+	if r.t.Failed() {
+		r.t.Logf("make sim SEED=%d has this schedule again, with %+v:\n%s", r.seed, r.quorum, strings.Join(r.steps, "\n"))
+		if f, err := os.CreateTemp("", fmt.Sprintf("dsv-sim-%d-*.log", r.seed)); err == nil {
+			_, _ = f.Write(r.story.b.Bytes())
+			_ = f.Close()
+			r.t.Logf("what the nodes said is in %s", f.Name())
+		}
+	}
+}
+
+// counts says how often each thing has happened, over all seeds.
+type counts struct {
+	mu sync.Mutex
+	n  map[string]int
+}
+
+func (c *counts) add(what string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.n == nil {
+		c.n = map[string]int{}
+	}
+	c.n[what]++
+}
+
+func (c *counts) String() (s string) {
+	for _, what := range slices.Sorted(maps.Keys(c.n)) {
+		s += fmt.Sprintf("%8d  %s\n", c.n[what], what)
+	}
+	return s
+}
