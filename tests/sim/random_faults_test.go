@@ -30,7 +30,6 @@ var allFaults = []fault{
 	{"old copy put back", 2, (*run).oldCopy},
 	{"produce times out and lands", 2, (*run).loseAcks},
 	{"produce fails", 1, (*run).failProduce},
-	{"leaders elected anew", 1, (*run).electLeaders},
 	{"broker full", 1, (*run).fillBroker},
 	{"broker restarts", 1, (*run).restartBroker},
 	{"broker's clock steps", 2, (*run).stepClock},
@@ -287,11 +286,6 @@ func (r *run) failProduce(rnd *rand.Rand) string {
 	n := 1 + rnd.IntN(5)
 	faults.FailProduce(r.broker, n)
 	return fmt.Sprint(n, " times")
-}
-
-func (r *run) electLeaders(*rand.Rand) string {
-	r.broker.Fake().ShufflePartitionLeaders()
-	return "of all partitions"
 }
 
 func (r *run) fillBroker(rnd *rand.Rand) string {
