@@ -85,7 +85,7 @@ const (
 // turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
 // restarted at once, nobody could read meanwhile.
 func (n *Node) turn(now time.Time) time.Duration {
-	i := indexOf(n.members(), n.cfg.Node.ID)
+	i := max(indexOf(n.members(), n.cfg.Node.ID), 0) // a new member is not in the CONFIGs that it reads first
 	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(len(n.members())))
 	if !at.After(now) {
 		at = at.Add(lookForLog)

@@ -25,3 +25,14 @@ func TestNodesTakeTurns(t *testing.T) {
 		}
 	}
 }
+
+// A new member reads CONFIGs that do not name it. It must not look for a log without a pause then.
+func TestTurnOfANodeThatIsNoMemberYet(t *testing.T) {
+	n := &Node{cfg: Config{Members: []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
+	n.cfg.Node.ID = "n4"
+	for d := time.Duration(0); d < lookForLog; d += 100 * time.Millisecond {
+		if wait := n.turn(time.Unix(0, 0).Add(d)); wait <= 0 {
+			t.Fatalf("at %v it waits for %v", d, wait)
+		}
+	}
+}
