@@ -107,7 +107,8 @@ func (r *run) checkEnd() {
 				return fmt.Errorf("%s has no open store", s.id)
 			}
 			if st := rep.Stats(); !rep.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
-				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v", s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.Sound())
+				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
+					s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.Sound(), rep.Current(), r.places())
 			}
 		}
 		for p := range dsv.Partition(r.partitions) {
@@ -148,4 +149,17 @@ func (r *run) checkShards(v meta.Version) {
 	if good != r.quorum.N {
 		r.t.Fatalf("%d of the holders %v are members", good, holders)
 	}
+}
+
+// places tells how far each node is in each partition, and in the settings.
+func (r *run) places() (all string) {
+	for _, s := range r.nodes {
+		if rep := s.replica(); rep != nil {
+			for _, at := range rep.Positions() {
+				all += fmt.Sprintf(" %d:%.2x", at.Offset, at.HeadDigest)
+			}
+			all += fmt.Sprintf(" (%s)", s.id)
+		}
+	}
+	return all
 }
