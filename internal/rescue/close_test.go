@@ -2,9 +2,11 @@ package rescue_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -202,5 +205,34 @@ func TestNewLogWithoutItsBeginning(t *testing.T) {
 		newest(c, 2)
 		c.Must(m.Trim(ctx, commitlog.Control, m.First()+1))
 		newest(c, 1)
+	})
+}
+
+// atLog is a log for people that does something at each line.
+type atLog func()
+
+func (f atLog) Write(b []byte) (int, error) { f(); return len(b), nil }
+
+// The state that a new log begins with is trimmed away just when a node has chosen it. The node must
+// give up and choose again, although records go on coming.
+func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		m, tick := begin(c, 0), &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
+		m.fill(c, c.Nodes[0].Store)
+		limited, stop := context.WithTimeout(ctx, 3*time.Minute)
+		var wg sync.WaitGroup
+		wg.Go(func() {
+			for ; limited.Err() == nil; time.Sleep(10 * time.Second) {
+				c.AppendAs(m.Log, 0, tick)
+			}
+		})
+		trim := atLog(func() { c.Must(m.Trim(ctx, 0, c.AppendAs(m.Log, 0, tick))) })
+		st := store.OpenMemory()
+		_, err := rescue.Follow(limited, st, logConfig(c), slog.New(slog.NewTextHandler(trim, nil)))
+		stop()
+		wg.Wait()
+		if c.Must(st.Close()); !errors.Is(err, rescue.ErrNoState) {
+			t.Errorf("it ends with %v", err)
+		}
 	})
 }

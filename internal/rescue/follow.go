@@ -230,7 +230,7 @@ type taking struct {
 	next replica.Generation
 	drop []dsv.Partition          // whose rows are replaced
 	want map[dsv.Partition][]byte // of them: sum of the next piece to take; none if the log has all records
-	ends map[dsv.Partition]int64  // place of the last piece, if it is known
+	ends map[dsv.Partition]int64  // no piece of it comes after this place
 }
 
 // plan finds out which partitions need a state, and which one.
@@ -278,7 +278,11 @@ func (t *taking) plan(cfg commitlog.Config) error {
 		case begin > l.First():
 			lacks[p] = begin
 		case c.made.Places != nil:
-			t.want[p] = place.Sum[:]
+			end, err := l.EndOffset(t.ctx, p) // the state may be trimmed away before it is read
+			if err != nil {
+				return err
+			}
+			t.want[p], t.ends[p] = place.Sum[:], end-1
 		}
 		t.drop = append(t.drop, p)
 	}
