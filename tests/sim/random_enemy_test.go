@@ -44,6 +44,7 @@ func (e *enemy) begin() {
 	e.member = ed25519.NewKeyFromSeed(seed.Reveal())
 	e.logKey, err = identity.ReadKeyFile(r.lay.LogKey())
 	r.must(err)
+	r.net.DelayBoth("enemy", brokerHost, time.Millisecond) // else time stands still while a client asks again and again
 	e.active.Store(true)
 	r.say("%s is hostile", e.id)
 	r.wg.Go(func() {
