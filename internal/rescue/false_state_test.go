@@ -251,7 +251,7 @@ func TestTheftsInAState(t *testing.T) {
 		all := configs(c, c.Nodes[0].Store)
 		for _, n := range []int{0, 1, c.Config().Q.N} {
 			value, _ := proto.Marshal(&metapb.ConfigRow{ClusterId: c.Config().ClusterID, Document: all[0].GetDocument(), Stolen: make([]int64, n)})
-			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config()); (err == nil) != (n != 1) {
+			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), 'c'), Value: value}, all, c.Config(), 1); (err == nil) != (n != 1) {
 				t.Errorf("with %d marks: %v", n, err)
 			}
 		}
@@ -263,7 +263,7 @@ func TestStateDestroysNothingLater(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		for i, row := range []*metapb.SecretRow{{LastVersion: 1, DestroyedTo: 1}, {LastVersion: 1, DestroyedTo: 2}, {LastVersion: 1<<64 - 1}} {
 			value, _ := proto.Marshal(row)
-			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config()); (err == nil) != (i == 0) {
+			if err := meta.JudgeRow(0, &metapb.Row{Key: append(meta.Prefix(0), "sapp\x00K"...), Value: value}, nil, c.Config(), 1); (err == nil) != (i == 0) {
 				t.Errorf("%v: %v", row, err)
 			}
 		}
