@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/klauspost/reedsolomon"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
@@ -19,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // steer has n5 give, as a helper, the part with which the asker gets the shard want(version, rank). It needs to know the
@@ -33,8 +33,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 			asked.Store(m)
 		}
 	}
-	code, err := reedsolomon.New(q.K, q.N-q.K)
-	c.Must(err)
+	var err error
 	masks := map[int][]byte{}
 	for rank, n := range c.Nodes[:4] {
 		masks[rank], err = liar.Keys().Mask.ECDH(n.Keys().Mask.PublicKey())
@@ -59,7 +58,7 @@ func steer(c *core.Cluster, want func(version uint64, rank int) []byte) {
 			}
 			rows[rank], shares = own.Fragment, append(shares, append(slices.Clone(own.KeyShare), byte(rank+1)))
 		}
-		c.Must(code.Reconstruct(rows))
+		c.Must(faults.FillFragments(q, rows))
 		share, err := shard.KeyShareAt(shares, 5)
 		c.Must(err)
 		own.Rank, own.KeyShare, own.Fragment = 4, share[:32], rows[4]

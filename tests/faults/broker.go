@@ -1,4 +1,4 @@
-// Package faults breaks the embedded broker on purpose.
+// Package faults breaks the embedded broker on purpose, and lends attackers the libraries that only one package may import.
 package faults
 
 import (
