@@ -299,6 +299,8 @@ func JudgeRow(p dsv.Partition, r *metapb.Row, configs []*metapb.Config, now Conf
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindVersion, 0)):
 		if row := new(metapb.VersionRow); proto.Unmarshal(r.GetValue(), row) != nil || !bytes.HasPrefix(row.GetShareSet(), Prefix(p)[1:]) {
 			return errors.New("it has a version with the shards of another partition, which would be destroyed with it")
+		} else if row.GetCommittedOffset()/dsv.LogPlaces >= int64(newLog) {
+			return errors.New("it has a version that claims to be written in the new log")
 		}
 	case bytes.HasPrefix(r.GetKey(), rowKey(p, kindSecret, 0)):
 		if row := new(metapb.SecretRow); proto.Unmarshal(r.GetValue(), row) != nil || row.GetDestroyedTo() > row.GetLastVersion() || row.GetLastVersion() > 1<<62 {

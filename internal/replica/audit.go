@@ -133,7 +133,7 @@ func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
 }
 
 // ownShard reads this node's shard of a version, and checks it against its digest. The state is
-// ShardNotAsked if this node should have none, or if the shard is as it was stored and the digest is another:
+// ShardNotAsked if this node should have none, or if the shard is as it was stored and the digest from an earlier log is another:
 // that may come from a false state, and a repair would then put a made-up shard in its place.
 func (r *Replica) ownShard(tx store.Txn, v meta.Version) (ShardState, []byte, error) {
 	rank, err := r.Rank(v.Path.NS)
@@ -145,8 +145,10 @@ func (r *Replica) ownShard(tx store.Txn, v meta.Version) (ShardState, []byte, er
 	}
 	state, b, err := r.readShard(tx, v.Path, v.ShareSet, rank)
 	if state == ShardGood && shard.Check(r.cfg.Quorum, b, v.ShareSet, rank, v.Digests[rank]) != nil {
-		clear(b)
-		return ShardNotAsked, nil, nil
+		if clear(b); v.CommittedOffset < r.cfg.Log.First() {
+			return ShardNotAsked, nil, nil
+		}
+		return ShardDamaged, nil, nil
 	}
 	return state, b, err
 }
