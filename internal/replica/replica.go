@@ -274,7 +274,7 @@ func (r *Replica) View(f func(store.Txn) error) error {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.noteFailure(store.Transact(ctx, r.cfg.Store, mode, withSync, f))
+	return r.noteFailure(Transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
 // sync returns when all that is committed is on the disk.
@@ -287,7 +287,7 @@ func (r *Replica) sync(ctx context.Context) error {
 // shards are looked at anyway.
 func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func(store.Txn) error, f func(tx store.Txn, out *applied) error) error {
 	out := &applied{}
-	err := store.Transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
+	err := Transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
 	if err == nil {
 		r.publish(out)
 	}

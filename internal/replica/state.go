@@ -201,7 +201,7 @@ func DropCopy(ctx context.Context, st store.Store) error { return drop(ctx, st, 
 func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
 	for _, prefix := range prefixes {
 		for more := true; more; {
-			err := store.Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+			err := Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 				rows, m, err := tx.Scan(prefix, store.Page{Limit: 1024})
 				more = m
 				for _, r := range rows {
@@ -261,7 +261,7 @@ func AddState(ctx context.Context, st store.Store, p dsv.Partition, piece *metap
 
 // AddRows writes the rows of a piece, whatever they are.
 func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
-	return store.Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+	return Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		for _, r := range piece.GetRows() {
 			if err := tx.Put(r.GetKey(), r.GetValue()); err != nil {
 				return err
@@ -304,11 +304,29 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 	} else if g.Restored {
 		row[4] = 'r'
 	}
-	return store.Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
+	return Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
 		_, err := tx.DeletePrefix([]byte{'r', 'e'})
 		if err == nil && recheck {
 			err = tx.Put(uncheckedKey, []byte{1})
 		}
 		return errors.Join(err, tx.Put(generationKey, row))
 	})
+}
+
+// Transact runs f in a transaction and commits it, unless f returns an error.
+func Transact(ctx context.Context, st store.Store, mode store.Mode, commit, f func(store.Txn) error) error {
+	tx, err := st.Begin(ctx, mode)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = tx.Abort() }()
+	if err := f(tx); err != nil {
+		return err
+	}
+	return commit(tx)
+}
+
+// View runs f on a snapshot.
+func View(ctx context.Context, st store.Store, f func(store.Txn) error) error {
+	return Transact(ctx, st, store.ReadOnly, func(store.Txn) error { return nil }, f)
 }

@@ -95,7 +95,7 @@ const holesFor = 10 * time.Second
 func (s *Source) sendBackup(w io.Writer) error {
 	for end := time.Now().Add(holesFor); ; time.Sleep(50 * time.Millisecond) {
 		done := false
-		err := store.View(context.Background(), s.Store, func(tx store.Txn) error {
+		err := replica.View(context.Background(), s.Store, func(tx store.Txn) error {
 			lacks, err := replica.Lacks(tx)
 			current, whole := s.Current == nil || s.Current(), s.Whole == nil || s.Whole()
 			if done = lacks == 0 && current && whole || time.Now().After(end); err != nil || !done {
@@ -247,7 +247,7 @@ func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header
 
 // Restore puts a backup into a store. The store then waits for a log that was made anew (see Follow).
 func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) error {
-	if err := store.View(ctx, st, func(tx store.Txn) error {
+	if err := replica.View(ctx, st, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
 		_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
 		if err = errors.Join(err, err2); err == nil && has && !g.Restored {
@@ -270,5 +270,5 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	if _, err := unseal(path, key, func(rows *metapb.State) error { return replica.AddRows(ctx, st, rows) }); err != nil {
 		return err
 	}
-	return store.Transact(ctx, st, store.ReadOnly, store.Txn.Commit, func(store.Txn) error { return nil }) // the caller deletes the file: all rows must be on the disk
+	return replica.Transact(ctx, st, store.ReadOnly, store.Txn.Commit, func(store.Txn) error { return nil }) // the caller deletes the file: all rows must be on the disk
 }

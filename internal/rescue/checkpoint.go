@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -29,7 +30,7 @@ func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv
 		if err != nil {
 			return nil, err
 		}
-		if err := store.View(ctx, st, func(tx store.Txn) error {
+		if err := replica.View(ctx, st, func(tx store.Txn) error {
 			next, err := nextIn(l, tx, p)
 			if next < begin {
 				lacks[p] = begin

@@ -174,7 +174,7 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	now, own := &t.now, &t.own
-	if err := store.View(ctx, st, func(tx store.Txn) (err error) {
+	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
 		if *now, err = replica.ReadGeneration(tx); err == nil {
 			*own, _, err = meta.ReadConfig(tx, commitlog.Control)
 		}
@@ -260,7 +260,7 @@ func (t *taking) plan(cfg commitlog.Config) error {
 			return err
 		}
 		need := t.settings && p == commitlog.Control
-		if err := store.View(t.ctx, t.st, func(tx store.Txn) error {
+		if err := replica.View(t.ctx, t.st, func(tx store.Txn) error {
 			if follows {
 				next, err := nextIn(l, tx, p)
 				need = need || !t.settings && p != commitlog.Control && next < begin

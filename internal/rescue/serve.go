@@ -186,7 +186,7 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 		return s.JudgeAdmin(q.Author, signed)
 	}
 	var conf meta.Config
-	if err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 		conf, _, err = meta.ReadConfig(tx, commitlog.Control)
 		return err
 	}); err != nil {
@@ -210,7 +210,7 @@ func (s *Source) Report() (r Report, err error) {
 	if s.LacksKeepers != nil {
 		r.LacksKeepers = s.LacksKeepers()
 	}
-	err = store.View(context.Background(), s.Store, func(tx store.Txn) error {
+	err = replica.View(context.Background(), s.Store, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
 		if err != nil {
 			return err
@@ -280,7 +280,7 @@ func answer(conn io.Writer, r Report, fault error) error {
 
 // sendState sends the state of a partition piece by piece, as of one instant.
 func (s *Source) sendState(conn io.Writer, p dsv.Partition) error {
-	return store.View(context.Background(), s.Store, func(tx store.Txn) error {
+	return replica.View(context.Background(), s.Store, func(tx store.Txn) error {
 		sums, err := replica.StateSums(tx, p, replica.GoOn)
 		if err != nil {
 			return err
@@ -306,7 +306,7 @@ func (s *Source) close(conn io.Reader) error {
 		return ErrNotOpen
 	}
 	var configs []*metapb.Config
-	if err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 		configs, err = replica.Configs(tx)
 		return err
 	}); err != nil {

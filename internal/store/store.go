@@ -141,21 +141,3 @@ func (o Options) complete() (Options, error) {
 	}
 	return o, nil
 }
-
-// Transact runs f in a Transaction and commits it, unless f returns an error.
-func Transact(ctx context.Context, st Store, mode Mode, commit, f func(Txn) error) error {
-	tx, err := st.Begin(ctx, mode)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	if err := f(tx); err != nil {
-		return err
-	}
-	return commit(tx)
-}
-
-// View runs f on a snapshot.
-func View(ctx context.Context, st Store, f func(Txn) error) error {
-	return Transact(ctx, st, ReadOnly, func(Txn) error { return nil }, f)
-}

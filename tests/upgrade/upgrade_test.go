@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/cluster"
 )
@@ -188,7 +189,7 @@ func (w *world) restart(i int, bin string) {
 // goes back. Clients notice nothing. New records are allowed only when all nodes understand them. A node
 // that is too old from then on stands still, says why, and goes on where it stood with the right program.
 func TestRollingUpgrade(t *testing.T) {
-	before, after := old(t), next(t)
+	before, this, after := old(t), build(t, map[string]string{}), next(t)
 	w := start(t, before)
 	for i := range w.Nodes() {
 		w.restart(i, after)
@@ -211,11 +212,11 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		return err
 	})
-	w.tooOld(before)
+	w.tooOld(this) // not the version of BASE: that one crashes after five seconds of such waiting
 	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil { // now it reads the log up to there
 		t.Fatal(err)
 	}
-	w.tooOld(before)
+	w.tooOld(this)
 	w.restart(0, after)
 	w.end()
 }
@@ -240,6 +241,7 @@ func (w *world) tooOld(before string) {
 		return err
 	})
 	w.goOn()
+	time.Sleep(identity.LookEvery) // what it does from time to time must not end it either
 	if !w.Node(0).Running() {
 		w.t.Errorf("n1 has ended:\n%s", w.Node(0).Output())
 	}
