@@ -24,6 +24,16 @@ type Diff struct {
 	destroyed map[dsv.Path]uint64        // Secret.DestroyedTo there
 }
 
+// fact is something that a row tells.
+type fact struct {
+	text   string
+	lasts  bool   // it stays true after any later record...
+	unless string // ...until this fact is true
+	since  int64  // the place from which on it has been true, 0 if the row does not tell
+}
+
+func (d *Diff) has(text string) bool { return d.base[sha256.Sum256([]byte(text))] }
+
 // Base takes a piece of the base.
 func (d *Diff) Base(piece *metapb.State) {
 	if d.base == nil {
@@ -35,7 +45,7 @@ func (d *Diff) Base(piece *metapb.State) {
 			d.destroyed[path] = destroyedTo
 		}
 		for _, f := range all {
-			d.base[sha256.Sum256([]byte(f))] = true
+			d.base[sha256.Sum256([]byte(f.text))] = true
 		}
 	}
 }
@@ -44,25 +54,46 @@ func (d *Diff) Base(piece *metapb.State) {
 func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	for _, r := range piece.GetRows() {
 		path, destroyedTo, all := facts(r)
-		if destroyedTo > d.destroyed[path] || slices.ContainsFunc(all, func(f string) bool { return !d.base[sha256.Sum256([]byte(f))] }) {
+		if destroyedTo > d.destroyed[path] || slices.ContainsFunc(all, func(f fact) bool { return f.lasts && !d.has(f.text) && !d.has(f.unless) }) {
 			paths = append(paths, path.String())
 		}
 	}
 	return paths
 }
 
-// facts returns what a row tells of a secret and stays true after any later record: which versions were
-// written, when they began and ended to be current, and which are destroyed.
-func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
+// Omits returns what a piece of a later state tells of the time before next, the place of the base, and the base lacks.
+func (d *Diff) Omits(piece *metapb.State, next int64) (names []string) {
+	for _, r := range piece.GetRows() {
+		if path, _, all := facts(r); !slices.ContainsFunc(all, func(f fact) bool { return f.since > 0 && f.since < next && !d.has(f.text) }) {
+			continue
+		} else if path == (dsv.Path{}) {
+			names = append(names, "a stolen node")
+		} else {
+			names = append(names, path.String())
+		}
+	}
+	return names
+}
+
+// facts returns what a row tells: which versions of a secret were written, when they began and ended to be current,
+// which are destroyed, how the secret stands now, and which shards were stolen.
+func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []fact) {
 	key, v := r.GetKey(), &metapb.VersionRow{Interval: new(metapb.Interval)}
 	var row proto.Message = v
 	switch {
+	case len(key) == prefixLen && key[prefixLen-1] == kindConfig:
+		c := new(metapb.ConfigRow)
+		_ = proto.Unmarshal(r.GetValue(), c) // JudgeRow refuses what cannot be read
+		for rank, place := range c.GetStolen() {
+			all = append(all, fact{text: fmt.Sprint("stolen ", rank, place), since: place})
+		}
+		return path, 0, all
 	case len(key) < prefixLen+3:
 		return path, 0, nil
 	case key[prefixLen-1] == kindSecret:
 		s := new(metapb.SecretRow)
 		if path, ok := pathOf(key[prefixLen:]); ok && proto.Unmarshal(r.GetValue(), s) == nil {
-			return path, s.GetDestroyedTo(), nil
+			return path, s.GetDestroyedTo(), []fact{{text: fmt.Sprintf("%v is %x", path, r.GetValue()), since: s.GetChangedOffset()}}
 		}
 		return path, 0, nil
 	case key[prefixLen-1] == kindInterval:
@@ -74,14 +105,16 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
 	if !ok || proto.Unmarshal(r.GetValue(), row) != nil {
 		return path, 0, nil
 	}
-	note := func(holds bool, what string, detail any) {
-		if holds {
-			all = append(all, fmt.Sprintf("%v %v %v %v\n", path, n, what, detail))
+	of := fmt.Sprint(path, " ", n)
+	note := func(holds bool, f fact, format string, detail ...any) {
+		if f.text, f.lasts = of+fmt.Sprintf(format, detail...), true; holds {
+			all = append(all, f)
 		}
 	}
-	note(row == v, "written", v.GetShareSet())
-	note(true, "from", v.GetInterval().GetFromUs())
-	note(v.GetInterval().GetToUs() != 0, "to", v.GetInterval().GetToUs())
-	note(v.GetDestroyed(), "destroyed", nil)
+	note(row == v, fact{since: v.GetCommittedOffset()}, " written %x %d %d %q", v.GetShareSet(), v.GetCommittedOffset(), v.GetPaddedSize(), v.GetAuthor())
+	note(row == v, fact{unless: of + " destroyed"}, " has %x", v.GetDigests())
+	note(true, fact{}, " from %d", v.GetInterval().GetFromUs())
+	note(v.GetInterval().GetToUs() != 0, fact{}, " to %d", v.GetInterval().GetToUs())
+	note(v.GetDestroyed(), fact{}, " destroyed")
 	return path, 0, all
 }

@@ -68,6 +68,7 @@ func (t *weighed) add(size int) { t.rows, t.bytes = t.rows+1, t.bytes+size+12 }
 func (t *weighed) holder(d Decision) {
 	const shardKey, hole = 30, 4 + 519 + 1 + 128 + 1 + 8 + 37
 	left := uint64(MaxDestroyed)
+	t.add(256<<10 + 7) // the record itself, in the tail
 	t.add(shardKey)
 	for _, o := range d.Ops {
 		t.add(shardKey)

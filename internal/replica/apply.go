@@ -280,7 +280,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		}
 	}
 	out.heads = append(out.heads, eff.Head)
-	return nil
+	return keepInTail(tx, rec.Record, eff.Void != "")
 }
 
 // publish updates the state in memory and informs those who wait, after the commit.

@@ -67,17 +67,20 @@ func putMessage(tx store.Txn, key []byte, m proto.Message) error {
 }
 
 // Configs returns all CONFIGs that have counted, the first one first: those of the control topic, and
-// later ones that only other partitions have. A log counts as closed only if its control topic is.
+// later ones that only other partitions have. The last log counts as closed only if its control topic is.
 func Configs(tx store.Txn) ([]*metapb.Config, error) {
 	out, err1 := readConfigs(tx, configsPrefix)
 	seen, err2 := readConfigs(tx, seenConfigsPrefix)
 	now, has, err3 := meta.ReadConfig(tx, commitlog.Control)
+	count := len(out)
 	for _, c := range seen {
-		if next, void := meta.Accept(now, c); has && void == "" && !next.Closed {
-			out, now = append(out, c), next
+		if next, void := meta.Accept(now, c); has && void == "" {
+			if out, now = append(out, c), next; !next.Closed {
+				count = len(out)
+			}
 		}
 	}
-	return out, errors.Join(err1, err2, err3)
+	return out[:count], errors.Join(err1, err2, err3)
 }
 
 func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) {
@@ -190,9 +193,9 @@ func Place(tx store.Txn, p dsv.Partition) (at meta.Place, err error) {
 }
 
 // DropState removes the state of a partition and this node's own notes on it: holes, shards that
-// have to go, and known changes of owners.
+// have to go, known changes of owners, and the tail.
 func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {
-	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p)))
+	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p), tailPrefix(p)))
 }
 
 // DropCopy removes all rows that a copy of the store has.

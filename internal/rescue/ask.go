@@ -85,7 +85,16 @@ func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
 
 // State calls each with every piece of a partition's state, in order.
 func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	conn, err := n.ask(ctx, question{Want: wantState, Partition: p})
+	return n.pieces(ctx, question{Want: wantState, Partition: p}, each)
+}
+
+// Tail calls each with every piece of a partition's tail, see replica.Tail.
+func (n *Node) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return n.pieces(ctx, question{Want: wantTail, Partition: p}, each)
+}
+
+func (n *Node) pieces(ctx context.Context, q question, each func(*metapb.State) error) error {
+	conn, err := n.ask(ctx, q)
 	if err != nil {
 		return err
 	}
@@ -100,7 +109,7 @@ func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.Sta
 		if err == nil {
 			err = each(piece)
 		}
-		if err != nil || len(piece.GetRest()) == 0 {
+		if err != nil || q.Want == wantTail && piece.GetLast() || q.Want == wantState && len(piece.GetRest()) == 0 {
 			return err
 		}
 	}

@@ -44,6 +44,7 @@ type question struct {
 const (
 	wantReport  = "report"
 	wantState   = "state" // of Partition
+	wantTail    = "tail"  // of Partition
 	wantBackup  = "backup"
 	wantBrokers = "brokers" // on which the node would look for a new log
 	wantClose   = "close"   // the log, with the CONFIG that follows the question
@@ -88,6 +89,7 @@ type Report struct {
 	Undecided  []string     `json:"undecided"`  // secrets with a change that it has staged and whose outcome it does not know
 	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
 	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
+	Unopened   []int        `json:"unopened"`   // indexes of Places: it has not read the CONFIG with which its log begins
 	Error      string       `json:"error"`      // why there is no answer
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
@@ -131,6 +133,13 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	}
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
 	out := judged{conn, func() error { return from.judge(conn, q) }}
+	send := func(piece *metapb.State) error {
+		b, err := proto.Marshal(piece)
+		if err != nil {
+			return err
+		}
+		return writeFrame(out, b)
+	}
 	switch q.Want {
 	case wantReport:
 		r, fault := from.Report()
@@ -139,7 +148,9 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		list, fault := from.NextBrokers()
 		err = answer(conn, Report{Brokers: list}, fault)
 	case wantState:
-		err = from.sendState(out, q.Partition)
+		err = from.State(context.Background(), q.Partition, send)
+	case wantTail:
+		err = from.Tail(context.Background(), q.Partition, send)
 	case wantBackup:
 		select {
 		case from.Backups <- struct{}{}:
@@ -250,6 +261,9 @@ func (s *Source) Report() (r Report, err error) {
 			if conf.Closed && conf.Generation == r.Generation {
 				r.Ended = append(r.Ended, p)
 			}
+			if conf.Generation < r.Generation {
+				r.Unopened = append(r.Unopened, p)
+			}
 			at, err := replica.Place(tx, id)
 			if err != nil {
 				return err
@@ -278,21 +292,20 @@ func answer(conn io.Writer, r Report, fault error) error {
 	return writeFrame(conn, b)
 }
 
-// sendState sends the state of a partition piece by piece, as of one instant.
-func (s *Source) sendState(conn io.Writer, p dsv.Partition) error {
-	return replica.View(context.Background(), s.Store, func(tx store.Txn) error {
+// State calls each with every piece of a partition's state, as of one instant.
+func (s *Source) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return replica.View(ctx, s.Store, func(tx store.Txn) error {
 		sums, err := replica.StateSums(tx, p, replica.GoOn)
 		if err != nil {
 			return err
 		}
-		return replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-			b, err := proto.Marshal(piece)
-			if err != nil {
-				return err
-			}
-			return writeFrame(conn, b)
-		})
+		return replica.EachOfState(tx, p, sums, each)
 	})
+}
+
+// Tail calls each with every piece of a partition's tail.
+func (s *Source) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return replica.View(ctx, s.Store, func(tx store.Txn) error { return replica.EachOfTail(tx, p, each) })
 }
 
 // close appends the CONFIG that somebody sends to every partition, if it only closes the log. All nodes stop

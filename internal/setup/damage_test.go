@@ -27,7 +27,7 @@ func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
 		s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Outvoted: n.Rep.Outvoted, Follows: func() bool { return !n.Rep.Lost() }}
 		r, err := s.Report()
-		out = append(out, &reported{Node: rescue.Node{ID: n.ID}, Report: r, err: err})
+		out = append(out, &reported{Node: rescue.Node{ID: n.ID}, Report: r, err: err, source: &s})
 	}
 	return out
 }
@@ -229,7 +229,7 @@ func TestRestoreWaitsForAllBackups(t *testing.T) {
 		t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 3), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
 	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
-		return &reported{Node: rescue.Node{ID: id}, Report: rescue.Report{Restored: true, Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: [][]byte{first}}}
+		return &reported{source: blank{}, Node: rescue.Node{ID: id}, Report: rescue.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
 	}
 	for _, late := range []error{rescue.ErrNotOpen, rescue.ErrNew} {
 		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: rescue.Node{ID: "n3"}, err: late}}

@@ -89,7 +89,7 @@ func (l *newLog) chain(ctx context.Context) error {
 	defer func() { _ = reader.Close() }()
 	return scan(ctx, reader, l.Partitions(), func(_ commitlog.Record, m *metapb.Record) (bool, error) {
 		for i := 2; i < len(all) && m.GetConfig() != nil; i++ {
-			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && c.Places == nil && c.Sum != all[i].Sum {
+			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && (c.Places == nil || c.Generation == l.generation) && c.Sum != all[i].Sum {
 				return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
 			}
 		}
@@ -136,7 +136,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 // state calls each with every piece of the state that the node has reported for a partition.
 func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	want := n.Places[min(int(p), len(n.Places)-1)].Sum[:] // the control topic is the last
-	return n.State(ctx, p, func(piece *metapb.State) error {
+	return n.source.State(ctx, p, func(piece *metapb.State) error {
 		var ok bool
 		if want, ok = meta.NextPiece(piece, want); !ok {
 			return errors.New("it is not the state that the node has reported")

@@ -25,7 +25,7 @@ import (
 func TestLiarSaysRestored(t *testing.T) {
 	said := func(id dsv.NodeID, next int64, sum byte, restored bool) *reported {
 		at := meta.Place{Next: next, Sum: [32]byte{sum}}
-		return &reported{Node: rescue.Node{ID: id}, Report: rescue.Report{Places: []meta.Place{at, at}, Configs: make([][]byte, 1), Restored: restored}}
+		return &reported{source: blank{}, Node: rescue.Node{ID: id}, Report: rescue.Report{Places: []meta.Place{at, at}, Configs: make([][]byte, 1), Restored: restored}}
 	}
 	dead := &reported{err: rescue.ErrNotOpen}
 	for _, lie := range []bool{false, true} {
@@ -66,7 +66,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		for _, n := range c.Nodes {
 			s := rescue.Source{Store: n.Store, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
 			rep, err := s.Report()
-			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err})
+			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err, source: &s})
 		}
 		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = rescue.ErrNotOpen, rescue.ErrNotOpen, true, true
 		places, from, _, err := r.states(t.Context(), nodes, false)

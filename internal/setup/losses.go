@@ -7,18 +7,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
-const (
-	compareTime = 2 * time.Minute // for the states of one partition: writes wait meanwhile
-	maxLosses   = 100_000         // that are named of one state: a node can make up any number
-)
+// maxLosses is how many changes are named of one state: a node can make up any number.
+const maxLosses = 100_000
 
 // losses is what is lost if one state of a partition is taken.
 type losses struct {
@@ -26,47 +24,58 @@ type losses struct {
 	changes []string    // these changes, and what could not be compared
 }
 
-// compare reads each other state that nodes have of a partition, and finds the changes that the state of have lacks.
-func (r *Runner) compare(ctx context.Context, have, nodes []*reported, i int) (l losses) {
-	base := have[0]
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.hurry, compareTime))
-	defer cancel()
-	defer func() {
-		if ctx.Err() != nil {
-			r.hurry = compareTime / 12
-		}
-	}()
-	p := rescue.PartitionAt(i, r.t.Log.Partitions)
-	nodes = those(nodes, func(n *reported) bool { return n.Places[i] != base.Places[i] })
-	if len(nodes) == 0 {
-		return losses{}
-	}
-	var d interface {
-		Base(*metapb.State)
-		Lacks(*metapb.State) []string
-	} = new(meta.Diff)
-	if i == r.t.Log.Partitions {
-		d = tokenDiff{}
-	}
-	var noBase error
-	for _, base = range have { // one that sends it whole is enough
-		if noBase = base.state(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil }); noBase == nil {
+// differ finds the changes in one state that another, its base, lacks: see meta.Diff.
+type differ interface {
+	Base(*metapb.State)
+	Lacks(*metapb.State) []string
+}
+
+// fromOne calls read with one node of same after the other, until it succeeds. They have reported the same state.
+func fromOne(same []*reported, read func(*reported) error) (err error) {
+	for _, n := range same {
+		if err = read(n); err == nil {
 			break
 		}
 	}
-	for len(nodes) > 0 {
-		same, err := newestOf(nodes, i, 1), noBase
-		nodes = without(nodes, same)
-		var names []string
-		for _, n := range same {
-			if noBase == nil && (n == same[0] || err != nil) { // one that sends it whole is enough
-				err = n.state(ctx, p, func(piece *metapb.State) error {
-					if names = append(names, d.Lacks(piece)...); len(names) > maxLosses {
-						return errors.New("too many differ")
-					}
-					return nil
-				})
+	return err
+}
+
+// readBase gives the state of same to d as its base.
+func readBase(ctx context.Context, d differ, same []*reported, p dsv.Partition) error {
+	return fromOne(same, func(n *reported) error {
+		return n.read(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil })
+	})
+}
+
+// differences returns the names that find gives for the pieces of the state of same.
+func differences(ctx context.Context, find func(*metapb.State) []string, same []*reported, p dsv.Partition) (names []string, err error) {
+	err = fromOne(same, func(n *reported) error {
+		names = nil
+		return n.read(ctx, p, func(piece *metapb.State) error {
+			if names = append(names, find(piece)...); len(names) > maxLosses {
+				return errors.New("too many differ")
 			}
+			return nil
+		})
+	})
+	return slices.Compact(names), err
+}
+
+// compare reads the states that nodes have of a partition, and finds the changes that c lacks.
+func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i int) (l losses) {
+	base, p := c.same[0], rescue.PartitionAt(i, r.t.Log.Partitions)
+	if nodes = those(without(nodes, c.witnesses), func(n *reported) bool { return n.Places[i] != base.Places[i] }); len(nodes) == 0 {
+		return losses{}
+	}
+	var d differ = new(meta.Diff)
+	if i == r.t.Log.Partitions {
+		d = tokenDiff{}
+	}
+	noBase := readBase(ctx, d, c.same, p)
+	for _, same := range byState(nodes, i) {
+		names, err := []string(nil), noBase
+		if err == nil {
+			names, err = differences(ctx, d.Lacks, same, p)
 		}
 		if err != nil {
 			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v", replica.Name(p), ids(same), base.ID, err))
@@ -74,17 +83,43 @@ func (r *Runner) compare(ctx context.Context, have, nodes []*reported, i int) (l
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
 		}
-		if same[0].Places[i].Next == 0 { // outvoted: it may have acknowledged these, but its state is never taken
-			continue
-		}
-		if names != nil {
+		switch at := same[0].Places[i].Next; {
+		case at == 0: // outvoted: it may have acknowledged these, but its state is never taken
+		case len(names) > 0, err != nil && at >= base.Places[i].Next:
 			l.rivals = append(l.rivals, same...)
-		} else if behind := slices.Contains(base.Damaged, i) && same[0].Places[i].Next < base.Places[i].Next; err != nil && !behind { // their word must do
+		case err != nil && !slices.Contains(base.Damaged, i): // behind, but it may be in another history
 			l.rivals = append(l.rivals, damagedIn(same, i)...)
 		}
 	}
 	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))
 	return l
+}
+
+// contradictions returns the nodes whose backups of a partition cannot have followed from that of same, and says why.
+func (r *Runner) contradictions(ctx context.Context, same, newer []*reported, i int) (against []*reported) {
+	p, old := dsv.Partition(i), new(meta.Diff)
+	newer = without(newer, same)
+	if len(newer) == 0 || i == r.t.Log.Partitions { // of the settings, only tokens that k backups have are kept
+		return nil
+	}
+	noOld := readBase(ctx, old, same, p)
+	for _, others := range byState(newer, i) {
+		var later meta.Diff
+		omits, err1 := differences(ctx, func(piece *metapb.State) []string {
+			later.Base(piece)
+			return old.Omits(piece, same[0].Places[i].Next)
+		}, others, p)
+		invents, err2 := differences(ctx, later.Lacks, same, p)
+		if err := cmp.Or(noOld, err1, err2); err != nil {
+			r.say("the backups of %s and %s could not be compared: %v", ids(same), ids(others), err)
+		} else if names := append(omits, invents...); len(names) > 0 {
+			r.say("the backups of %s and %s contradict each other, first about %s: one of them may be forged", ids(same), ids(others), names[0])
+		} else {
+			continue
+		}
+		against = append(against, others...)
+	}
+	return against
 }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.

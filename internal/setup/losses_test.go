@@ -48,7 +48,7 @@ func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
 	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
 	as.API, as.TLS = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}
 	r, err := s.Report()
-	return &reported{Node: as, Report: r, err: err}
+	return &reported{Node: as, Report: r, err: err, source: &as}
 }
 
 // Kafka loses a write and a token, one node reads on far beyond their places, and all restart without a log.
@@ -89,9 +89,9 @@ func TestRebuildComparesRows(t *testing.T) {
 		says        []string
 		needsNewest bool
 	}{
-		"k have the write":  {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
-		"one has the write": {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
-		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{"rests on the word of n1 alone", "if that word is true"}, true},
+		"k have the write":   {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
+		"one has the write":  {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
+		"and no tail for it": {[5][]*metapb.State{lost, before, before, before, before}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
 	} {
 		out := new(strings.Builder)
 		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}

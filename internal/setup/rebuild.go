@@ -16,11 +16,13 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // Rebuilding is how the operator wants the log to be made anew.
 type Rebuilding struct {
-	Newest bool     // take the newest state although fewer than k nodes have it, so that one could have made it up
+	Newest bool     // go on although nodes are silent, changes are lost, or a state has fewer than k witnesses
+	Trust  string   // the node whose state counts where no state has k witnesses
 	Close  bool     // first close a log that nodes still read; else that is an error
 	Keep   []string // ids of the tokens in backups that stay
 
@@ -47,6 +49,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	nodes, err := r.nodes(key)
 	if err != nil {
 		return err
+	}
+	if r.trust = dsv.NodeID(how.Trust); how.Trust != "" && !slices.ContainsFunc(nodes, r.trusts) {
+		return dsv.Invalid("--trust", "names no node: the nodes are "+ids(nodes))
 	}
 	r.ask(ctx, nodes, !how.Close)
 	var l newLog
@@ -125,6 +130,11 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.generation), 0o600)); err != nil {
+		return err
+	}
+	copies := store.OpenMemory()
+	defer func() { _ = copies.Close() }()
+	if err := l.catchUp(ctx, copies, places, from); err != nil {
 		return err
 	}
 	next := l.now

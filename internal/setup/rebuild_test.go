@@ -22,7 +22,7 @@ import (
 // of all others. Neither counts, also with --newest.
 func TestRebuildBesideALiar(t *testing.T) {
 	said := func(settings, sum byte) *reported {
-		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
+		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
 	}
 	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 4, K: 2, W: 3}}}
 	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
@@ -39,7 +39,7 @@ func TestRebuildBesideALiar(t *testing.T) {
 // say. If as many have others, nothing is made.
 func TestRebuildTakesTheSettingsOfMost(t *testing.T) {
 	said := func(next int64, sum byte, damaged ...int) *reported {
-		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1), Damaged: damaged}}
+		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1), Damaged: damaged}}
 	}
 	dead := &reported{err: rescue.ErrNotOpen}
 	for name, c := range map[string]struct {
@@ -132,7 +132,7 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 // unless the operator says so, and nothing at all while a node may go on with the old log.
 func TestRebuildTakesTheNewestState(t *testing.T) {
 	said := func(next int64, change ...func(*rescue.Report)) *reported {
-		n := &reported{Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
+		n := &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
 		for _, c := range change {
 			c(&n.Report)
 		}
@@ -140,7 +140,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 	}
 	follows := func(r *rescue.Report) { r.Follows, r.Places = true, nil }
 	top, first, sign := signedConfigs(t)
-	restored := func(r *rescue.Report) { r.Restored, r.Configs = true, [][]byte{first} }
+	restored := func(r *rescue.Report) { r.Restored, r.Configs, r.Places[0].Sum = true, [][]byte{first}, blankSum }
 	last := sign(func(c *meta.Config) { c.Closed = true })
 	ended := func(r *rescue.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
 	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
@@ -151,12 +151,12 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		want, trust int64 // Next of partition 0; trust with --newest; 0: refused
 	}{
 		"it is lost":                      {[]*reported{said(9), said(9), said(9), said(8)}, 9, 9},
-		"one alone has the newest":        {[]*reported{said(9), said(8), said(8), said(8)}, 0, 9},
+		"one alone has the newest":        {[]*reported{said(9), said(8), said(8), said(8)}, 0, 8}, // and nothing proves it
 		"one may have newer ones":         {[]*reported{said(9), said(9), said(9), silent}, 0, 9},
-		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 0, 9}, // it may only not be mounted
-		"one is damaged":                  {[]*reported{said(9, damaged), said(9), said(9), said(9)}, 9, 9},
-		"one read a log that was cut":     {[]*reported{said(9, cut), said(9, cut), said(9, cut), said(12)}, 9, 9},
-		"so it did when they were behind": {[]*reported{said(9, cut), said(8, cut), said(8, cut), said(12)}, 0, 9},
+		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 0, 9},            // it may only not be mounted
+		"one is damaged":                  {[]*reported{said(9, damaged), said(9), said(9), said(9)}, 0, 9}, // these nodes cannot be compared
+		"one read a log that was cut":     {[]*reported{said(9, cut), said(9, cut), said(9, cut), said(12)}, 0, 9},
+		"so it did when they were behind": {[]*reported{said(9, cut), said(8, cut), said(8, cut), said(12)}, 0, 8},
 		"one alone has what was cut":      {[]*reported{said(9, cut), said(8), said(8), said(8)}, 0, 8},
 		"one follows it":                  {[]*reported{said(9), said(9), said(9), said(5, follows)}, 0, 0},
 		"it is closed, and one lies":      {[]*reported{said(99, ended), said(9, ended), said(9, ended), silent}, 9, 9},
@@ -165,7 +165,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		"spares alone have what was cut":  {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 8, 8},
 		"it is closed, and one says cut":  {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut)}, 9, 9},
 		"and that it reads on":            {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut, follows)}, 9, 9},
-		"few have read it to its end":     {[]*reported{said(9, ended), said(8), said(8), said(8)}, 0, 9},
+		"few have read it to its end":     {[]*reported{said(9, ended), said(8), said(8), said(8)}, 0, 8},
 		"nobody answers":                  {[]*reported{silent, silent, empty, empty}, 0, 0},
 		"from backups":                    {[]*reported{said(9, restored), said(7, restored), said(5, restored), empty}, 5, 5},
 		"from more backups":               {[]*reported{said(9, restored), said(5, restored), said(7, restored), said(8, restored)}, 7, 7},
@@ -183,7 +183,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
 			places, _, _, err := r.states(t.Context(), c.nodes, newest)
-			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum != [32]byte{}) {
+			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum[0] == 1) {
 				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, places, err, want)
 			}
 			if err != nil && dsv.KindOf(err) == dsv.KindInternal {
@@ -204,7 +204,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 func TestRebuildSaysWhatIsLost(t *testing.T) {
 	top, first, _ := signedConfigs(t)
 	said := func(next, settings int64, damaged ...int) *reported {
-		return &reported{Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
+		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
 	}
 	for words, nodes := range map[string][]*reported{
 		"revoked last may count again": {said(9, 5), said(9, 4), said(9, 4), said(9, 4)},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/sleep"
 )
@@ -25,7 +26,30 @@ const followTime = 2 * time.Minute
 type reported struct {
 	rescue.Node
 	rescue.Report
-	err error
+	err    error
+	source interface { // of its rows: the node itself, or a copy that this tool has made
+		State(context.Context, dsv.Partition, func(*metapb.State) error) error
+		Tail(context.Context, dsv.Partition, func(*metapb.State) error) error
+	}
+	spent time.Duration // of readTime
+}
+
+// readTime is how long one node has in all to send what is compared. Writes may wait meanwhile.
+const readTime = 5 * time.Minute
+
+// timed runs a transfer from the node in the time that it has left. So a node that stalls costs the others none.
+func (n *reported) timed(ctx context.Context, transfer func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, readTime-n.spent)
+	defer cancel()
+	began := time.Now()
+	err := transfer(ctx)
+	n.spent += time.Since(began)
+	return err
+}
+
+// read is state within readTime.
+func (n *reported) read(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return n.timed(ctx, func(ctx context.Context) error { return n.state(ctx, p, each) })
 }
 
 // nodes returns all nodes of the topology, for questions that key signs.
@@ -39,7 +63,8 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, &reported{Node: rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial}})
+		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial}
+		out = append(out, &reported{Node: node, source: &node})
 	}
 	return out, nil
 }

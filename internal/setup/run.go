@@ -124,10 +124,10 @@ type Runner struct {
 	t      Topology // in force
 	unlock func() error
 	out    io.Writer
-	hurry  time.Duration // for comparing states, once a node has used up all the time for one
-	made   int           // files and folders
+	made   int // files and folders
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
+	trust     dsv.NodeID            // see Rebuilding.Trust
 	backups   map[dsv.NodeID]string // files of Options.Restore
 	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
 }

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
@@ -49,7 +47,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		if err := r.allBackups(have); err != nil && !newest {
 			return nil, nil, false, err
 		}
-		places, from, err = r.commonStates(have)
+		places, from, err = r.commonStates(ctx, have)
 		return places, from, true, err
 	}
 	if 2*len(own) <= len(have) { // else a node that lies could outvote the backups
@@ -74,47 +72,38 @@ func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 	nodes = those(nodes, func(n *reported) bool {
 		return slices.Contains(n.Ended, p) && !n.Follows && !n.Restored && n.Generation == now.Generation
 	})
-	if same := newestOf(nodes, p, r.t.Quorum.K); len(same) >= r.t.Quorum.K {
-		return same
+	for _, same := range slices.Backward(byState(nodes, p)) {
+		if len(same) >= r.t.Quorum.K {
+			return same
+		}
 	}
 	return nil
 }
 
 // choice is the state of a partition that the new log is to begin with.
 type choice struct {
-	same   []*reported // the nodes that have it
-	closed bool        // it is what k nodes have at the end of the closed log
-	newer  []*reported // they have newer settings, which do not count
+	candidate
 	losses
+	closed bool // it is what k nodes have at the end of the closed log
 }
 
-// stateOf finds the newest state of a partition, and what others have beyond it.
+// stateOf finds the newest state of a partition that has enough witnesses, and what others have beyond it.
 func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (c choice, err error) {
-	k, control := r.t.Quorum.K, p == r.t.Log.Partitions
-	own := those(have, func(n *reported) bool { return !n.Restored })
-	line := sameHistory(own, now, p, k)
-	c.same = r.ended(have, now, p)
-	if c.closed = c.same != nil; !c.closed {
-		c.same = newestOf(line, p, 1)
+	if same := r.ended(have, now, p); same != nil {
+		return choice{candidate{same, same}, r.compare(ctx, candidate{same, same}, have, p), true}, nil
 	}
-	if first := c.same; control && len(first) < k { // with settings of its own, a node could make itself an administrator
-		if c.same, err = mostHave(own, p, k); err != nil {
-			return c, err
-		}
-		if !slices.Equal(c.same, first) {
-			c.newer = first
+	best, err := r.strongest(r.candidates(ctx, those(have, func(n *reported) bool { return !n.Restored }), p), now, p)
+	// Two histories can be proven if the log was cut short, or if a liar gives other records. Then one that lacks nothing counts.
+	for i, each := range best {
+		l := r.compare(ctx, each, have, p)
+		whole := !slices.ContainsFunc(best, func(o candidate) bool { return slices.Contains(l.rivals, o.same[0]) })
+		if whole {
+			return choice{each, l, false}, nil
+		} else if i == 0 {
+			c = choice{each, l, false}
 		}
 	}
-	for {
-		// A node that restarts forgets that the log has lost records. So only the rows tell whether a
-		// higher offset is of the same history. If k owners have changes that it lacks, theirs counts.
-		c.losses = r.compare(ctx, c.same, have, p)
-		line = those(line, func(n *reported) bool { return slices.Contains(c.rivals, n) })
-		if c.closed || control || owners(c.same, now, p) >= k || owners(line, now, p) < k {
-			return c, nil
-		}
-		c.same = newestOf(line, p, 1)
-	}
+	return c, err
 }
 
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
@@ -135,25 +124,25 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			return nil, nil, err
 		}
 		places, from = append(places, c.same[0].Places[p]), append(from, c.same)
-		name := replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
+		name := r.partitionName(p)
 		if !c.closed {
 			silent = len(nodes) - len(have)
 		} else if others := without(have, c.same); len(others) > 0 {
 			r.say("%s  has not read %s to the end of the closed log, or tells something else of it: what it has does not count", ids(others), name)
 		}
-		if len(c.same) < q.K {
-			doubts = append(doubts, fmt.Sprintf("only %s has the newest state of %s, so nothing proves it", ids(c.same), name))
-			unproven = append(unproven, fmt.Sprintf("%s rests on the word of %s alone", name, ids(c.same)))
+		if len(c.witnesses) < q.K {
+			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
+			unproven = append(unproven, fmt.Sprintf("%s rests on the word of %s alone", name, ids(c.witnesses)))
 		}
-		if c.newer != nil {
-			doubts = append(doubts, fmt.Sprintf("only %s has the newest settings, so older ones will count, and a token that was revoked last may count again", ids(c.newer)))
-			lost("the newest settings, which only %s has. Look through dsvctl token list", ids(c.newer))
+		tokens := ""
+		if p == r.t.Log.Partitions {
+			tokens = ". A token that was revoked last may count again: look through dsvctl token list"
 		}
 		if c.rivals != nil {
-			lost("changes in %s that %s has applied, and that the state of %s lacks", name, ids(c.rivals), ids(c.same))
+			lost("changes in %s that %s has applied, and that the state of %s lacks%s", name, ids(c.rivals), ids(c.same), tokens)
 		}
 		if c.rivals != nil && (!c.closed || owners(c.rivals, now, p) >= q.K) {
-			doubts = append(doubts, fmt.Sprintf("%s has changes in %s that %s does not know: they will be lost", ids(c.rivals), name, ids(c.same)))
+			doubts = append(doubts, fmt.Sprintf("%s has changes in %s that %s does not know: they will be lost%s", ids(c.rivals), name, ids(c.same), tokens))
 		}
 		for _, what := range c.changes {
 			lost("%s", what)
@@ -173,7 +162,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			}
 		}
 	}
-	todo := "All nodes have answered, and it is like this when the log was lost under writes. If none of the nodes named here may be in foreign hands, add --newest: then " + nothing
+	todo := "All nodes have answered. To go on all the same, add --newest: then " + nothing
 	if silent > 0 {
 		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
 		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
@@ -209,68 +198,54 @@ func (r *Runner) undecided(nodes []*reported, p int) (paths []string) {
 	return slices.Compact(slices.Sorted(slices.Values(paths)))
 }
 
-// sameHistory returns the nodes that share one history of a partition. If the log has lost records, some nodes have
-// applied the lost records and others the records written in their place, so their offsets cannot be compared. The
-// lost history counts if k owners (or all nodes) have it, for then no write was acknowledged in its place; otherwise the log's history counts.
-func sameHistory(nodes []*reported, now meta.Config, p, k int) (line []*reported) {
-	damaged := damagedIn(nodes, p)
-	line = without(nodes, damaged)
-	if owners(damaged, now, p) >= k || len(line) == 0 {
-		return damaged
-	}
-	return line
-}
-
 // owners counts the nodes that own a partition. All count for the control topic.
 func owners(nodes []*reported, now meta.Config, p int) int {
 	return len(those(nodes, func(n *reported) bool { return p >= len(now.Owners) || slices.Contains(now.Owners[p], n.ID) }))
 }
 
-// newestOf returns the nodes with the newest state of a partition that least nodes or more share. If there is no
-// such state, it takes the state that most nodes share. At the same offset, more nodes win.
-func newestOf(nodes []*reported, p, least int) (best []*reported) {
-	for _, n := range nodes {
-		same := slices.DeleteFunc(slices.Clone(nodes), func(o *reported) bool { return o.Places[p] != n.Places[p] || o != n && o.Places[p].Next == 0 }) // 0: outvoted
-		if best == nil || cmp.Or(cmp.Compare(min(len(same), least), min(len(best), least)), cmp.Compare(n.Places[p].Next, best[0].Places[p].Next), cmp.Compare(len(same), len(best))) > 0 {
-			best = same
-		}
-	}
-	return best
-}
-
-// mostHave returns the nodes whose settings count: the newest settings that k nodes share, or else the
-// settings that most nodes share. A tie below k is an error.
-func mostHave(nodes []*reported, p, k int) ([]*reported, error) {
-	most := newestOf(nodes, p, k)
-	rest := newestOf(without(nodes, most), p, k)
-	if len(most) < k && len(rest) == len(most) {
-		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s has other settings than %s, and a node in foreign hands could make itself an administrator with them. "+
-			"Start more nodes, or stop those that you trust least, and run this again", ids(most), ids(rest)))
-	}
-	return most, nil
-}
-
-// commonStates returns, for nodes that were made from backups, the newest state whose secrets k
-// owners have shards of: the others are older.
-func (r *Runner) commonStates(nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
+// commonStates returns, for nodes that were made from backups, the newest state whose secrets k owners have shards of.
+// Their backups must not contradict it.
+func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
 	_, now, _ := newestChain(nodes, r.t.Cluster.ID) // rebuild has judged it
 	k := r.t.Quorum.K
 	for p := range r.t.Log.Partitions + 1 {
-		own := slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return owners([]*reported{n}, now, p) == 0 })
-		if len(own) < k {
-			return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d owners of some secrets have told the state of their backup, and it takes %d: start them, and unseal them, then run this again", len(own), k))
+		if have := owners(nodes, now, p); have < k {
+			return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d owners of some secrets have told the state of their backup, and it takes %d: start them, and unseal them, then run this again", have, k))
 		}
-		slices.SortFunc(own, func(a, b *reported) int { return cmp.Compare(b.Places[p].Next, a.Places[p].Next) })
-		at := own[k-1].Places[p].Next
-		same := newestOf(slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return n.Places[p].Next != at }), p, 1)
-		places, from = append(places, same[0].Places[p]), append(from, same)
+		taken := r.decidingBackups(ctx, nodes, now, p)
+		if taken == nil {
+			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("fewer than %d backups agree on %s, so nothing was done: restore with more backups, "+
+				"or name the node with the oldest of those that you are sure of: --trust NODE", k, r.partitionName(p)))
+		}
+		places, from = append(places, taken[0].Places[p]), append(from, taken)
+		r.say("%s: as in the backup of %s", r.partitionName(p), ids(taken))
 		if p < r.t.Log.Partitions {
-			r.say("partition %d is as in the backup of %s", p, ids(same))
-		} else {
-			r.say("the settings are as in the backup of %s", ids(same))
+			for _, what := range r.compare(ctx, candidate{taken, taken}, nodes, p).changes {
+				r.say("only in newer backups, and so lost: %s", what)
+			}
 		}
 	}
 	return places, from, nil
+}
+
+// decidingBackups returns the nodes whose state of a partition is restored, nil if there are none.
+func (r *Runner) decidingBackups(ctx context.Context, nodes []*reported, now meta.Config, p int) (trusted []*reported) {
+	if p == r.t.Log.Partitions { // settings need no shards, so the majority can decide
+		if best, err := r.strongest(r.candidates(ctx, nodes, p), now, p); err == nil {
+			return best[0].same
+		}
+	}
+	for _, same := range slices.Backward(byState(nodes, p)) {
+		at := same[0].Places[p]
+		newer := those(nodes, func(n *reported) bool { return n.Places[p] == at || n.Places[p].Next > at.Next })
+		if k := r.t.Quorum.K; owners(newer, now, p) >= k && owners(without(newer, r.contradictions(ctx, same, newer, p)), now, p) >= k {
+			return same
+		}
+		if slices.ContainsFunc(same, r.trusts) {
+			trusted = same
+		}
+	}
+	return trusted
 }
 
 // those returns the nodes for which is holds.

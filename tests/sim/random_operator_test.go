@@ -152,7 +152,7 @@ func (r *run) closeLog(rnd *rand.Rand) string {
 }
 
 // deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:
-// the newest state may be that of one.
+// the newest state may be that of one. Its records prove it, so the operator need not give his word.
 func (r *run) deleteLog(rnd *rand.Rand) string {
 	if r.command || r.enemy != nil || len(r.ghosts) > 0 || slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() }) {
 		return ""
@@ -167,6 +167,6 @@ func (r *run) deleteLog(rnd *rand.Rand) string {
 	r.must(r.broker.Fake().DeleteTopic("sim.log" + suffix))
 	r.must(r.broker.Fake().DeleteTopic("sim.control" + suffix))
 	r.calm = true
-	r.rebuild(rnd, setup.Rebuilding{Newest: true}, func() { r.calm = false })
+	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
 	return fmt.Sprint("generation ", g)
 }

@@ -1,0 +1,143 @@
+package setup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// candidate is a state that some nodes have of a partition. Its witnesses are these nodes, and those from whose states
+// records lead to it. If one witness is honest, the state has nothing that the log could not have had:
+// whoever has the right to a record has signed it.
+type candidate struct {
+	same, witnesses []*reported
+}
+
+// byState groups nodes by their state of a partition, the oldest state first.
+func byState(nodes []*reported, p int) (groups [][]*reported) {
+	for len(nodes) > 0 {
+		oldest := slices.MinFunc(nodes, func(a, b *reported) int { return cmp.Compare(a.Places[p].Next, b.Places[p].Next) })
+		same := those(nodes, func(n *reported) bool { return n == oldest || n.Places[p] == oldest.Places[p] && n.Places[p].Next > 0 }) // 0: outvoted
+		groups, nodes = append(groups, same), without(nodes, same)
+	}
+	return groups
+}
+
+// candidates returns the states that nodes have of a partition: that with the most witnesses first, and of equals the newest.
+func (r *Runner) candidates(ctx context.Context, nodes []*reported, p int) (all []candidate) {
+	for _, same := range byState(those(nodes, func(n *reported) bool { return n.Places[p].Next > 0 }), p) {
+		c := candidate{same, same}
+		if p < r.t.Log.Partitions && len(all) > 0 { // the control topic has no tail
+			c.witnesses = slices.Concat(same, leadTo(ctx, same, all, p))
+		}
+		all = slices.Insert(all, 0, c)
+		slices.SortStableFunc(all, func(a, b candidate) int { return len(b.witnesses) - len(a.witnesses) })
+	}
+	return all
+}
+
+// leadTo returns the witnesses of the first older state from which the tail of a node of same leads to their state.
+func leadTo(ctx context.Context, same []*reported, older []candidate, i int) (witnesses []*reported) {
+	p := dsv.Partition(i)
+	for _, n := range same {
+		tail := new(replica.Tail)
+		if n.timed(ctx, func(ctx context.Context) error { return n.source.Tail(ctx, p, tail.Add) }) != nil {
+			continue
+		}
+		for _, c := range older {
+			if len(c.witnesses) > len(witnesses) && slices.ContainsFunc(c.same, func(from *reported) bool { return from.reaches(ctx, p, tail, n.Places[i]) }) {
+				witnesses = c.witnesses
+			}
+		}
+	}
+	return witnesses
+}
+
+// reaches reports whether the records of a tail lead from the state of this node to another.
+func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *replica.Tail, goal meta.Place) bool {
+	records := tail.Between(p, n.Generation, n.Places[p].Next, goal.Next)
+	if records == nil {
+		return false
+	}
+	st := store.OpenMemory()
+	defer func() { _ = st.Close() }()
+	if n.copyTo(ctx, st, p) != nil || replica.Replay(ctx, st, records) != nil {
+		return false
+	}
+	at, err := placeIn(ctx, st, p)
+	return err == nil && at == goal
+}
+
+// copyTo writes the node's state of a partition into a store.
+func (n *reported) copyTo(ctx context.Context, st store.Store, p dsv.Partition) error {
+	return n.read(ctx, p, func(piece *metapb.State) error { return replica.AddState(ctx, st, p, piece) })
+}
+
+func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Place, err error) {
+	err = replica.View(ctx, st, func(tx store.Txn) error {
+		at, err = replica.Place(tx, p)
+		return err
+	})
+	return at, err
+}
+
+// strongest returns the candidates that may be taken, the best first. Those with k owners among their witnesses
+// come before all others, for only owners have the shards. Without k witnesses the node that the operator
+// trusts decides, or else the majority. So a node that lies never wins against one that is honest.
+func (r *Runner) strongest(all []candidate, now meta.Config, p int) ([]candidate, error) {
+	k := r.t.Quorum.K
+	for _, is := range []func(candidate) bool{
+		func(c candidate) bool { return owners(c.witnesses, now, p) >= k },
+		func(c candidate) bool { return len(c.witnesses) >= k },
+		func(c candidate) bool { return slices.ContainsFunc(c.witnesses, r.trusts) },
+		func(c candidate) bool {
+			return !slices.ContainsFunc(all, func(o candidate) bool { return o.same[0] != c.same[0] && len(o.witnesses) >= len(c.witnesses) })
+		},
+	} {
+		if best := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !is(c) }); len(best) > 0 {
+			return best, nil
+		}
+	}
+	text := fmt.Sprintf("no state of %s has more witnesses than the others, and a node in foreign hands could have made up its own:", r.partitionName(p))
+	for _, c := range all {
+		text += fmt.Sprintf("\n  %s has read up to place %d", ids(c.same), c.same[0].Places[p].Next-1)
+	}
+	return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
+		"\nStart more nodes and run this again. If all run that can, name the one that is furthest among those you are sure of: --trust NODE")
+}
+
+func (r *Runner) trusts(n *reported) bool { return r.trust != "" && n.ID == r.trust }
+
+func (r *Runner) partitionName(p int) string {
+	return replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
+}
+
+// catchUp mends the states of partitions that the last log lost before the nodes had read its first CONFIG there.
+// It adds the missed CONFIGs to a copy in st, which takes the place of the nodes in places and from.
+func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) (err error) {
+	for i, same := range from {
+		if !slices.ContainsFunc(same, func(n *reported) bool { return slices.Contains(n.Unopened, i) }) {
+			continue
+		}
+		p := rescue.PartitionAt(i, l.now.Partitions)
+		if err = fromOne(same, func(n *reported) error { return n.copyTo(ctx, st, p) }); err == nil {
+			err = replica.CatchUp(ctx, st, p, l.configs)
+		}
+		if err == nil {
+			places[i], err = placeIn(ctx, st, p)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", replica.Name(p), err)
+		}
+		from[i] = []*reported{{Node: same[0].Node, Report: rescue.Report{Places: places}, source: &rescue.Source{Store: st}}}
+	}
+	return nil
+}
