@@ -61,14 +61,24 @@ func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 	return paths
 }
 
-// Omits returns what a piece of a later state tells of the time before next, the place of the base, and the base lacks.
-func (d *Diff) Omits(piece *metapb.State, next int64) (names []string) {
+// Omits returns what a piece of a later state tells of the time before the place next, and the base lacks.
+func (d *Diff) Omits(piece *metapb.State, next int64) []string {
+	return named(piece, func(f fact) bool { return f.since > 0 && f.since < next && !d.has(f.text) })
+}
+
+// Premature returns what a piece of a state tells of its own place next, or a later one. A true state has nothing of that.
+func Premature(piece *metapb.State, next int64) []string {
+	return named(piece, func(f fact) bool { return f.since >= next })
+}
+
+// named returns the subjects of the rows that tell such a fact.
+func named(piece *metapb.State, is func(fact) bool) (names []string) {
 	for _, r := range piece.GetRows() {
-		if path, _, all := facts(r); !slices.ContainsFunc(all, func(f fact) bool { return f.since > 0 && f.since < next && !d.has(f.text) }) {
-			continue
-		} else if path == (dsv.Path{}) {
-			names = append(names, "a stolen node")
-		} else {
+		switch path, _, all := facts(r); {
+		case !slices.ContainsFunc(all, is):
+		case path == dsv.Path{}:
+			names = append(names, "the marks of thefts")
+		default:
 			names = append(names, path.String())
 		}
 	}

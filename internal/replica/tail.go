@@ -26,9 +26,9 @@ const (
 	// maxInTail is the size of the largest record in a tail. A larger one might not fit one transaction
 	// of the store beside its effects, and every node would stop there.
 	maxInTail = 256 << 10
-	// maxAhead is how far the time of a record in a tail may be ahead of this machine's clock. Nobody has signed
-	// that time, and the log's clock never goes back.
-	maxAhead = 10 * time.Minute
+	// maxSkew is how far the times in a tail may be ahead of this machine's clock, and how far they may step back in all.
+	// Nobody has signed them, and the clocks of the log follow them.
+	maxSkew = 10 * time.Minute
 )
 
 func tailPrefix(p dsv.Partition) []byte { return partKey('y', p) }
@@ -95,16 +95,18 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 			err = fmt.Errorf("%w: %v", meta.ErrCorrupt, fault)
 		}
 	}()
+	var back int64
 	for _, in := range records {
 		if err := Transact(ctx, st, store.ReadWrite, noSync, func(tx store.Txn) error {
 			conf, _, err := meta.ReadConfig(tx, in.Partition)
-			switch {
-			case err != nil:
-				return err
+			head, err2 := meta.ReadHead(tx, in.Partition)
+			switch back += max(0, head.At-meta.AppendTime(in.AppendTime)); {
+			case err != nil || err2 != nil:
+				return errors.Join(err, err2)
 			case conf.Closed && int64(conf.Generation) == in.Offset/dsv.LogPlaces:
 				return ErrEnded
-			case in.AppendTime > time.Now().Add(maxAhead).UnixMicro():
-				return errors.New("a record is dated in the future")
+			case in.AppendTime > time.Now().Add(maxSkew).UnixMicro() || back > maxSkew.Microseconds():
+				return errors.New("the times of the records cannot be true")
 			}
 			run := meta.NewRun(tx)
 			_, err = run.Apply(in)

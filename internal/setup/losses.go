@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -20,7 +21,8 @@ const maxLosses = 100_000
 
 // losses is what is lost if one state of a partition is taken.
 type losses struct {
-	rivals  []*reported // they have changes that it lacks
+	rivals  []*reported // they have changes that it lacks, or could not be compared
+	better  []*reported // they have shown such changes; all, if the state itself could not be read
 	changes []string    // these changes, and what could not be compared
 }
 
@@ -83,12 +85,11 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
 		}
-		switch at := same[0].Places[i].Next; {
-		case at == 0: // outvoted: it may have acknowledged these, but its state is never taken
-		case len(names) > 0, err != nil && at >= base.Places[i].Next:
-			l.rivals = append(l.rivals, same...)
-		case err != nil && !slices.Contains(base.Damaged, i): // behind, but it may be in another history
-			l.rivals = append(l.rivals, damagedIn(same, i)...)
+		if same[0].Places[i].Next == 0 || len(names) == 0 && err == nil { // 0: outvoted. It may have acknowledged these, but its state is never taken
+			continue
+		}
+		if l.rivals = append(l.rivals, same...); len(names) > 0 || noBase != nil {
+			l.better = append(l.better, same...)
 		}
 	}
 	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))
@@ -109,7 +110,9 @@ func (r *Runner) contradictions(ctx context.Context, same, newer []*reported, i 
 			later.Base(piece)
 			return old.Omits(piece, same[0].Places[i].Next)
 		}, others, p)
-		invents, err2 := differences(ctx, later.Lacks, same, p)
+		invents, err2 := differences(ctx, func(piece *metapb.State) []string {
+			return append(later.Lacks(piece), meta.Premature(piece, same[0].Places[i].Next)...)
+		}, same, p)
 		if err := cmp.Or(noOld, err1, err2); err != nil {
 			r.say("the backups of %s and %s could not be compared: %v", ids(same), ids(others), err)
 		} else if names := append(omits, invents...); len(names) > 0 {
@@ -120,6 +123,26 @@ func (r *Runner) contradictions(ctx context.Context, same, newer []*reported, i 
 		against = append(against, others...)
 	}
 	return against
+}
+
+// sayNewer names each secret that newer backups have otherwise than that of same, which is restored.
+func (r *Runner) sayNewer(ctx context.Context, same, nodes []*reported, i int) {
+	p, old, all := dsv.Partition(i), new(meta.Diff), []string(nil)
+	newer := byState(those(nodes, func(n *reported) bool { return n.Places[i].Next > same[0].Places[i].Next }), i)
+	if len(newer) == 0 {
+		return
+	}
+	err := readBase(ctx, old, same, p)
+	for _, others := range newer {
+		names, fault := differences(ctx, func(piece *metapb.State) []string { return old.Omits(piece, math.MaxInt64) }, others, p)
+		all, err = append(all, names...), cmp.Or(err, fault)
+	}
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(all))) {
+		r.say("only in newer backups, and so lost: a change of %s", name)
+	}
+	if err != nil {
+		r.say("more may be lost, for the backups could not be compared: %v", err)
+	}
 }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.

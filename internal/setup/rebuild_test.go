@@ -35,33 +35,35 @@ func TestRebuildBesideALiar(t *testing.T) {
 	}
 }
 
-// Where fewer than k nodes answer, or agree, the settings that most of them have count: one node alone has no
-// say. If as many have others, nothing is made.
-func TestRebuildTakesTheSettingsOfMost(t *testing.T) {
-	said := func(next int64, sum byte, damaged ...int) *reported {
-		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1), Damaged: damaged}}
+// Where fewer than k nodes agree on the settings, not even most of them have a say: two could make themselves
+// administrators. The operator has to name a node, unless all that answer agree.
+func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
+	said := func(next int64, sum byte) *reported {
+		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1)}}
 	}
 	dead := &reported{err: rescue.ErrNotOpen}
 	for name, c := range map[string]struct {
-		nodes []*reported
-		want  int64 // 0: refused
+		nodes []*reported // the first is honest
+		agree bool
 	}{
-		"one has newer ones":              {[]*reported{said(7, 1), said(5, 0), said(5, 0), dead, dead}, 5},
-		"one has older ones":              {[]*reported{said(3, 1), said(5, 0), said(5, 0), dead, dead}, 5},
-		"one has others":                  {[]*reported{said(5, 1), said(5, 0), said(5, 0), dead, dead}, 5},
-		"the log has lost some":           {[]*reported{said(7, 1), said(5, 0, 1), said(5, 0, 1), dead, dead}, 5},
-		"one against one":                 {[]*reported{said(7, 1), said(5, 0), dead, dead, dead}, 0},
-		"one against one, who lost some":  {[]*reported{said(7, 1), said(5, 0, 1), dead, dead, dead}, 0},
-		"two against two":                 {[]*reported{said(7, 1), said(7, 1), said(5, 0), said(5, 0), dead}, 0},
-		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, 5},
+		"two have newer ones":             {[]*reported{said(5, 0), said(7, 1), said(7, 1), dead, dead}, false},
+		"one has older ones":              {[]*reported{said(5, 0), said(3, 1), said(5, 0), dead, dead}, false},
+		"one has others":                  {[]*reported{said(5, 0), said(5, 1), said(5, 0), dead, dead}, false},
+		"one against one":                 {[]*reported{said(5, 0), said(7, 1), dead, dead, dead}, false},
+		"two against three that differ":   {[]*reported{said(5, 0), said(4, 0), said(3, 0), said(7, 1), said(7, 1)}, false},
+		"two agree":                       {[]*reported{said(5, 0), said(5, 0), dead, dead, dead}, true},
+		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, true},
 	} {
 		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
 		if _, _, _, err := r.states(t.Context(), c.nodes, false); err == nil {
 			t.Errorf("%s: nobody is told", name)
 		}
-		places, _, _, err := r.states(t.Context(), c.nodes, true)
-		if err == nil != (c.want > 0) || err == nil && places[1] != (meta.Place{Next: c.want}) {
+		if places, _, _, err := r.states(t.Context(), c.nodes, true); (err == nil) != c.agree {
 			t.Errorf("%s: %v, %v", name, places, err)
+		}
+		c.nodes[0].ID, r.trust = "n1", "n1"
+		if places, _, _, err := r.states(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5}) {
+			t.Errorf("%s, with --trust: %v, %v", name, places, err)
 		}
 	}
 }
@@ -144,24 +146,25 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 	last := sign(func(c *meta.Config) { c.Closed = true })
 	ended := func(r *rescue.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
 	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
+	plain := func(r *rescue.Report) { r.Places[0].Sum = blankSum } // it can be compared, and has no change
 	cut := func(r *rescue.Report) { r.Damaged = []int{0} }
 	silent, empty := &reported{err: rescue.ErrNotOpen}, &reported{err: rescue.ErrNew}
 	for name, c := range map[string]struct {
 		nodes       []*reported
 		want, trust int64 // Next of partition 0; trust with --newest; 0: refused
 	}{
-		"it is lost":                      {[]*reported{said(9), said(9), said(9), said(8)}, 9, 9},
+		"it is lost":                      {[]*reported{said(9, plain), said(9, plain), said(9, plain), said(8, plain)}, 9, 9},
 		"one alone has the newest":        {[]*reported{said(9), said(8), said(8), said(8)}, 0, 8}, // and nothing proves it
 		"one may have newer ones":         {[]*reported{said(9), said(9), said(9), silent}, 0, 9},
 		"one has an empty disk":           {[]*reported{empty, said(9), said(9), said(8)}, 0, 9},            // it may only not be mounted
 		"one is damaged":                  {[]*reported{said(9, damaged), said(9), said(9), said(9)}, 0, 9}, // these nodes cannot be compared
-		"one read a log that was cut":     {[]*reported{said(9, cut), said(9, cut), said(9, cut), said(12)}, 0, 9},
+		"one read a log that was cut":     {[]*reported{said(9, cut, plain), said(9, cut, plain), said(9, cut, plain), said(12, plain)}, 9, 9},
 		"so it did when they were behind": {[]*reported{said(9, cut), said(8, cut), said(8, cut), said(12)}, 0, 8},
 		"one alone has what was cut":      {[]*reported{said(9, cut), said(8), said(8), said(8)}, 0, 8},
 		"one follows it":                  {[]*reported{said(9), said(9), said(9), said(5, follows)}, 0, 0},
 		"it is closed, and one lies":      {[]*reported{said(99, ended), said(9, ended), said(9, ended), silent}, 9, 9},
 		"it is closed, and one reads on":  {[]*reported{said(9, ended), said(9, ended), said(5, follows), empty}, 9, 9},
-		"it was cut before it was closed": {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 9, 9},
+		"it was cut before it was closed": {[]*reported{said(9, cut, plain), said(9, cut, plain), said(8, ended, plain), said(8, ended, plain)}, 9, 9},
 		"spares alone have what was cut":  {[]*reported{said(9, cut), said(9, cut), said(8, ended), said(8, ended)}, 8, 8},
 		"it is closed, and one says cut":  {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut)}, 9, 9},
 		"and that it reads on":            {[]*reported{said(9, ended), said(9, ended), said(9, ended), said(12, cut, follows)}, 9, 9},

@@ -96,7 +96,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	// Two histories can be proven if the log was cut short, or if a liar gives other records. Then one that lacks nothing counts.
 	for i, each := range best {
 		l := r.compare(ctx, each, have, p)
-		whole := !slices.ContainsFunc(best, func(o candidate) bool { return slices.Contains(l.rivals, o.same[0]) })
+		whole := !slices.ContainsFunc(best, func(o candidate) bool { return slices.Contains(l.better, o.same[0]) })
 		if whole {
 			return choice{each, l, false}, nil
 		} else if i == 0 {
@@ -168,6 +168,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {
+		todo += ". To take the changes of a node that you are sure of, add --trust NODE as well"
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), todo))
 	}
 	if unproven != nil {
@@ -220,9 +221,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 		places, from = append(places, taken[0].Places[p]), append(from, taken)
 		r.say("%s: as in the backup of %s", r.partitionName(p), ids(taken))
 		if p < r.t.Log.Partitions {
-			for _, what := range r.compare(ctx, candidate{taken, taken}, nodes, p).changes {
-				r.say("only in newer backups, and so lost: %s", what)
-			}
+			r.sayNewer(ctx, taken, nodes, p)
 		}
 	}
 	return places, from, nil
@@ -231,8 +230,8 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 // decidingBackups returns the nodes whose state of a partition is restored, nil if there are none.
 func (r *Runner) decidingBackups(ctx context.Context, nodes []*reported, now meta.Config, p int) (trusted []*reported) {
 	if p == r.t.Log.Partitions { // settings need no shards, so the majority can decide
-		if best, err := r.strongest(r.candidates(ctx, nodes, p), now, p); err == nil {
-			return best[0].same
+		if all := r.candidates(ctx, nodes, p); len(all) > 0 && 2*len(all[0].same) > len(nodes) {
+			return all[0].same
 		}
 	}
 	for _, same := range slices.Backward(byState(nodes, p)) {

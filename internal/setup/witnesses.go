@@ -89,24 +89,23 @@ func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Plac
 	return at, err
 }
 
-// strongest returns the candidates that may be taken, the best first. Those with k owners among their witnesses
-// come before all others, for only owners have the shards. Without k witnesses the node that the operator
-// trusts decides, or else the majority. So a node that lies never wins against one that is honest.
-func (r *Runner) strongest(all []candidate, now meta.Config, p int) ([]candidate, error) {
+// strongest returns the candidates that may be taken, the best first: those with k witnesses, or else that on which
+// all nodes agree. If some have k owners among their witnesses, only these count, for owners have the shards.
+// Last come those of the node that the operator trusts.
+func (r *Runner) strongest(all []candidate, now meta.Config, p int) (best []candidate, err error) {
 	k := r.t.Quorum.K
-	for _, is := range []func(candidate) bool{
-		func(c candidate) bool { return owners(c.witnesses, now, p) >= k },
-		func(c candidate) bool { return len(c.witnesses) >= k },
-		func(c candidate) bool { return slices.ContainsFunc(c.witnesses, r.trusts) },
-		func(c candidate) bool {
-			return !slices.ContainsFunc(all, func(o candidate) bool { return o.same[0] != c.same[0] && len(o.witnesses) >= len(c.witnesses) })
-		},
-	} {
-		if best := slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !is(c) }); len(best) > 0 {
-			return best, nil
-		}
+	with := func(is func(candidate) bool) []candidate {
+		return slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !is(c) })
 	}
-	text := fmt.Sprintf("no state of %s has more witnesses than the others, and a node in foreign hands could have made up its own:", r.partitionName(p))
+	if best = with(func(c candidate) bool { return owners(c.witnesses, now, p) >= k }); len(best) == 0 {
+		best = with(func(c candidate) bool {
+			return len(c.witnesses) >= k || !slices.ContainsFunc(all, func(o candidate) bool { return !slices.Contains(c.witnesses, o.same[0]) })
+		})
+	}
+	if best = append(best, with(func(c candidate) bool { return slices.ContainsFunc(c.witnesses, r.trusts) })...); len(best) > 0 {
+		return best, nil
+	}
+	text := fmt.Sprintf("the nodes have different states of %s, and fewer than %d vouch for each. A node in foreign hands could have made up its own:", r.partitionName(p), k)
 	for _, c := range all {
 		text += fmt.Sprintf("\n  %s has read up to place %d", ids(c.same), c.same[0].Places[p].Next-1)
 	}

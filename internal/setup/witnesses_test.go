@@ -17,7 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
@@ -44,19 +43,14 @@ type apart struct {
 }
 
 func stopApart(t *testing.T) *apart {
-	a := &apart{Cluster: core.New(t, core.Options{}), said: new(strings.Builder)}
-	a.tool = &Runner{out: a.said, lay: Layout{t.TempDir()}, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
-	a.tool.t.Cluster.ID = a.Config().ClusterID
+	a := newApart(t)
 	_, err := a.Nodes[0].Put(core.Path("app", "OLD"), "v")
 	a.Must(err)
 	for i, n := range a.Nodes {
 		_, err := n.Put(core.Path("app", fmt.Sprint("K", i+1)), "v")
 		a.Must(err)
 		time.Sleep(time.Second)
-		a.rows[i] = rowsOf(n)
-		n.View(func(tx store.Txn) error {
-			return replica.EachOfTail(tx, 0, func(p *metapb.State) error { a.rows[i] = append(a.rows[i], p); return nil })
-		})
+		a.snap(i)
 	}
 	return a
 }
@@ -239,18 +233,12 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 	})
 }
 
-// rebuildCore takes the steps of RebuildLog, without TLS, and has the stopped nodes change to the new log.
-func rebuildCore(c *core.Cluster, r *Runner, after int) *newLog {
-	ctx, l := c.T.Context(), new(newLog)
-	var nodes []*reported
-	for _, n := range c.Nodes {
-		s := &rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
-		rep, err := s.Report()
-		nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err, source: s})
-	}
-	places, from, _, err := r.states(ctx, nodes, false)
+// makeLog takes the steps of RebuildLog with --newest, without TLS, and has the stopped nodes change to the new log.
+func (a *apart) makeLog(nodes []*reported, after int) *newLog {
+	c, r, ctx, l := a.Cluster, a.tool, a.T.Context(), new(newLog)
+	places, from, _, err := r.states(ctx, nodes, true)
 	c.Must(err)
-	l.configs, l.now, err = r.closedChain(nodes, c.Operator)
+	l.configs, l.now, err = r.closedChain(r.answered(nodes), c.Operator)
 	c.Must(err)
 	cfg := c.LogConfig("tool", dsv.NewIncarnation())
 	cfg.Generation = after
@@ -287,12 +275,12 @@ func TestNewLogLostInOnePartition(t *testing.T) {
 				time.Sleep(20 * time.Second)
 			}
 			restart(func() {
-				end, err := rebuildCore(a.Cluster, a.tool, 0).EndOffset(t.Context(), p)
+				end, err := a.makeLog(a.reports(), 0).EndOffset(t.Context(), p)
 				a.Must(err)
 				a.Must(a.Broker.Fake().DeleteRecords(topic, 0, end%dsv.LogPlaces))
 			})
 			restart(func() {
-				if l := rebuildCore(a.Cluster, a.tool, 1); len(l.configs) != 5 {
+				if l := a.makeLog(a.reports(), 1); len(l.configs) != 5 {
 					t.Fatalf("%s: no partition has read the log: %d CONFIGs", topic, len(l.configs))
 				}
 			})
