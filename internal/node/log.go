@@ -85,8 +85,8 @@ const (
 // turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
 // restarted at once, nobody could read meanwhile.
 func (n *Node) turn(now time.Time) time.Duration {
-	i := max(indexOf(n.members(), n.cfg.Node.ID), 0) // a new node may not have read the CONFIG that names it
-	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(len(n.members())))
+	i := max(indexOf(n.members(), n.cfg.Node.ID), 0) // a new node may not have read the CONFIG that names it, or any member that it knows
+	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(max(len(n.members()), 1)))
 	if !at.After(now) {
 		at = at.Add(lookForLog)
 	}

@@ -36,3 +36,13 @@ func TestANewNodeWaitsForItsTurn(t *testing.T) {
 		}
 	}
 }
+
+// A node with an empty disk reads the first CONFIG first. If all of its members have left since, the node knows
+// the address of none.
+func TestATurnWithoutMembers(t *testing.T) {
+	n := &Node{}
+	n.inForce.Store(new([]Member))
+	if d := n.turn(time.Now()); d <= 0 || d > lookForLog {
+		t.Errorf("it looks after %v", d)
+	}
+}
