@@ -86,7 +86,7 @@ func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.He
 	}
 	shared := make(map[int][]byte, len(q.Stores))
 	for rank, id := range q.Stores {
-		if !r.CurrentStore(p, holders[rank], id) {
+		if !r.CurrentStore(p, holders[rank], id) || holders[rank] == r.cfg.Node && id != r.keys.ID { // before its JOIN, this store's masks fit nobody's
 			return nil, ErrNotJoined
 		}
 		if holders[rank] == r.cfg.Node {
