@@ -23,7 +23,7 @@ func logCommand(a *app) *cobra.Command {
 		return r.RebuildLog(ctx, key, how)
 	})
 	c.Flags().BoolVar(&how.Newest, "newest", false, "go on although some nodes do not answer, or have changes that nothing proves: what only these know is lost")
-	c.Flags().StringVar(&how.Trust, "trust", "", "the node whose word counts where the nodes disagree and nothing proves who is right")
+	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "the nodes whose word counts where the nodes disagree and nothing proves who is right")
 	c.Flags().BoolVar(&how.Close, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
 	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that go on working; all others are revoked for good")
 	upgrade := a.asOperator(&cobra.Command{

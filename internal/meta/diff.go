@@ -63,16 +63,16 @@ func (d *Diff) Lacks(piece *metapb.State) (paths []string) {
 
 // Omits returns what a piece of a later state tells of the time before the place next, and the base lacks.
 func (d *Diff) Omits(piece *metapb.State, next int64) []string {
-	return named(piece, func(f fact) bool { return f.since > 0 && f.since < next && !d.has(f.text) })
+	return subjects(piece, func(f fact) bool { return f.since > 0 && f.since < next && !d.has(f.text) })
 }
 
 // Premature returns what a piece of a state tells of its own place next, or a later one. A true state has nothing of that.
 func Premature(piece *metapb.State, next int64) []string {
-	return named(piece, func(f fact) bool { return f.since >= next })
+	return subjects(piece, func(f fact) bool { return f.since >= next })
 }
 
-// named returns the subjects of the rows that tell such a fact.
-func named(piece *metapb.State, is func(fact) bool) (names []string) {
+// subjects returns what the rows are about that tell such a fact.
+func subjects(piece *metapb.State, is func(fact) bool) (names []string) {
 	for _, r := range piece.GetRows() {
 		switch path, _, all := facts(r); {
 		case !slices.ContainsFunc(all, is):
@@ -95,7 +95,7 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []fact) {
 		c := new(metapb.ConfigRow)
 		_ = proto.Unmarshal(r.GetValue(), c) // JudgeRow refuses what cannot be read
 		for rank, place := range c.GetStolen() {
-			all = append(all, fact{text: fmt.Sprint("stolen ", rank, place), since: place})
+			all = append(all, fact{text: fmt.Sprintf("stolen %d %d", rank, place), since: place})
 		}
 		return path, 0, all
 	case len(key) < prefixLen+3:
@@ -103,7 +103,7 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []fact) {
 	case key[prefixLen-1] == kindSecret:
 		s := new(metapb.SecretRow)
 		if path, ok := pathOf(key[prefixLen:]); ok && proto.Unmarshal(r.GetValue(), s) == nil {
-			return path, s.GetDestroyedTo(), []fact{{text: fmt.Sprintf("%v is %x", path, r.GetValue()), since: s.GetChangedOffset()}}
+			return path, s.GetDestroyedTo(), []fact{{text: fmt.Sprintf("%x is %x", key, r.GetValue()), since: s.GetChangedOffset()}}
 		}
 		return path, 0, nil
 	case key[prefixLen-1] == kindInterval:
@@ -111,11 +111,11 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []fact) {
 	case key[prefixLen-1] != kindVersion:
 		return path, 0, nil
 	}
-	path, n, ok := versionOfKey(key)
+	path, _, ok := versionOfKey(key)
 	if !ok || proto.Unmarshal(r.GetValue(), row) != nil {
 		return path, 0, nil
 	}
-	of := fmt.Sprint(path, " ", n)
+	of := fmt.Sprintf("%x", key[prefixLen:])
 	note := func(holds bool, f fact, format string, detail ...any) {
 		if f.text, f.lasts = of+fmt.Sprintf(format, detail...), true; holds {
 			all = append(all, f)

@@ -34,6 +34,11 @@ func statePrefixes(p dsv.Partition) [][]byte {
 	return [][]byte{meta.Prefix(p)}
 }
 
+// InState reports whether a row with this key belongs to a partition's state.
+func InState(p dsv.Partition, key []byte) bool {
+	return slices.ContainsFunc(statePrefixes(p), func(prefix []byte) bool { return bytes.HasPrefix(key, prefix) })
+}
+
 // configsPrefix is the key prefix of the CONFIGs that have counted, by epoch (8 bytes): with them
 // a node without a state can check the newest one.
 var configsPrefix = []byte{'r', 'c'}
@@ -256,9 +261,7 @@ func TokenOfRow(r *metapb.Row) (string, bool) {
 
 // AddState writes one piece of a state, without rows that are not of this partition's state.
 func AddState(ctx context.Context, st store.Store, p dsv.Partition, piece *metapb.State) error {
-	rows := slices.DeleteFunc(slices.Clone(piece.GetRows()), func(r *metapb.Row) bool {
-		return !slices.ContainsFunc(statePrefixes(p), func(prefix []byte) bool { return bytes.HasPrefix(r.GetKey(), prefix) })
-	})
+	rows := slices.DeleteFunc(slices.Clone(piece.GetRows()), func(r *metapb.Row) bool { return !InState(p, r.GetKey()) })
 	return AddRows(ctx, st, &metapb.State{Rows: rows})
 }
 

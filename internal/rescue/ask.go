@@ -191,7 +191,7 @@ func readMessage(r io.Reader, m proto.Message) error {
 	if err != nil {
 		return err
 	}
-	return proto.Unmarshal(b, m)
+	return proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, m) // no sum covers other fields, and no node would read a record with them
 }
 
 // steady gives each piece its own time: all of a large store takes longer than any limit.

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
@@ -136,10 +137,17 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 // state calls each with every piece of the state that the node has reported for a partition.
 func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	want := n.Places[min(int(p), len(n.Places)-1)].Sum[:] // the control topic is the last
+	var last []byte
 	return n.source.State(ctx, p, func(piece *metapb.State) error {
 		var ok bool
 		if want, ok = meta.NextPiece(piece, want); !ok {
 			return errors.New("it is not the state that the node has reported")
+		}
+		for _, r := range piece.GetRows() { // else nodes would store other rows than those that are judged here
+			if !replica.InState(p, r.GetKey()) || bytes.Compare(r.GetKey(), last) <= 0 {
+				return errors.New("it has a row twice, or one of another partition")
+			}
+			last = r.GetKey()
 		}
 		return each(piece)
 	})

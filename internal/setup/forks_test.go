@@ -112,6 +112,10 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 			nodes := a.stopAll()
 			nodes[4] = a.node(4, a.ticks(50, time.Now()))
 			nodes[4].source = &coy{nodes[4].source.(*rescue.Source), refuse}
+			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
+				t.Errorf("it hangs up %d times: the tool takes %s", refuse, got)
+			}
+			a.tool.trust = []string{"n3"}
 			a.rebuild(nodes)
 			if got := a.read(2, k); got != "rotated" {
 				t.Errorf("it hangs up %d times: n3 reads %q; the tool said:\n%s", refuse, got, a.said)
@@ -169,7 +173,7 @@ func TestALiarBreaksTheTails(t *testing.T) {
 		if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 			t.Errorf("takes %s unasked; it says:\n%s", got, a.said)
 		}
-		a.tool.trust = "n4"
+		a.tool.trust = []string{"n4"}
 		if got := a.taken(nodes, true); got != "n4" {
 			t.Errorf("takes %s; it says:\n%s", got, a.said)
 		}

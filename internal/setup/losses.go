@@ -22,7 +22,6 @@ const maxLosses = 100_000
 // losses is what is lost if one state of a partition is taken.
 type losses struct {
 	rivals  []*reported // they have changes that it lacks, or could not be compared
-	better  []*reported // they have shown such changes; all, if the state itself could not be read
 	changes []string    // these changes, and what could not be compared
 }
 
@@ -85,11 +84,8 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
 		}
-		if same[0].Places[i].Next == 0 || len(names) == 0 && err == nil { // 0: outvoted. It may have acknowledged these, but its state is never taken
-			continue
-		}
-		if l.rivals = append(l.rivals, same...); len(names) > 0 || noBase != nil {
-			l.better = append(l.better, same...)
+		if same[0].Places[i].Next > 0 && (len(names) > 0 || err != nil) { // 0: outvoted. It may have acknowledged these, but its state is never taken
+			l.rivals = append(l.rivals, same...)
 		}
 	}
 	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))

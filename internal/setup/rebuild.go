@@ -22,7 +22,7 @@ import (
 // Rebuilding is how the operator wants the log to be made anew.
 type Rebuilding struct {
 	Newest bool     // go on although nodes are silent, changes are lost, or a state has fewer than k witnesses
-	Trust  string   // the node whose state counts where no state has k witnesses
+	Trust  []string // nodes whose word counts where nothing proves a state
 	Close  bool     // first close a log that nodes still read; else that is an error
 	Keep   []string // ids of the tokens in backups that stay
 
@@ -50,8 +50,8 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if r.trust = dsv.NodeID(how.Trust); how.Trust != "" && !slices.ContainsFunc(nodes, r.trusts) {
-		return dsv.Invalid("--trust", "names no node: the nodes are "+ids(nodes))
+	if r.trust = how.Trust; len(those(nodes, r.trusts)) != len(r.trust) {
+		return dsv.Invalid("--trust", "must name some of these nodes, each once: "+ids(nodes))
 	}
 	r.ask(ctx, nodes, !how.Close)
 	var l newLog

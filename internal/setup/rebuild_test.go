@@ -61,7 +61,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 		if places, _, _, err := r.states(t.Context(), c.nodes, true); (err == nil) != c.agree {
 			t.Errorf("%s: %v, %v", name, places, err)
 		}
-		c.nodes[0].ID, r.trust = "n1", "n1"
+		c.nodes[0].ID, r.trust = "n1", []string{"n1"}
 		if places, _, _, err := r.states(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5}) {
 			t.Errorf("%s, with --trust: %v, %v", name, places, err)
 		}

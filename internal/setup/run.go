@@ -127,7 +127,7 @@ type Runner struct {
 	made   int // files and folders
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
-	trust     dsv.NodeID            // see Rebuilding.Trust
+	trust     []string              // see Rebuilding.Trust
 	backups   map[dsv.NodeID]string // files of Options.Restore
 	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
 }

@@ -87,23 +87,32 @@ type choice struct {
 	closed bool // it is what k nodes have at the end of the closed log
 }
 
-// stateOf finds the newest state of a partition that has enough witnesses, and what others have beyond it.
-func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (c choice, err error) {
+// stateOf finds the newest state of a partition that is proven, or that the operator trusts, and what others have beyond it.
+func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (choice, error) {
+	choose := func(c candidate, closed bool) choice { return choice{c, r.compare(ctx, c, have, p), closed} }
 	if same := r.ended(have, now, p); same != nil {
-		return choice{candidate{same, same}, r.compare(ctx, candidate{same, same}, have, p), true}, nil
+		return choose(candidate{same, same}, true), nil
 	}
-	best, err := r.strongest(r.candidates(ctx, those(have, func(n *reported) bool { return !n.Restored }), p), now, p)
-	// Two histories can be proven if the log was cut short, or if a liar gives other records. Then one that lacks nothing counts.
-	for i, each := range best {
-		l := r.compare(ctx, each, have, p)
-		whole := !slices.ContainsFunc(best, func(o candidate) bool { return slices.Contains(l.better, o.same[0]) })
-		if whole {
-			return choice{each, l, false}, nil
-		} else if i == 0 {
-			c = choice{each, l, false}
+	nodes := those(have, func(n *reported) bool { return !n.Restored && n.Places[p].Next > 0 }) // 0: outvoted
+	all := r.candidates(ctx, nodes, p)
+	best, ok := r.proven(all, nodes, now, p)
+	var c choice
+	if ok {
+		if c = choose(best, false); !slices.ContainsFunc(c.rivals, r.trusts) {
+			return c, nil
 		}
 	}
-	return c, err
+	trusted := byState(those(nodes, r.trusts), p)
+	if len(trusted) == 0 {
+		return c, r.errUnproven(nodes, p)
+	}
+	furthest := trusted[len(trusted)-1][0]
+	word := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
+	if ok && len(word.rivals) >= r.t.Quorum.K {
+		r.say("--trust does not count for %s: %s would lose changes", r.partitionName(p), ids(word.rivals))
+		return c, nil
+	}
+	return word, nil
 }
 
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
@@ -168,7 +177,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {
-		todo += ". To take the changes of a node that you are sure of, add --trust NODE as well"
+		todo += ". To keep the changes of nodes that you are sure of, add --trust NODE,NODE"
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), todo))
 	}
 	if unproven != nil {
@@ -216,7 +225,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 		taken := r.decidingBackups(ctx, nodes, now, p)
 		if taken == nil {
 			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("fewer than %d backups agree on %s, so nothing was done: restore with more backups, "+
-				"or name the node with the oldest of those that you are sure of: --trust NODE", k, r.partitionName(p)))
+				"or name the nodes that you are sure of: --trust NODE,NODE. The oldest of their backups counts then", k, r.partitionName(p)))
 		}
 		places, from = append(places, taken[0].Places[p]), append(from, taken)
 		r.say("%s: as in the backup of %s", r.partitionName(p), ids(taken))
@@ -230,7 +239,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 // decidingBackups returns the nodes whose state of a partition is restored, nil if there are none.
 func (r *Runner) decidingBackups(ctx context.Context, nodes []*reported, now meta.Config, p int) (trusted []*reported) {
 	if p == r.t.Log.Partitions { // settings need no shards, so the majority can decide
-		if all := r.candidates(ctx, nodes, p); len(all) > 0 && 2*len(all[0].same) > len(nodes) {
+		if all := r.candidates(ctx, nodes, p); 2*len(all[0].same) > len(nodes) {
 			return all[0].same
 		}
 	}

@@ -16,7 +16,7 @@ import (
 
 // candidate is a state that some nodes have of a partition. Its witnesses are these nodes, and those from whose states
 // records lead to it. If one witness is honest, the state has nothing that the log could not have had:
-// whoever has the right to a record has signed it.
+// whoever has the right to a record has signed it. The witnesses are in order, the newest first.
 type candidate struct {
 	same, witnesses []*reported
 }
@@ -33,7 +33,7 @@ func byState(nodes []*reported, p int) (groups [][]*reported) {
 
 // candidates returns the states that nodes have of a partition: that with the most witnesses first, and of equals the newest.
 func (r *Runner) candidates(ctx context.Context, nodes []*reported, p int) (all []candidate) {
-	for _, same := range byState(those(nodes, func(n *reported) bool { return n.Places[p].Next > 0 }), p) {
+	for _, same := range byState(nodes, p) {
 		c := candidate{same, same}
 		if p < r.t.Log.Partitions && len(all) > 0 { // the control topic has no tail
 			c.witnesses = slices.Concat(same, leadTo(ctx, same, all, p))
@@ -89,31 +89,31 @@ func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Plac
 	return at, err
 }
 
-// strongest returns the candidates that may be taken, the best first: those with k witnesses, or else that on which
-// all nodes agree. If some have k owners among their witnesses, only these count, for owners have the shards.
-// Last come those of the node that the operator trusts.
-func (r *Runner) strongest(all []candidate, now meta.Config, p int) (best []candidate, err error) {
+// proven returns the candidate that needs nobody's word. It has k witnesses, and k owners among them if any has: owners have
+// the shards. Its last records may come from a liar, who can leave out true ones or change their order. So no other node
+// may have got as far on another way. With fewer than k witnesses, all nodes must be among them.
+func (r *Runner) proven(all []candidate, nodes []*reported, now meta.Config, p int) (c candidate, ok bool) {
+	if len(all) == 0 {
+		return c, false
+	}
 	k := r.t.Quorum.K
-	with := func(is func(candidate) bool) []candidate {
-		return slices.DeleteFunc(slices.Clone(all), func(c candidate) bool { return !is(c) })
-	}
-	if best = with(func(c candidate) bool { return owners(c.witnesses, now, p) >= k }); len(best) == 0 {
-		best = with(func(c candidate) bool {
-			return len(c.witnesses) >= k || !slices.ContainsFunc(all, func(o candidate) bool { return !slices.Contains(c.witnesses, o.same[0]) })
-		})
-	}
-	if best = append(best, with(func(c candidate) bool { return slices.ContainsFunc(c.witnesses, r.trusts) })...); len(best) > 0 {
-		return best, nil
-	}
-	text := fmt.Sprintf("the nodes have different states of %s, and fewer than %d vouch for each. A node in foreign hands could have made up its own:", r.partitionName(p), k)
-	for _, c := range all {
-		text += fmt.Sprintf("\n  %s has read up to place %d", ids(c.same), c.same[0].Places[p].Next-1)
-	}
-	return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
-		"\nStart more nodes and run this again. If all run that can, name the one that is furthest among those you are sure of: --trust NODE")
+	c = all[max(0, slices.IndexFunc(all, func(c candidate) bool { return owners(c.witnesses, now, p) >= k }))]
+	return c, len(c.same) >= k || !slices.ContainsFunc(without(nodes, c.witnesses), func(n *reported) bool {
+		return len(c.witnesses) < k || n.Places[p].Next >= c.witnesses[k-1].Places[p].Next
+	})
 }
 
-func (r *Runner) trusts(n *reported) bool { return r.trust != "" && n.ID == r.trust }
+// errUnproven asks the operator for his word.
+func (r *Runner) errUnproven(nodes []*reported, p int) error {
+	text := fmt.Sprintf("the nodes have different states of %s, and nothing proves which is true. Kafka may have lost records, or a node is in foreign hands:", r.partitionName(p))
+	for _, same := range byState(nodes, p) {
+		text += fmt.Sprintf("\n  %s has read up to place %d", ids(same), same[0].Places[p].Next-1)
+	}
+	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
+		"\nStart more nodes and run this again. If all run that can, name those that you are sure of: --trust NODE,NODE. The furthest of them counts then")
+}
+
+func (r *Runner) trusts(n *reported) bool { return slices.Contains(r.trust, string(n.ID)) }
 
 func (r *Runner) partitionName(p int) string {
 	return replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))

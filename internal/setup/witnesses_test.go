@@ -162,21 +162,29 @@ func TestAFalseStateIsNeverTaken(t *testing.T) {
 		} {
 			nodes := a.honest(0, 1, 2, 3)
 			nodes[4] = a.node(4, lie)
+			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
+				t.Errorf("%s, unasked: %s", name, got)
+			}
+			a.tool.trust = []string{"n1", "n2", "n3", "n4"}
 			if got := a.taken(nodes, false); !strings.Contains(got, "n5 has changes") {
 				t.Errorf("%s, without --newest: %s", name, got)
 			}
 			if got := a.taken(nodes, true); got != "n4" || !strings.Contains(a.said.String(), "may be lost: a change of app:K5") {
 				t.Errorf("%s: %s; it says:\n%s", name, got, a.said)
 			}
+			a.tool.trust = nil
+			if got := a.taken([]*reported{a.node(3, nil), a.node(3, nil), a.node(3, nil), nodes[4]}, true); got != "n4, n4, n4" {
+				t.Errorf("%s, where k have the same: %s", name, got)
+			}
 			nodes = append(a.honest(3)[:4], nodes[4])
 			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 				t.Errorf("%s, one against one: %s", name, got)
 			}
-			a.tool.trust = "n4"
+			a.tool.trust = []string{"n4"}
 			if got := a.taken(nodes, true); got != "n4" {
 				t.Errorf("%s, with --trust n4: %s", name, got)
 			}
-			a.tool.trust = ""
+			a.tool.trust = nil
 		}
 	})
 }
@@ -187,6 +195,10 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 4)
 		nodes[3] = a.node(3, a.ticks(50, time.Now()))
+		if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
+			t.Errorf("unasked: %s; it says:\n%s", got, a.said)
+		}
+		a.tool.trust = []string{"n3", "n5"}
 		if got := a.taken(nodes, false); got != "n5" {
 			t.Errorf("%s; it says:\n%s", got, a.said)
 		}
@@ -224,11 +236,11 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 			if got := a.taken(backups(lie, 0, 2, 3), false); got != "n1" {
 				t.Errorf("%s, with one more backup: %s", name, got)
 			}
-			a.tool.trust = "n3"
+			a.tool.trust = []string{"n3"}
 			if got := a.taken(backups(lie, 2, 3), false); got != "n3" {
 				t.Errorf("%s, with --trust n3: %s", name, got)
 			}
-			a.tool.trust = ""
+			a.tool.trust = nil
 		}
 	})
 }

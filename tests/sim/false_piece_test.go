@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// n5 goes on from the true state by one void record, and sends its pieces with a protobuf field that no sum covers.
+func TestUnknownFieldInAPiece(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) { unknownField(t, dir) })
+}
+
+func unknownField(t *testing.T, dir string) {
+	ctx := t.Context()
+	w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 1, tls: true}}
+	w.build(t, dir, io.Discard)
+	defer w.close()
+	put := func() error {
+		c, s, ok := w.session(0)
+		if !ok {
+			return fmt.Errorf("n1 does not serve")
+		}
+		p, _ := dsv.ParsePath("app", "K")
+		_, err := c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+		return err
+	}
+	w.must(put())
+	time.Sleep(3 * time.Second)
+	w.must(w.broker.Fake().DeleteTopic("sim.log"))
+	w.must(w.broker.Fake().DeleteTopic("sim.control"))
+	time.Sleep(30 * time.Second)
+
+	// The liar has n5's rows and n5's certificate, nothing else.
+	st, cluster := store.OpenMemory(), w.nodes[4].replica().ClusterID()
+	defer st.Close()
+	w.must(w.nodes[4].replica().View(func(tx store.Txn) error {
+		return replica.EachOfCopy(tx, func(p *metapb.State) error { return replica.AddRows(ctx, st, p) })
+	}))
+	w.stopNode(4)
+	w.must(replica.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+		head, _ := meta.ReadHead(tx, 0)
+		run := meta.NewRun(tx)
+		_, err := run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.At}) // a void record
+		w.must(err)
+		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.At))))
+		return run.Flush()
+	}))
+	src := &rescue.Source{Store: st, ClusterID: cluster, Partitions: 1, Follows: func() bool { return false }}
+	files := setup.Identity(w.lay.Node("n5"))
+	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	w.must(err)
+	l, err := w.net.Listen("tcp", host(4)+":8400")
+	w.must(err)
+	go func() {
+		for {
+			raw, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func(c net.Conn) {
+				defer c.Close()
+				var size [4]byte
+				if _, err := io.ReadFull(c, size[:]); err != nil {
+					return
+				}
+				b := make([]byte, binary.BigEndian.Uint32(size[:]))
+				_, _ = io.ReadFull(c, b)
+				var q struct {
+					Want      string
+					Partition dsv.Partition
+				}
+				_ = json.Unmarshal(b, &q)
+				frame := func(b []byte, _ error) error {
+					_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
+					return err
+				}
+				send := func(p *metapb.State) error {
+					b, _ := proto.Marshal(p)
+					if q.Want == "state" && q.Partition == 0 {
+						b = append(b, 0x78, 1) // field 15 = 1
+					}
+					return frame(b, nil)
+				}
+				switch q.Want {
+				case "state":
+					_ = src.State(ctx, q.Partition, send)
+				case "tail":
+					_ = src.Tail(ctx, q.Partition, send)
+				default:
+					r, _ := src.Report()
+					_ = frame(json.Marshal(r))
+				}
+			}(tls.Server(raw, &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{rescue.Protocol}}))
+		}
+	}()
+
+	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+	w.must(err)
+	var said strings.Builder
+	rebuild := func(how setup.Rebuilding) {
+		fmt.Fprintf(&said, "$ dsvctl log rebuild %+v\n", how)
+		tool, err := setup.Open(w.lay.Dir, &said)
+		w.must(err)
+		defer tool.Close()
+		tool.Dial = w.net.DialFrom("operator")
+		done := make(chan error, 1)
+		go func() { done <- tool.RebuildLog(context.Background(), key, how) }()
+		for { // as dsvnode does: a node that ends for a new log starts again
+			select {
+			case err := <-done:
+				fmt.Fprintln(&said, "=>", err)
+				return
+			case <-time.After(time.Second):
+			}
+			for _, s := range w.nodes[:4] {
+				select {
+				case <-s.get().Failed():
+					_ = s.take().Close()
+					w.boot(s, true)
+				default:
+				}
+			}
+		}
+	}
+	rebuild(setup.Rebuilding{})
+	l.Close() // the operator stops n5 for good
+	time.Sleep(time.Minute)
+	if err := put(); err != nil {
+		t.Errorf("no write, with n5 stopped: %v\n%s", err, &said)
+	}
+}
