@@ -2,22 +2,18 @@ package auth
 
 import (
 	"crypto/ed25519"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"runtime"
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/proof"
 )
 
 // Key is the Ed25519 key that follows from the token's secret by HKDF-SHA256
 // (RFC 5869). The log has its public half.
 func (t Token) Key() ed25519.PrivateKey {
-	seed, err := hkdf.Key(sha256.New, t.Secret.Reveal(), nil, "dsv token key/1", ed25519.SeedSize)
-	if err != nil {
-		panic(err) // only for a length that HKDF cannot give
-	}
+	seed := crypt.Derive(t.Secret.Reveal(), "dsv token key/1")
 	defer clear(seed)
 	return ed25519.NewKeyFromSeed(seed)
 }

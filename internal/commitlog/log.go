@@ -7,9 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/dsvault/dsv"
 )
 
 // Log is one process's view of the log. Its methods are safe for concurrent
@@ -49,12 +50,9 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	cfg.Key = dsv.SecretOf(bytes.Clone(cfg.Key.Reveal()))
-	l := &Log{cfg: cfg}
-	var err error
-	if l.seal, err = newSealer(cfg); err != nil {
-		return nil, err
-	}
+	l := &Log{cfg: cfg, seal: newSealer(cfg)}
 	l.health.init()
+	var err error
 	if l.cl, err = newClient(cfg, &l.health); err != nil {
 		return nil, err
 	}

@@ -1,17 +1,15 @@
 package commitlog
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
-	"crypto/hkdf"
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/binary"
 	"sync"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 const (
@@ -35,31 +33,21 @@ type sealer struct {
 	lo uint64
 }
 
-func newSealer(cfg Config) (*sealer, error) {
+func newSealer(cfg Config) *sealer {
 	s := &sealer{cfg: cfg}
 	s.others, _ = lru.New[dsv.Incarnation, cipher.AEAD](maxAEADs) // fails for a size below 1 only
-	var err error
-	if s.mine, err = s.derive(cfg.Incarnation); err != nil {
-		return nil, err
-	}
+	s.mine = s.derive(cfg.Incarnation)
 	var start [nonceSize]byte
 	_, _ = rand.Read(start[:])
 	s.hi, s.lo = binary.BigEndian.Uint32(start[:4]), binary.BigEndian.Uint64(start[4:])
-	return s, nil
+	return s
 }
 
 // derive makes the AEAD of one incarnation.
-func (s *sealer) derive(inc dsv.Incarnation) (cipher.AEAD, error) {
-	key, err := hkdf.Key(sha256.New, s.cfg.Key.Reveal(), nil, keyInfo+string(inc[:]), 32)
-	if err != nil {
-		return nil, err
-	}
+func (s *sealer) derive(inc dsv.Incarnation) cipher.AEAD {
+	key := crypt.Derive(s.cfg.Key.Reveal(), keyInfo+string(inc[:]))
 	defer clear(key)
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCM(block)
+	return crypt.GCM(key)
 }
 
 // nonce puts the next nonce into dst.
@@ -103,12 +91,15 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 		return inc, nil
 	}
 	copy(inc[:], v[1:])
-	aead, known, err := s.aead(inc)
-	if err != nil {
-		return inc, nil
+	aead, known := s.mine, true
+	if inc != s.cfg.Incarnation {
+		aead, known = s.others.Get(inc)
+	}
+	if !known {
+		aead = s.derive(inc)
 	}
 	ct := v[headerSize:]
-	body, err = aead.Open(ct[:0], v[headerSize-nonceSize:headerSize], ct, s.aad(topic, part, inc))
+	body, err := aead.Open(ct[:0], v[headerSize-nonceSize:headerSize], ct, s.aad(topic, part, inc))
 	if err != nil {
 		return inc, nil
 	}
@@ -116,15 +107,4 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 		s.others.Add(inc, aead)
 	}
 	return inc, body
-}
-
-func (s *sealer) aead(inc dsv.Incarnation) (a cipher.AEAD, known bool, err error) {
-	if inc == s.cfg.Incarnation {
-		return s.mine, true, nil
-	}
-	if a, known = s.others.Get(inc); known {
-		return a, true, nil
-	}
-	a, err = s.derive(inc)
-	return a, false, err
 }

@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/hkdf"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log"
@@ -20,6 +18,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -230,20 +229,9 @@ func (g *Gossip) Close() error {
 
 // newSeal makes the seal of States.
 func newSeal(logKey dsv.Secret) cipher.AEAD {
-	key, err := hkdf.Key(sha256.New, logKey.Reveal(), nil, "dsv gossip state v1", 32)
-	if err != nil {
-		panic(err) // the length is right
-	}
+	key := crypt.Derive(logKey.Reveal(), "dsv gossip state v1")
 	defer clear(key)
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		panic(err)
-	}
-	seal, err := cipher.NewGCMWithRandomNonce(block)
-	if err != nil {
-		panic(err)
-	}
-	return seal
+	return crypt.Must(cipher.NewGCMWithRandomNonce(crypt.Must(aes.NewCipher(key))))
 }
 
 func (g *Gossip) sealed(s *wire.State) []byte { return g.seal.Seal(nil, nil, wire.Marshal(s), nil) }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -118,7 +119,7 @@ func (o *obtain) reserve(ctx context.Context, views []view) *split {
 func (o *obtain) advance(ctx context.Context, views []view) *split {
 	s, claim := o.mint, o.word
 	shares := make([][]byte, len(views))
-	defer wipeAll(shares)
+	defer crypt.Wipe(shares)
 	have := 0
 	for i, k := range o.cfg.Keepers {
 		shares[i] = s.share(Place(k.Keeper))

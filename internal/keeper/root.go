@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"bytes"
-	"crypto/hkdf"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/shard"
 )
@@ -34,7 +34,7 @@ func (r *Root) Derive(label string) dsv.Secret {
 	if r.key == nil {
 		panic("keeper: Derive without a root key")
 	}
-	return dsv.SecretOf(must(hkdf.Key(sha256.New, r.key.b, nil, deriveLabel+label, keySize)))
+	return dsv.SecretOf(crypt.Derive(r.key.b, deriveLabel+label))
 }
 
 // Check is what to remember beside the store. It survives Wipe.

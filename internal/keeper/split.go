@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/shard"
 )
@@ -35,8 +36,8 @@ func (s *split) again(generation uint64, threshold int) *split {
 
 // splitKey splits key, and adds the checks to h. Its threshold was checked by NewClient or Reshare.
 func splitKey(key []byte, h head) *split {
-	parts := must(shard.SplitKey(dsv.SecretOf(key), h.threshold, h.threshold))
-	defer wipeAll(parts)
+	parts := crypt.Must(shard.SplitKey(dsv.SecretOf(key), h.threshold, h.threshold))
+	defer crypt.Wipe(parts)
 	s := splitOf(h, parts)
 	s.key, s.check = s.checkValues()
 	return s
@@ -56,7 +57,7 @@ func combine(shares []share) *split {
 			}
 		}
 		s := splitOf(shares[0].head, parts)
-		wipeAll(parts)
+		crypt.Wipe(parts)
 		if s == nil {
 			continue
 		}
@@ -79,7 +80,7 @@ func splitOf(h head, parts [][]byte) *split {
 	s := &split{head: h, mem: newBuffer((1 + h.threshold) * shard.KeyShareSize)}
 	copy(s.at(0), key.Reveal())
 	for x := 1; x <= h.threshold; x++ {
-		part := must(shard.KeyShareAt(parts, byte(x)))
+		part := crypt.Must(shard.KeyShareAt(parts, byte(x)))
 		copy(s.mem.b[x*shard.KeyShareSize:], part)
 		clear(part)
 	}
@@ -112,7 +113,7 @@ func (s *split) checkValues() (key, check [32]byte) {
 // it.
 func (s *split) share(x byte) []byte {
 	parts := slices.Collect(slices.Chunk(s.mem.b, shard.KeyShareSize))
-	y := must(shard.KeyShareAt(parts[1:], x)) // x is never 0
+	y := crypt.Must(shard.KeyShareAt(parts[1:], x)) // x is never 0
 	defer clear(y)
 	return share{s.head, x, y[:keySize]}.encode()
 }
@@ -143,18 +144,4 @@ func (s *split) wipe() {
 // keyShare is the form of package shard: y, then x. The caller wipes it.
 func keyShare(x byte, y []byte) []byte {
 	return append(append(make([]byte, 0, shard.KeyShareSize), y...), x)
-}
-
-func wipeAll(list [][]byte) {
-	for _, b := range list {
-		clear(b)
-	}
-}
-
-// must is for calls that fail only on arguments which this package never passes.
-func must[T any](v T, err error) T {
-	if err != nil {
-		panic("keeper: " + err.Error())
-	}
-	return v
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
@@ -68,7 +69,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 
 func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
 	m, err := decodeStage(req)
-	defer wipe(m)
+	defer crypt.Wipe(m.Shards)
 	if err != nil {
 		return nil, err
 	}
@@ -98,13 +99,6 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 		return nil, err
 	}
 	return wire.Marshal(ack), nil
-}
-
-// wipe zeroes the copies that decodeStage made.
-func wipe(m *wire.Stage) {
-	for _, s := range m.Shards {
-		clear(s)
-	}
 }
 
 func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte) ([]byte, error) {

@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -65,9 +66,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 	if err != nil {
 		return false, err
 	}
-	for _, part := range parts {
-		defer clear(part)
-	}
+	defer crypt.Wipe(parts)
 	var list []Share
 	for i, p := range g.People {
 		digest := sha256.Sum256(parts[i])

@@ -23,9 +23,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 		if err != nil {
 			return err
 		}
-		if rows[i], err = r.seal.seal(m.Version.Path, m.Version.ShareSet, rank, m.Shard); err != nil {
-			return err
-		}
+		rows[i] = r.seal.seal(m.Version.Path, m.Version.ShareSet, rank, m.Shard)
 	}
 	err := r.changeShards(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *applied) error {
 		tx = meta.InOrder(tx)

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/hkdf"
 	"crypto/rand"
@@ -9,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // errSealed means that a shard row is damaged, was moved, or belongs to another path.
@@ -29,46 +29,31 @@ type sealer struct {
 
 const saltSize = 16
 
-func (s *sealer) aead(salt []byte, path dsv.Path, set dsv.ShareSet, rank int) (cipher.AEAD, []byte, error) {
+func (s *sealer) aead(salt []byte, path dsv.Path, set dsv.ShareSet, rank int) (gcm cipher.AEAD, aad []byte) {
 	info := make([]byte, 0, saltSize+dsv.ShareSetSize+1+len(path.NS.String())+len(path.Key.String())+2+len(s.node))
 	info = append(info, salt...)
 	info = set.AppendBinary(info)
 	info = append(info, byte(rank))
-	key, err := hkdf.Expand(sha256.New, s.base, string(info), 32)
-	if err != nil {
-		return nil, nil, err
-	}
-	block, err := aes.NewCipher(key)
-	clear(key)
-	if err != nil {
-		return nil, nil, err
-	}
-	gcm, err := cipher.NewGCM(block)
-	aad := append(appendPath(info[saltSize:], path), s.node...)
-	return gcm, aad, err
+	key := crypt.Must(hkdf.Expand(sha256.New, s.base, string(info), 32))
+	defer clear(key)
+	return crypt.GCM(key), append(appendPath(info[saltSize:], path), s.node...)
 }
 
 var zeroNonce [12]byte
 
-func (s *sealer) seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) ([]byte, error) {
+func (s *sealer) seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) []byte {
 	row := make([]byte, 1+saltSize, 1+saltSize+len(shard)+16)
 	row[0] = 1
 	_, _ = rand.Read(row[1:])
-	gcm, aad, err := s.aead(row[1:1+saltSize], path, set, rank)
-	if err != nil {
-		return nil, err
-	}
-	return gcm.Seal(row, zeroNonce[:], shard, aad), nil
+	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
+	return gcm.Seal(row, zeroNonce[:], shard, aad)
 }
 
 func (s *sealer) open(path dsv.Path, set dsv.ShareSet, rank int, row []byte) ([]byte, error) {
 	if len(row) < 1+saltSize+16 || row[0] != 1 {
 		return nil, errSealed
 	}
-	gcm, aad, err := s.aead(row[1:1+saltSize], path, set, rank)
-	if err != nil {
-		return nil, err
-	}
+	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
 	b, err := gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)
 	if err != nil {
 		return nil, errSealed

@@ -130,10 +130,7 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 		if len(q.Shards[i]) != shard.EncodedSize(int(o.GetPaddedSize()), r.cfg.Quorum.K) { // a repair allocates memory by this size
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
-		row, err := r.seal.seal(q.Path(i), set, rank, q.Shards[i])
-		if err != nil {
-			return nil, nil, err
-		}
+		row := r.seal.seal(q.Path(i), set, rank, q.Shards[i])
 		st.Bytes += uint32(len(row))
 		rows = append(rows, store.Row{Key: shardKey(set), Value: row})
 	}

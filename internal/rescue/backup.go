@@ -3,7 +3,6 @@ package rescue
 import (
 	"bufio"
 	"context"
-	"crypto/aes"
 	"crypto/cipher"
 	"crypto/ed25519"
 	"crypto/hmac"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -127,10 +127,7 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int, whole bool) erro
 		return err
 	}
 	key := s.Backup.Key
-	aead, err := backupCipher(key)
-	if err != nil {
-		return err
-	}
+	aead := backupCipher(key)
 	digest, buffer := sha256.New(), bufio.NewWriterSize(w, batchBytes) // Flush returns the first error of a write
 	out := io.MultiWriter(buffer, digest)
 	_ = writeFrame(out, head)
@@ -181,14 +178,10 @@ func mac(key dsv.Secret, use string, b []byte) []byte {
 	return h.Sum(nil)
 }
 
-func backupCipher(key dsv.Secret) (cipher.AEAD, error) {
+func backupCipher(key dsv.Secret) cipher.AEAD {
 	k := mac(key, "key", nil)
 	defer clear(k)
-	block, err := aes.NewCipher(k)
-	if err != nil {
-		return nil, err
-	}
-	return cipher.NewGCM(block)
+	return crypt.GCM(k)
 }
 
 // Backup asks a node for a backup, which use reads.
@@ -217,7 +210,7 @@ func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header
 	if err != nil {
 		return Header{}, err
 	}
-	aead, err := backupCipher(key)
+	aead := backupCipher(key)
 	for rows := []byte(nil); err == nil; {
 		before := r.digest.Sum(nil)
 		var b []byte

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // Combine rebuilds the value from k or more shards. shards maps a holder's rank
@@ -114,7 +115,7 @@ func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, fmt.Errorf("%w: key shares: %w", ErrCorrupt, err)
 	}
-	gcm := newGCM(key)
+	gcm := crypt.GCM(key)
 	clear(key)
 	plain, err := gcm.Open(text[:0], zeroNonce[:], text, b.aad())
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/vault/shamir"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // KeyShareSize is the length of a share of a 32-byte key: 32 bytes of y, then
@@ -36,7 +37,7 @@ func splitKey(split splitFunc, key []byte, k, n int) ([][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("shard: split a key: %w", err)
 	}
-	defer wipeAll(drawn)
+	defer crypt.Wipe(drawn)
 	shares := make([][]byte, n)
 	for i := range shares {
 		if shares[i], err = KeyShareAt(drawn, placeOf(i)); err != nil {

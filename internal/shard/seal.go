@@ -1,8 +1,6 @@
 package shard
 
 import (
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
 	"fmt"
@@ -13,6 +11,7 @@ import (
 	"github.com/klauspost/reedsolomon"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // Binding is what a value is bound to: the cluster, the secret and the share
@@ -88,11 +87,11 @@ func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) 
 	if err != nil {
 		return Sealed{}, err
 	}
-	defer wipeAll(keyShares)
+	defer crypt.Wipe(keyShares)
 
 	text := pad(value.Reveal())
 	padded := len(text)
-	text = newGCM(key[:]).Seal(text[:0], zeroNonce[:], text, b.aad()) // in place: no plaintext stays behind
+	text = crypt.GCM(key[:]).Seal(text[:0], zeroNonce[:], text, b.aad()) // in place: no plaintext stays behind
 	return spread(q, b.Set, keyShares, text, padded)
 }
 
@@ -121,24 +120,6 @@ func spread(q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, text []byte, pad
 }
 
 var zeroNonce [12]byte // a data key encrypts one message
-
-func newGCM(key []byte) cipher.AEAD {
-	block, err := aes.NewCipher(key)
-	if err != nil {
-		panic("shard: " + err.Error()) // a key of 32 bytes is always accepted
-	}
-	gcm, err := cipher.NewGCM(block)
-	if err != nil {
-		panic("shard: " + err.Error())
-	}
-	return gcm
-}
-
-func wipeAll(bs [][]byte) {
-	for _, b := range bs {
-		clear(b)
-	}
-}
 
 // codes remembers the encoder of each (k, n): building one inverts a matrix.
 // It is a memo of a pure function; a process uses one quorum, or a few.

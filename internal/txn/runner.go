@@ -8,13 +8,15 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
-	"google.golang.org/protobuf/proto"
 )
 
 // Runner runs transactions for one node.
@@ -118,7 +120,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	}
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
-	defer func() { wipe(slices.Concat(a.shards...)) }()
+	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
 	if err := a.seal(epoch); err != nil {
 		return Result{}, err
 	}
@@ -166,20 +168,13 @@ func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) 
 		}
 	}
 	send := func() (forget func()) {
-		defer wipe(q.Shards)
+		defer crypt.Wipe(q.Shards)
 		return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
 	}
 	if to != r.rep.Node() {
 		a.forget = append(a.forget, send())
 	} else if !r.tasks.Go(func() { send() }) {
-		wipe(q.Shards)
+		crypt.Wipe(q.Shards)
 		done(nil, replica.ErrStopped)
-	}
-}
-
-// wipe overwrites shards, since any k of them give the value.
-func wipe(shards [][]byte) {
-	for _, s := range shards {
-		clear(s)
 	}
 }
