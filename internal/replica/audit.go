@@ -107,7 +107,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 			err = r.NoteHoles(ctx, lost...)
 		}
 		if err == nil && len(gone) > 0 {
-			err = r.dropShards(ctx, gone)
+			err = r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error { return dropShards(tx, out, gone...) })
 		}
 		if err != nil || next == nil && rest == 0 { // a check at full speed skips the search for strays
 			return err
@@ -118,18 +118,6 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 		}
 	}
 	return ctx.Err()
-}
-
-// dropShards removes shards of destroyed versions.
-func (r *Replica) dropShards(ctx context.Context, sets []dsv.ShareSet) error {
-	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
-		for _, s := range sets {
-			if err := r.dropShard(tx, s, out); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
 }
 
 // ownShard reads this node's shard of a version, and checks it against its digest. The state is

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -61,19 +60,24 @@ func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*staged, e
 	return st, nil
 }
 
-func (r *Replica) dropShard(tx store.Txn, s dsv.ShareSet, out *applied) error {
-	n, err := tx.Delete(shardKey(s))
-	out.delta.shards -= int64(n)
-	return err
+// dropShards removes the shards of share sets, where there are any.
+func dropShards(tx store.Txn, out *applied, sets ...dsv.ShareSet) error {
+	for _, s := range sets {
+		n, err := tx.Delete(shardKey(s))
+		if err != nil {
+			return err
+		}
+		out.delta.shards -= int64(n)
+	}
+	return nil
 }
 
 func (r *Replica) putHole(tx store.Txn, p dsv.Partition, h Hole, out *applied) error {
 	key := holeKey(p, h.Path, h.Version)
-	_, err := tx.Get(key)
-	if errors.Is(err, store.ErrNotFound) {
-		out.delta.holes++
-	} else if err != nil {
+	if old, err := valueOf(tx, key); err != nil {
 		return err
+	} else if old == nil {
+		out.delta.holes++
 	}
 	return tx.Put(key, h.encode())
 }
@@ -120,14 +124,13 @@ func (r *Replica) sweepSome(tx store.Txn, late []dsv.TxID, out *applied) error {
 
 // unstageShards removes the shards of a staged transaction.
 func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *staged, out *applied) error {
+	var sets []dsv.ShareSet
 	for i, o := range st.Ops {
 		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Revoked {
-			if err := r.dropShard(tx, dsv.ShareSet{Tx: t, Op: uint16(i)}, out); err != nil {
-				return err
-			}
+			sets = append(sets, dsv.ShareSet{Tx: t, Op: uint16(i)})
 		}
 	}
-	return nil
+	return dropShards(tx, out, sets...)
 }
 
 // clearAtOnce is how many versions one store transaction removes the shards of, at most.
@@ -148,7 +151,7 @@ func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied, left *i
 }
 
 func (r *Replica) dropDestroyed(tx store.Txn, g meta.GoneSet, out *applied) error {
-	if err := r.dropShard(tx, g.ShareSet, out); err != nil {
+	if err := dropShards(tx, out, g.ShareSet); err != nil {
 		return err
 	}
 	n, err := tx.Delete(holeKey(g.ShareSet.Tx.Partition, g.Path, g.Version))
@@ -160,13 +163,13 @@ func (r *Replica) dropDestroyed(tx store.Txn, g meta.GoneSet, out *applied) erro
 // how to go on.
 func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after, to uint64, left *int, out *applied) error {
 	key := appendPath(gonePrefix(p), path)
-	switch row, err := tx.Get(key); {
-	case err == nil && len(row) == 16: // of an earlier DESTROY
-		after = binary.BigEndian.Uint64(row)
-	case err == nil:
-		return errRow
-	case !errors.Is(err, store.ErrNotFound):
+	switch row, err := valueOf(tx, key); {
+	case err != nil:
 		return err
+	case len(row) == 16: // of an earlier DESTROY
+		after = binary.BigEndian.Uint64(row)
+	case row != nil:
+		return errRow
 	}
 	if n := int(min(uint64(*left), to-after)); n > 0 {
 		sets, err := meta.ShareSets(tx, p, path, after, n)

@@ -23,10 +23,10 @@ func (r *Replica) Ended(p dsv.Partition) bool { return r.ended(p, nil) }
 // ended reports whether the log that this node reads ends in a partition before the next record.
 // changed are CONFIGs that are applied, but not published yet.
 func (r *Replica) ended(p dsv.Partition, changed map[dsv.Partition]meta.Config) bool {
-	if c, ok := changed[p]; ok {
-		return c.Closed && c.Generation == r.cfg.Log.Generation()
-	}
 	c := r.part(p).conf.Load()
+	if newer, ok := changed[p]; ok {
+		c = &newer
+	}
 	return c != nil && c.Closed && c.Generation == r.cfg.Log.Generation()
 }
 

@@ -49,7 +49,7 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*
 		return nil, ctx.Err()
 	}
 	out := make([]*Part, len(q.Lost))
-	secrets := map[string][]byte{}
+	secrets := map[dsv.Partition]map[int][]byte{}
 	err = r.View(func(tx store.Txn) error {
 		size := 0
 		tx = meta.InOrder(tx)
@@ -57,7 +57,13 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*
 			if ctx.Err() != nil || size > HelpBytes {
 				return ctx.Err()
 			}
-			if out[i], err = r.help(tx, from, q, h, l, secrets); err != nil {
+			p := r.PartitionOf(l.Path.NS)
+			if secrets[p] == nil {
+				if secrets[p], err = r.helpSecrets(p, from, q); err != nil {
+					return err
+				}
+			}
+			if out[i], err = r.help(tx, h, l, secrets[p]); err != nil {
 				return err
 			}
 			size += len(out[i].GetPart())
@@ -68,39 +74,40 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*
 	return out, err
 }
 
-func (r *Replica) help(tx store.Txn, from dsv.NodeID, q HelpRequest, h *shard.Helpers, l Lost, secrets map[string][]byte) (*Part, error) {
-	p := r.PartitionOf(l.Path.NS)
+// helpSecrets judges a request for one partition, and returns what this store shares with each other helper there, by rank.
+func (r *Replica) helpSecrets(p dsv.Partition, from dsv.NodeID, q HelpRequest) (shared map[int][]byte, err error) {
 	if err := r.Usable(p); err != nil {
 		return nil, err
 	}
-	holders, err := r.Holders(l.Path.NS)
-	if err != nil {
-		return nil, err
-	}
 	conf, now := r.part(p).conf.Load(), r.control.conf.Load()
+	if conf == nil {
+		return nil, errUnconfigured
+	}
 	if now == nil || conf.Sum != now.Sum || int64(conf.Generation) < r.cfg.Log.First()/dsv.LogPlaces {
 		return nil, ErrEpoch // under another CONFIG, a false state can have stores that replaced keys have signed
 	}
 	if conf.Rank(p, from) != q.Rank {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeDenied, "a holder gets only its own shards made again")
 	}
-	shared := make(map[int][]byte, len(q.Stores))
+	shared = map[int][]byte{}
 	for rank, id := range q.Stores {
-		if !r.CurrentStore(p, holders[rank], id) || holders[rank] == r.cfg.Node && id != r.keys.ID { // before its JOIN, this store's masks fit nobody's
+		holder := conf.Owners[p][rank]
+		if !r.CurrentStore(p, holder, id) || holder == r.cfg.Node && id != r.keys.ID { // before its JOIN, this store's masks fit nobody's
 			return nil, ErrNotJoined
 		}
-		if holders[rank] == r.cfg.Node {
+		if holder == r.cfg.Node {
 			continue
 		}
-		of := string(holders[rank]) + string(id[:]) // in a false state two nodes can have one id
-		if secrets[of] == nil {
-			if secrets[of], err = r.secretWith(p, holders[rank]); err != nil {
-				return nil, err
-			}
+		if shared[rank], err = r.secretWith(p, holder); err != nil {
+			return nil, err
 		}
-		shared[rank] = secrets[of]
 	}
-	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
+	return shared, nil
+}
+
+// help returns this node's part of one lost shard.
+func (r *Replica) help(tx store.Txn, h *shard.Helpers, l Lost, shared map[int][]byte) (*Part, error) {
+	v, ok, err := meta.LookupVersion(tx, r.PartitionOf(l.Path.NS), l.Path, l.Version)
 	if err != nil || !ok || v.Destroyed {
 		return nil, err
 	}

@@ -76,12 +76,9 @@ func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
 	if err != nil || state != ShardMissing && state != ShardDamaged {
 		return h, false, err
 	}
-	row, err := tx.Get(holeKey(p, l.Path, l.Version))
-	if errors.Is(err, store.ErrNotFound) {
-		return Hole{Path: l.Path, Version: l.Version, Set: v.ShareSet, State: state, Due: time.Now()}, false, nil
-	}
-	if err != nil {
-		return h, false, err
+	row, err := valueOf(tx, holeKey(p, l.Path, l.Version))
+	if err != nil || row == nil {
+		return Hole{Path: l.Path, Version: l.Version, Set: v.ShareSet, State: state, Due: time.Now()}, false, err
 	}
 	h, err = decodeHole(holeKey(p, l.Path, l.Version), row)
 	return h, true, err

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/dsvault/dsv/internal/meta"
@@ -44,12 +43,10 @@ func (r *Replica) refill(tx store.Txn, v meta.Version, row []byte, out *applied)
 	if err != nil || !ok || now.Destroyed {
 		return err
 	}
-	_, err = tx.Get(shardKey(v.ShareSet))
-	switch {
-	case errors.Is(err, store.ErrNotFound):
-		out.delta.shards++
-	case err != nil:
+	if old, err := valueOf(tx, shardKey(v.ShareSet)); err != nil {
 		return err
+	} else if old == nil {
+		out.delta.shards++
 	}
 	n, err := tx.Delete(holeKey(p, v.Path, v.Number))
 	if err != nil {

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 )
 
 // Config of a replica. Everything but Logger and Home is required.
@@ -138,6 +139,7 @@ func New(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	r.roots.good, _ = lru.New[meta.Root, bool](rememberedRoots) // it only refuses a size below 1
+	r.changes.of, _ = lru.New[dsv.Path, *wire.Change](maxChanges)
 	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {
@@ -262,12 +264,7 @@ func (r *Replica) fail(err error) {
 
 // View runs f on a snapshot of the newest applied state.
 func (r *Replica) View(f func(store.Txn) error) error {
-	tx, err := r.begin(context.Background(), store.ReadOnly) // reading waits for nobody
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	return f(tx)
+	return r.noteFailure(View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
 }
 
 // change runs f in a transaction and commits it, unless f returns an error. It returns

@@ -16,21 +16,14 @@ import (
 // CurrentStore reports whether id is the current store id of a node, as far as this node
 // has applied the partition. Only then do acknowledgements and answers of that store count.
 func (r *Replica) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bool {
-	stores := r.part(p).stores.Load()
-	if stores == nil {
-		return false
-	}
-	s, joined := (*stores)[n]
+	s, joined := (*r.part(p).stores.Load())[n]
 	return joined && !s.Ended && s.ID == id
 }
 
 // StoreOf returns the current store id of a node, as far as this node has applied the
 // partition; the zero id if it has none.
 func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
-	if stores := r.part(p).stores.Load(); stores != nil {
-		return (*stores)[n].ID
-	}
-	return dsv.StoreID{}
+	return (*r.part(p).stores.Load())[n].ID
 }
 
 // OwnStores returns the stores for which a caller's statement counts here: this one, and the one before it in the

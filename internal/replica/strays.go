@@ -85,11 +85,6 @@ func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareS
 				return err
 			}
 		}
-		for _, s := range old {
-			if err := r.dropShard(tx, s, out); err != nil {
-				return err
-			}
-		}
-		return nil
+		return dropShards(tx, out, old...)
 	})
 }

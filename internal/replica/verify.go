@@ -26,19 +26,13 @@ var ErrSettings = errors.New("replica: the settings on disk were damaged")
 // with the digest in its head. Settings that do not match theirs are removed, and read from
 // the control topic again before the node serves.
 func (r *Replica) verify() error {
-	err := r.View(func(tx store.Txn) error {
-		for _, p := range r.parts {
-			if err := verifyPartition(tx, p.id); err != nil {
-				return err
-			}
+	for _, p := range r.parts {
+		if err := r.View(func(tx store.Txn) error { return verifyPartition(tx, p.id) }); err != nil {
+			return err
 		}
-		return nil
-	})
-	if err != nil {
-		return err
 	}
 	again := false
-	err = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
+	err := r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
 		noted, err := valueOf(tx, settingsDigestKey)
 		if err != nil {
 			return err
