@@ -49,6 +49,9 @@ func isCode(s string) bool {
 // passedOn are the kinds that reach callers. With a code or faults of its choice, a holder could tell them that a secret exists, or is missing.
 var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
 
+// ForCaller reports whether the caller should see this error of a holder.
+func ForCaller(err error) bool { return passedOn[dsv.KindOf(err)] != "" }
+
 // decodeError never fails: what it cannot read becomes an internal error, and so
 // does a kind that it does not know. It does not trust the sender to keep the limits.
 func decodeError(p []byte) *dsv.Error {

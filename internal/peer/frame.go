@@ -47,10 +47,6 @@ func readHeader(r io.Reader, scratch *[lengthSize + frameOverhead]byte, max int)
 		return header{}, fmt.Errorf("%w: length %d, allowed are %d to %d", errFrame, n, frameOverhead, max)
 	}
 	h := header{typ: frameType(b[4]), id: binary.BigEndian.Uint64(b[5:]), size: int(n) - frameOverhead}
-	return h, h.check()
-}
-
-func (h header) check() error {
 	ok := false
 	switch h.typ {
 	case frameHello:
@@ -63,9 +59,9 @@ func (h header) check() error {
 		ok = true
 	}
 	if !ok {
-		return fmt.Errorf("%w: type %d, id %d, %d bytes", errFrame, h.typ, h.id, h.size)
+		return h, fmt.Errorf("%w: type %d, id %d, %d bytes", errFrame, h.typ, h.id, h.size)
 	}
-	return nil
+	return h, nil
 }
 
 func appendHeader(b []byte, typ frameType, id uint64, size int) []byte {

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 )
 
@@ -73,7 +74,7 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 		case e, ok := <-events:
 			switch {
 			case !ok:
-				return a.stopped()
+				return a.giveUp(errStopped)
 			case e.Decided != nil:
 				return a.settle(e)
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit
@@ -126,22 +127,13 @@ func (a *attempt) onAck(m ackMsg) {
 		if dsv.KindOf(m.err) == dsv.KindDiskFull {
 			a.full = append(a.full, string(a.holders[m.rank]))
 		}
-		if a.failed == nil || forCaller(m.err) || dsv.KindOf(a.failed) == dsv.KindInternal { // a connection was broken
+		if a.failed == nil || peer.ForCaller(m.err) || dsv.KindOf(a.failed) == dsv.KindInternal { // a connection was broken
 			a.failed, a.by = m.err, a.holders[m.rank]
 		}
 		return
 	}
 	m.ack.Holder = uint32(m.rank)
 	a.acked[m.rank] = m.ack
-}
-
-// forCaller reports whether the caller should see this error of a holder.
-func forCaller(err error) bool {
-	switch dsv.KindOf(err) {
-	case dsv.KindDiskFull, dsv.KindTooMany, dsv.KindDenied, dsv.KindUnauthenticated:
-		return true
-	}
-	return false
 }
 
 // countAcks counts the acknowledgements of holders' current stores. An acknowledgement of another

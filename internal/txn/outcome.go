@@ -49,7 +49,8 @@ func (a *attempt) noQuorum(timeout bool) error {
 // giveUp ends an attempt. Unless its COMMIT was handed over, it has no effect, and cause is its error.
 func (a *attempt) giveUp(cause error) (Result, error) {
 	if a.handed {
-		return Result{Tx: a.tx}, a.unknown()
+		return Result{Tx: a.tx}, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Operation: a.tx.String(),
+			Detail: "it is not known yet whether the write took effect; ask for this operation to find out"}
 	}
 	a.revoke()
 	return Result{Tx: a.tx}, cause
@@ -69,15 +70,8 @@ func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 	return a.giveUp(a.noQuorum(true))
 }
 
-// stopped ends an attempt because the replica has stopped.
-func (a *attempt) stopped() (Result, error) {
-	return a.giveUp(&dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped})
-}
-
-func (a *attempt) unknown() error {
-	return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Operation: a.tx.String(),
-		Detail: "it is not known yet whether the write took effect; ask for this operation to find out"}
-}
+// errStopped ends an attempt because the replica has stopped.
+var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Phase: dsv.PhaseOrdering, Detail: "this node has stopped; nothing took effect", Err: replica.ErrStopped}
 
 // revoke asks every holder to remove what it staged. It does not wait for them.
 func (a *attempt) revoke() {

@@ -89,13 +89,11 @@ func quorumError(have, need int, silent []string, cause error) error {
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeWriteQuorum, Phase: dsv.PhaseWriting,
 		Detail: "too few nodes have stored the write; nothing took effect", Have: have, Need: need,
 		Silent: silent, RetryAfter: time.Second, Err: cause}
-	if c := dsv.AsError(cause); c != nil {
-		switch c.Kind {
-		case dsv.KindDiskFull, dsv.KindTooMany:
-			e.Kind, e.Code, e.Detail = c.Kind, c.Code, c.Detail
-		case dsv.KindDenied, dsv.KindUnauthenticated:
-			return c
-		}
+	switch c := dsv.AsError(cause); dsv.KindOf(cause) {
+	case dsv.KindDiskFull, dsv.KindTooMany:
+		e.Kind, e.Code, e.Detail = c.Kind, c.Code, c.Detail
+	case dsv.KindDenied, dsv.KindUnauthenticated:
+		return c
 	}
 	return e
 }
