@@ -37,14 +37,9 @@ func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
 
 // waitEnd waits for everything that a broker says is in the log now.
 func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition) error {
-	if c.rep.Log().Silent(p) {
-		return replica.ErrLogSilent
-	}
-	end, err := c.rep.Log().EndOffset(ctx, p)
+	end, err := c.rep.Log().EndOffset(ctx, p) // it fails at once if the log is silent
 	if err != nil {
-		e := *replica.ErrLogSilent
-		e.Err = err
-		return &e
+		return replica.LogError(err)
 	}
 	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) {
 		return err

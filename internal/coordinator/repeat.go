@@ -45,7 +45,7 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		return nil, dsv.Position{}, err
 	}
 	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
-		return nil, dsv.Position{}, reused()
+		return nil, dsv.Position{}, errReused
 	}
 	if st.State == meta.TxRejected {
 		return nil, dsv.Position{}, txn.Rejection(st, req)
@@ -65,7 +65,7 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		same := err != nil || got.value.Equal(o.Value)
 		got.value.Wipe()
 		if !same {
-			return nil, dsv.Position{}, reused()
+			return nil, dsv.Position{}, errReused
 		}
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
@@ -77,7 +77,5 @@ func sameShape(s *metapb.OpShape, o txn.Op) bool {
 		(s.IfVersion == nil) == (o.IfVersion == nil) && (o.IfVersion == nil || *s.IfVersion == *o.IfVersion)
 }
 
-func reused() error {
-	return &dsv.Error{Kind: dsv.KindUnprocessable, Code: dsv.CodeIdempotencyReuse, Field: "Idempotency-Key",
-		Detail: "was used for another request; use a new one"}
-}
+var errReused = &dsv.Error{Kind: dsv.KindUnprocessable, Code: dsv.CodeIdempotencyReuse, Field: "Idempotency-Key",
+	Detail: "was used for another request; use a new one"}

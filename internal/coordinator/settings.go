@@ -38,23 +38,17 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	}
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
-	out := dsv.SettingApplied{Missing: []dsv.NodeID{}}
-	var mu sync.Mutex
+	members := append([]dsv.NodeID{}, c.rep.Members()...) // sorted
 	var wg sync.WaitGroup
-	for _, m := range c.rep.Members() {
-		if m == c.rep.Node() {
-			continue
-		}
+	for i, m := range members {
 		wg.Go(func() {
-			if !c.hasSettings(ctx, m, revision) {
-				mu.Lock()
-				out.Missing = append(out.Missing, m)
-				mu.Unlock()
+			if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
+				members[i] = ""
 			}
 		})
 	}
 	wg.Wait()
-	slices.Sort(out.Missing)
+	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
 	if revoked, made, _ := c.rep.Revoked(q.ID); len(q.Value) == 0 && revoked && !made {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {

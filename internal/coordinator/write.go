@@ -112,7 +112,7 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	case res.Duplicate.IsZero():
 		return results(req.NS, res.Status, res.Tx, res.Position), res.Position, nil
 	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0: // what a file has read may be older than what its twin has
-		return nil, dsv.Position{}, reused()
+		return nil, dsv.Position{}, errReused
 	}
 	return c.repeat(ctx, s, req, res.Duplicate)
 }

@@ -1,10 +1,10 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,14 +43,14 @@ func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
 // node stopped while it was changing to another log, the store is unusable until it has that log's
 // state, so the node waits for it.
 func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Generation, err error) {
-	tx, err := st.Begin(ctx, store.ReadOnly)
-	if err != nil {
-		return g, err
-	}
-	g, err = replica.ReadGeneration(tx)
-	_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
-	_ = tx.Abort()
-	if err = cmp.Or(err, err2); err != nil || has && g.Whole && !n.world.NewLog {
+	has := false
+	err = replica.View(ctx, st, func(tx store.Txn) (err error) {
+		if g, err = replica.ReadGeneration(tx); err == nil {
+			_, has, err = meta.ReadConfig(tx, commitlog.Control)
+		}
+		return err
+	})
+	if err != nil || has && g.Whole && !n.world.NewLog {
 		return g, err
 	}
 	n.noLog.Store(true)
@@ -270,23 +270,21 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var wg sync.WaitGroup
-	var mu sync.Mutex
-	var said []*wire.Info
-	for _, m := range n.members() { // in parallel: a node that hangs must not hide the others
+	members := n.members()
+	said := make([]*wire.Info, len(members))
+	for i, m := range members { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			continue
 		}
 		wg.Go(func() {
 			if info, err := n.peers.Info(ctx, m.ID); err == nil {
 				n.heard.Store(m.ID, info)
-				mu.Lock()
-				said = append(said, info)
-				mu.Unlock()
+				said[i] = info
 			}
 		})
 	}
 	wg.Wait()
-	rep.HeardOf(said)
+	rep.HeardOf(slices.DeleteFunc(said, func(i *wire.Info) bool { return i == nil }))
 	n.compareDigests(rep)
 }
 
