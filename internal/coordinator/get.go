@@ -118,7 +118,7 @@ func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
 		RequestedAt: dsv.TimeOf(v.RequestedAt), Author: v.Author, PaddedSize: v.PaddedSize}
 	for _, iv := range v.Intervals {
 		f.ValidFrom, f.ValidTo = dsv.TimeOf(iv.From), dsv.TimeOf(iv.To)
-		if t := at.UnixMicro(); !at.IsZero() && iv.From <= t && (iv.To == 0 || t < iv.To) {
+		if !at.IsZero() && iv.Covers(at.UnixMicro()) {
 			break
 		}
 	}

@@ -1,7 +1,6 @@
 package meta
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 
@@ -185,24 +184,26 @@ func (m *machine) applyBody() error {
 	if !m.head.GetConfigured() {
 		return m.void(VoidUnconfigured)
 	}
-	if v := rec.GetVersion(); v != 1 {
-		if c, err := m.config(); err != nil || v < 1 || v > c.Level {
-			return cmp.Or(err, m.void(VoidVersion))
-		}
+	c, err := m.config()
+	if err != nil {
+		return err
+	}
+	if v := rec.GetVersion(); v < 1 || v > c.Level {
+		return m.void(VoidVersion)
 	}
 	switch b := rec.GetBody().(type) {
 	case *metapb.Record_Commit:
-		return m.commit(b.Commit)
+		return m.commit(c, b.Commit)
 	case *metapb.Record_Join:
-		return m.join(b.Join)
+		return m.join(c, b.Join)
 	case *metapb.Record_Tick:
 		return nil
 	case *metapb.Record_Mark:
-		return m.mark(b.Mark)
+		return m.mark(c, b.Mark)
 	case *metapb.Record_Confirm:
-		return m.confirm(b.Confirm)
+		return m.confirm(c, b.Confirm)
 	case *metapb.Record_State:
-		return m.state(b.State)
+		return m.state(c, b.State)
 	}
 	return m.void(VoidKind)
 }

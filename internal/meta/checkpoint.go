@@ -2,7 +2,6 @@ package meta
 
 import (
 	"bytes"
-	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
@@ -89,7 +88,7 @@ func (m *machine) checkpoint() (row *metapb.CheckpointRow, old []byte, err error
 }
 
 // mark applies a MARK. It names the one before, so of two nodes that ask at the same time one succeeds.
-func (m *machine) mark(r *metapb.Mark) error {
+func (m *machine) mark(c Config, r *metapb.Mark) error {
 	row, old, err := m.checkpoint()
 	if err != nil {
 		return err
@@ -100,8 +99,8 @@ func (m *machine) mark(r *metapb.Mark) error {
 	if r.GetAfter() != row.GetMark() {
 		return m.void(VoidNumber)
 	}
-	if c, err := m.config(); err != nil || !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, placeFields(m.p, r.GetAfter())) {
-		return cmp.Or(err, m.void(VoidSignature))
+	if !c.signedBy(r.GetNode(), r.GetSignature(), proof.Mark, placeFields(m.p, r.GetAfter())) {
+		return m.void(VoidSignature)
 	}
 	row.Mark, row.Moved = m.in.Offset, m.in.Offset
 	row.Confirmed, row.Want = nil, nil
@@ -110,12 +109,8 @@ func (m *machine) mark(r *metapb.Mark) error {
 
 // confirm applies a CONFIRM. At least k owners of the partition must agree, so that one is honest,
 // and at least n-k+1, so that any k owners include one with the state on its disk. For a stopgap k are enough.
-func (m *machine) confirm(r *metapb.Confirm) error {
+func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	row, old, err := m.checkpoint()
-	if err != nil {
-		return err
-	}
-	c, err := m.config()
 	if err != nil {
 		return err
 	}
@@ -150,7 +145,7 @@ func (c Config) stopgap(row *metapb.CheckpointRow) bool { return c.Level >= 2 &&
 
 // state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
 // pieces at the start of a log made anew have none here.
-func (m *machine) state(piece *metapb.State) error {
+func (m *machine) state(c Config, piece *metapb.State) error {
 	row, old, err := m.checkpoint()
 	if err != nil || len(row.GetWant()) == 0 {
 		return err
@@ -161,10 +156,6 @@ func (m *machine) state(piece *metapb.State) error {
 	}
 	row.Want, row.Moved = rest, m.in.Offset
 	if len(rest) == 0 {
-		c, err := m.config()
-		if err != nil {
-			return err
-		}
 		if c.stopgap(row) {
 			row.Moved = 0 // so that the next checkpoint does not wait for this one
 		} else {

@@ -92,8 +92,8 @@ type transaction struct {
 }
 
 // commit applies a COMMIT. It is void, or commits or rejects the transaction.
-func (m *machine) commit(c *metapb.Commit) error {
-	t, reason, err := m.readCommit(c)
+func (m *machine) commit(conf Config, c *metapb.Commit) error {
+	t, reason, err := m.readCommit(conf, c)
 	if err != nil {
 		return err
 	}
@@ -124,17 +124,12 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 // readCommit returns the transaction of a COMMIT, or the reason why it is void. E and
 // the epoch only rise, so a COMMIT that came too late for them is void for ever. One with too
 // few acknowledgements can become good when others are added.
-func (m *machine) readCommit(c *metapb.Commit) (*transaction, string, error) {
-	conf, err := m.config()
-	if err != nil {
-		return nil, "", err
-	}
+func (m *machine) readCommit(conf Config, c *metapb.Commit) (_ *transaction, void string, err error) {
 	p := m.in.Commit
 	if p == nil {
 		p = ReadCommit(c, func(r Root) bool { return r.Signed(conf.ClusterID) })
 	}
-	void := p.Void(conf)
-	switch {
+	switch void = p.Void(conf); {
 	case void != "":
 		return nil, void, nil
 	case p.Tx.Partition != m.p:

@@ -48,14 +48,12 @@ func (v Version) Live() bool {
 	return len(v.Intervals) > 0 && v.Intervals[len(v.Intervals)-1].To == 0
 }
 
+// Covers reports whether an instant lies in the interval.
+func (iv Interval) Covers(t int64) bool { return iv.From <= t && (iv.To == 0 || t < iv.To) }
+
 // Covers reports whether the version was current at an instant.
 func (v Version) Covers(t int64) bool {
-	for _, iv := range v.Intervals {
-		if iv.From <= t && (iv.To == 0 || t < iv.To) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.Intervals, func(iv Interval) bool { return iv.Covers(t) })
 }
 
 // LookupSecret returns a secret; false if it never existed.

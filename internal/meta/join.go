@@ -49,13 +49,9 @@ func joinFields(p dsv.Partition, j *metapb.Join) [][]byte {
 
 // join applies a JOIN. Its number is one above the last, so an old JOIN that lands again
 // brings no lost store back, and no number is ever used up.
-func (m *machine) join(j *metapb.Join) error {
+func (m *machine) join(c Config, j *metapb.Join) error {
 	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
-	}
-	c, err := m.config()
-	if err != nil {
-		return err
 	}
 	if c.Level >= 2 && dsv.StoreID(j.GetStoreId()) == (dsv.StoreID{}) { // it stands for no store, and anybody can sign for it
 		return m.void(VoidMalformed)

@@ -3,6 +3,7 @@ package meta
 import (
 	"cmp"
 	"crypto/sha256"
+	"slices"
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/proto"
@@ -147,13 +148,9 @@ func validShape(op *metapb.Op) bool {
 		return false
 	}
 	if k == metapb.OpKind_KEEP {
-		if a := op.GetAsked(); a != metapb.OpKind_UPDATE && a != metapb.OpKind_PUT {
-			return false
-		}
-	} else if op.GetAsked() != 0 || op.GetKeptVersion() != 0 {
-		return false
+		return op.GetAsked() == metapb.OpKind_UPDATE || op.GetAsked() == metapb.OpKind_PUT
 	}
-	return true
+	return op.GetAsked() == 0 && op.GetKeptVersion() == 0
 }
 
 // HasShards reports whether operations of this kind write a value, and so n shards.
@@ -165,10 +162,5 @@ func validDigests(op *metapb.Op) bool {
 	if !HasShards(op.GetKind()) {
 		return len(op.GetDigests()) == 0
 	}
-	for _, d := range op.GetDigests() {
-		if len(d) != digestSize {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(op.GetDigests(), func(d []byte) bool { return len(d) != digestSize })
 }
