@@ -138,15 +138,23 @@ func stateOf(n dsv.Name) string {
 // tellEmpty says that nothing is found in the namespace, and whether something lies below it.
 func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
 	ns := cmp.Or(a.set.namespace, "/")
-	more, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local})
-	switch {
-	case !looked && err != nil:
+	switch next, err := firstBelow(ctx, c, ns, looked); {
+	case err != nil:
 		a.note("nothing is found in %s; --recursive also looks below it", ns)
-	case !looked && len(more.Namespaces) > 0:
-		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, more.Namespaces[0])
+	case next != "":
+		a.note("nothing is found in %s itself, but there are secrets below it, as in %s: give --recursive", ns, next)
 	default:
 		a.note("nothing is found in %s or below it: check how it is written. dsvctl ns list shows what there is, and --deleted what there was", ns)
 	}
+}
+
+// firstBelow returns a namespace below ns that a command has left out, "" if there is none. A recursive one leaves out none.
+func firstBelow(ctx context.Context, c *client.Client, ns string, recursive bool) (string, error) {
+	if recursive {
+		return "", nil
+	}
+	more, err := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local})
+	return cmp.Or(more.Namespaces...), err
 }
 
 // complete asks the cluster for words to complete, within a second and silently.

@@ -76,8 +76,8 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 	for _, n := range list {
 		names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
 	}
-	if more, _ := c.Namespaces(ctx, &dsv.ListOptions{Prefix: ns, After: ns, Limit: 1, Consistency: dsv.Local}); !below && len(more.Namespaces) > 0 {
-		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, more.Namespaces[0])
+	if next, _ := firstBelow(ctx, c, ns, below); next != "" {
+		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}
 	all, err := a.gather(ctx, names, func(ctx context.Context, name string) (dsv.Secret, error) {
 		p, err := under(ns, name)

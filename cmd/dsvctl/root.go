@@ -54,9 +54,7 @@ func newRoot(a *app) *cobra.Command {
 }
 
 // usage is a fault of the command line.
-func usage(detail string) error {
-	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: detail}
-}
+func usage(detail string) error { return dsv.Invalid("", detail) }
 
 // remote makes run the body of cmd, with a client of the cluster.
 func (a *app) remote(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
@@ -75,19 +73,12 @@ func args(low, high int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, list []string) error {
 		switch {
 		case len(list) < low:
-			return usage("too few arguments: dsvctl " + useOf(cmd))
+			return usage("too few arguments: " + cmd.Parent().CommandPath() + " " + cmd.Use)
 		case len(list) > high:
-			return usage("too many arguments: dsvctl " + useOf(cmd))
+			return usage("too many arguments: " + cmd.Parent().CommandPath() + " " + cmd.Use)
 		}
 		return nil
 	}
-}
-
-func useOf(cmd *cobra.Command) string {
-	if cmd.HasParent() && cmd.Parent().HasParent() {
-		return cmd.Parent().Name() + " " + cmd.Use
-	}
-	return cmd.Use
 }
 
 // group is a command that only holds others.

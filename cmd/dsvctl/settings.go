@@ -144,12 +144,9 @@ func (a *app) configFile() string {
 	return filepath.Join(dir, "dsv", "config.yaml")
 }
 
-// readSettings reads the file. A missing file gives empty settings.
+// readSettings reads the file. A missing file, or no path, gives empty settings.
 func readSettings(path string) (fileSettings, error) {
 	var s fileSettings
-	if path == "" {
-		return s, nil
-	}
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
