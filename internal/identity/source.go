@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -110,7 +111,7 @@ func (s *source) replace(own, id ID, m *material) (bool, error) {
 func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 	var last, told string // faults
 	warned := map[string]time.Time{}
-	for {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = LookEvery {
 		changed, err := i.Reload()
 		if changed {
 			own := i.source.now.Load().own()
@@ -127,9 +128,6 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 		}
 		last = fault
 		i.warn(log, warned)
-		if !sleep.For(ctx, LookEvery) {
-			return
-		}
 	}
 }
 
@@ -203,11 +201,8 @@ func (i *Identity) Ends() []End {
 	s := i.source
 	var peers []End
 	s.mu.Lock()
-	for id, x := range s.seen {
-		if time.Since(x.at) > forgetSeen {
-			delete(s.seen, id)
-			continue
-		}
+	maps.DeleteFunc(s.seen, func(_ ID, x sighting) bool { return time.Since(x.at) > forgetSeen })
+	for _, x := range s.seen {
 		peers = append(peers, endOf(x.cert))
 	}
 	s.mu.Unlock()

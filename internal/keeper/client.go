@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -48,11 +49,12 @@ type Client struct {
 	links  []*link                    // in the order of cfg.Keepers
 	orders chan func(context.Context) // from Reshare to Run, which calls them with its context
 
-	mu     sync.Mutex
-	reason string
-	split  *split // nil before Obtain and after Close
-	next   *split // the same key split for another threshold, nil but while that changes
-	given  *split // from people, until Obtain takes it
+	reason atomic.Value // a string: see Reason
+
+	mu    sync.Mutex
+	split *split // nil before Obtain and after Close
+	next  *split // the same key split for another threshold, nil but while that changes
+	given *split // from people, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
 	dayZero  bool                // Obtain is at work for a new directory, and logs what it does by itself
@@ -77,7 +79,7 @@ func NewClient(cfg ClientConfig) (*Client, error) {
 	cfg.PollEvery = cmp.Or(cfg.PollEvery, DefaultPollEvery)
 	cfg.Bootstrap = cmp.Or(cfg.Bootstrap, DefaultLimits)
 	c := &Client{cfg: cfg, log: cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)), orders: make(chan func(context.Context))}
-	c.reason = "no keeper was asked for the root key yet"
+	c.reason.Store("no keeper was asked for the root key yet")
 	c.connect(cfg.Keepers, attemptTimeout)
 	return c, nil
 }
@@ -152,18 +154,10 @@ func (c *Client) raise(l *link, alarm string) {
 }
 
 // Reason says why there is no root key yet; "" once there is one.
-func (c *Client) Reason() string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.reason
-}
+func (c *Client) Reason() string { return c.reason.Load().(string) }
 
 func (c *Client) setReason(text string) {
-	c.mu.Lock()
-	changed := c.reason != text
-	c.reason = text
-	c.mu.Unlock()
-	if changed && text != "" && !c.dayZero {
+	if c.reason.Swap(text) != text && text != "" && !c.dayZero {
 		c.log.Warn(text)
 	}
 }

@@ -98,7 +98,8 @@ func (o *obtain) keep(ctx context.Context, s *split) {
 	o.mu.Lock()
 	o.split.wipe()
 	o.next.wipe()
-	o.split, o.next, o.reason = s, nil, ""
+	o.split, o.next = s, nil
+	o.setReason("")
 	o.insist, o.holders = true, map[dsv.NodeID]bool{}
 	o.mu.Unlock()
 	if o.opt.NewDirectory {

@@ -3,6 +3,7 @@ package peer
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // eagerConn is the connection under TLS. In eager mode Write never blocks: it
@@ -14,7 +15,7 @@ type eagerConn struct {
 	try func([]byte) (int, error) // writes what the kernel takes now, which may be nothing
 
 	mu    sync.Mutex
-	eager bool
+	eager atomic.Bool
 	rest  []byte // kept, to be sent before everything later
 }
 
@@ -32,7 +33,7 @@ func eagerly(raw net.Conn) net.Conn {
 func (c *eagerConn) Write(b []byte) (int, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.eager {
+	if !c.eager.Load() {
 		if err := c.flush(); err != nil {
 			return 0, err
 		}
@@ -57,12 +58,6 @@ func (c *eagerConn) flush() error {
 	_, err := c.Conn.Write(c.rest)
 	c.rest = nil
 	return err
-}
-
-func (c *eagerConn) setEager(on bool) {
-	c.mu.Lock()
-	c.eager = on
-	c.mu.Unlock()
 }
 
 // pending reports whether a rest is kept.

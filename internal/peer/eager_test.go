@@ -33,12 +33,12 @@ func TestEagerConnKeepsOrder(t *testing.T) {
 		for range 1 + r.IntN(12) {
 			b := randomBytes(r.IntN(50) + 1)
 			want = append(want, b...)
-			c.setEager(r.IntN(3) > 0)
+			c.eager.Store(r.IntN(3) > 0)
 			if n, err := c.Write(b); n != len(b) || err != nil {
 				t.Fatal(n, err)
 			}
 		}
-		c.setEager(false)
+		c.eager.Store(false)
 		if err := c.finish(); err != nil || c.pending() {
 			t.Fatal(err, c.pending())
 		}
@@ -70,7 +70,7 @@ func TestEagerConnNeverWaits(t *testing.T) {
 		t.Skip("this system cannot write without waiting")
 	}
 	var want []byte
-	c.setEager(true)
+	c.eager.Store(true)
 	for len(want) < 64<<20 && !c.pending() { // more than any socket takes
 		b := bytes.Repeat([]byte{byte(len(want) >> 15)}, 32<<10)
 		if _, err := c.Write(b); err != nil {
@@ -86,7 +86,7 @@ func TestEagerConnNeverWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	want = append(want, last...)
-	c.setEager(false)
+	c.eager.Store(false)
 	done := make(chan error, 1)
 	go func() { done <- c.finish() }()
 	got := make([]byte, len(want))
@@ -97,7 +97,7 @@ func TestEagerConnNeverWaits(t *testing.T) {
 		t.Fatalf("%v; the same bytes: %v", err, bytes.Equal(got, want))
 	}
 	_ = far.Close()
-	c.setEager(true)
+	c.eager.Store(true)
 	for range 1000 { // until the reset has arrived
 		if _, err = c.Write(last); err != nil {
 			break

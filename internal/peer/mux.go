@@ -250,9 +250,9 @@ func (m *mux) queued(few bool) {
 	buf := m.takeOut()
 	m.mu.Unlock()
 
-	m.eager.setEager(true)
+	m.eager.eager.Store(true)
 	_, err := m.nc.Write(buf)
-	m.eager.setEager(false)
+	m.eager.eager.Store(false)
 	m.written(buf)
 	if err != nil {
 		m.fail(err)

@@ -30,14 +30,14 @@ type remote struct {
 
 	mu     sync.Mutex  // for setting cur
 	newest *wire.Hello // that was let in
-	closed bool
+	closed atomic.Bool // it is no member any more, or the pool is closed; set under mu
 }
 
 // install makes m the current connection and then ends the one before. It refuses
 // a connection that its dialer opened before the newest one.
 func (r *remote) install(m *mux) error {
 	r.mu.Lock()
-	if r.closed {
+	if r.closed.Load() {
 		r.mu.Unlock()
 		return errClosed
 	}
@@ -54,16 +54,9 @@ func (r *remote) install(m *mux) error {
 	return nil
 }
 
-// left reports whether it is no member any more.
-func (r *remote) left() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.closed
-}
-
 func (r *remote) close() {
 	r.mu.Lock()
-	r.closed = true
+	r.closed.Store(true)
 	m := r.cur.Load()
 	r.mu.Unlock()
 	if m != nil {
@@ -74,7 +67,7 @@ func (r *remote) close() {
 // dialLoop keeps one connection to a node with a larger id.
 func (p *Pool) dialLoop(r *remote) {
 	backoff, said := backoffMin, ""
-	for n := uint64(1); p.ctx.Err() == nil && !r.left(); n++ {
+	for n := uint64(1); p.ctx.Err() == nil && !r.closed.Load(); n++ {
 		began := time.Now()
 		m, err := p.connect(r, n)
 		if errors.Is(err, errSealed) { // this node is sealed

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (
@@ -23,15 +24,9 @@ const (
 
 // loop fills the holes that are due. While the disk is full it does not try.
 func (r *Repairer) loop() {
-	t := time.NewTimer(rand.N(scanEvery)) // the nodes of a cluster that starts as a whole take turns
-	defer t.Stop()
+	wait := rand.N(scanEvery)                        // the nodes of a cluster that starts as a whole take turns
 	least, since := int64(math.MaxInt64), time.Now() // the fewest holes so far
-	for {
-		select {
-		case <-r.tasks.Ctx.Done():
-			return
-		case <-t.C:
-		}
+	for sleep.For(r.tasks.Ctx, wait) {
 		began, made := time.Now(), 0
 		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling() || r.Unreadable() > 0) {
 			found := 0
@@ -46,11 +41,10 @@ func (r *Repairer) loop() {
 				}
 			}
 		}
-		wait := scanEvery
+		wait = scanEvery
 		if made == 0 {
 			wait = min(max(wait, 10*time.Since(began)), longestRest) // there may be many that cannot be helped now
 		}
-		t.Reset(wait)
 	}
 }
 

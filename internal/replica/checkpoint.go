@@ -114,12 +114,12 @@ func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, 
 	}
 	err = r.cfg.Log.Trim(ctx, p.id, row.GetWhole())
 	if err == nil {
-		r.mayNotTrim.Store(nil)
+		r.mayNotTrim.Store("")
 	}
 	if !errors.Is(err, commitlog.ErrRefused) {
 		return err
 	}
-	if reason := err.Error(); r.mayNotTrim.Swap(&reason) == nil {
+	if was, _ := r.mayNotTrim.Swap(err.Error()).(string); was == "" {
 		r.cfg.Logger.Warn("the log grows, because this node may not delete old records", "err", err)
 	}
 	return nil
@@ -130,10 +130,8 @@ const trimFor = 5 * time.Second
 
 // MayNotTrim returns why Kafka does not let this node delete old records, "" if it does or was not asked.
 func (r *Replica) MayNotTrim() string {
-	if reason := r.mayNotTrim.Load(); reason != nil {
-		return *reason
-	}
-	return ""
+	reason, _ := r.mayNotTrim.Load().(string)
+	return reason
 }
 
 // markDue reports whether this node should ask for a checkpoint. It says so one time in three, so

@@ -118,7 +118,7 @@ const joinEvery = 200 * time.Millisecond
 // first, this one is void, and it appends a new one.
 func (r *Replica) joinLoop(ctx context.Context) {
 	ends := map[dsv.Partition]int64{}
-	for {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinEvery {
 		missing := 0
 		for _, p := range r.all() {
 			joined := p == r.control || r.joined(p.id)
@@ -146,9 +146,6 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			if r.stats.holes.Load() == 0 { // of a new cluster; else repair knows when
 				_ = r.EndFilling()
 			}
-			return
-		}
-		if !sleep.For(ctx, joinEvery) {
 			return
 		}
 	}

@@ -76,8 +76,8 @@ type Replica struct {
 	signer     signer
 	roots      roots
 	stats      counters
-	summing    sync.Mutex // one state of a partition
-	mayNotTrim atomic.Pointer[string]
+	summing    sync.Mutex   // one state of a partition
+	mayNotTrim atomic.Value // a string: see MayNotTrim
 	changes    changes
 	audits     chan struct{} // closed when the audit after an unclean close is done
 	filled     atomic.Bool   // this store had all its shards once

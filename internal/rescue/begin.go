@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // ErrOther means that two tools make the log anew at the same time.
@@ -129,15 +130,11 @@ func Append(ctx context.Context, l *commitlog.Log, rec *metapb.Record, to ...dsv
 // appendOne tries again while the log does not answer, until ctx ends.
 func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
 	done := make(chan error, 1)
-	for {
-		err := l.Append(p, body, func(_ int64, err error) { done <- err })
-		if err == nil {
-			break
-		}
-		if !errors.Is(err, commitlog.ErrSilent) || ctx.Err() != nil {
+	acked := func(_ int64, err error) { done <- err }
+	for err := l.Append(p, body, acked); err != nil; err = l.Append(p, body, acked) {
+		if !errors.Is(err, commitlog.ErrSilent) || !sleep.For(ctx, 100*time.Millisecond) {
 			return err
 		}
-		time.Sleep(100 * time.Millisecond)
 	}
 	select {
 	case err := <-done:
