@@ -9,10 +9,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (

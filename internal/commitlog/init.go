@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -140,17 +141,13 @@ func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 	defer cl.Close()
 	md, err := kadm.NewClient(cl).Metadata(ctx) // of all topics
 	for name := range md.Topics {
-		g, _ := strconv.Atoi(strings.TrimPrefix(name, cfg.controlTopicOf(0)+"."))
-		if g > cfg.Generation && cfg.controlTopicOf(g) == name {
-			found = append(found, g)
+		later := cfg
+		later.Generation, _ = strconv.Atoi(strings.TrimPrefix(path.Ext(name), "."))
+		if later.Generation > cfg.Generation && later.controlTopic() == name {
+			found = append(found, later.Generation)
 		}
 	}
 	slices.Sort(found)
 	slices.Reverse(found)
 	return found, err
-}
-
-func (c Config) controlTopicOf(generation int) string {
-	c.Generation = generation
-	return c.controlTopic()
 }

@@ -1,6 +1,7 @@
 package dotenv
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 
@@ -126,12 +127,7 @@ func Dialects() []string {
 	return out
 }
 
-func (d Dialect) of() *dialect {
-	if d.d == nil {
-		return smart
-	}
-	return d.d
-}
+func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }
 
 // subdomain is one of DNS-1123, as names of Secrets are.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)

@@ -251,10 +251,8 @@ func (f *File) Assignments() []Assignment {
 // template that came out of a file within the limits may be over them.
 func (f *File) CheckLimits() error {
 	var count [Literal + 1]int
-	for _, it := range f.items {
-		for _, r := range it.refs {
-			count[r.Kind]++
-		}
+	for _, r := range f.References() {
+		count[r.Kind]++
 	}
 	switch {
 	case count[Enc]+count[Literal] > MaxEnc:

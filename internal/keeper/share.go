@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"golang.org/x/crypto/cryptobyte"
+
 	"github.com/dsvault/dsv"
 )
 
@@ -63,16 +65,15 @@ func decodeShare(b []byte) (s share, err error) {
 	if len(body) < shareHeader || string(sum[:]) != string(b[len(body):]) || b[0] != shareFormat {
 		return s, errDamaged
 	}
-	s.generation, s.threshold = binary.BigEndian.Uint64(body[1:]), int(body[9])
-	copy(s.key[:], body[10:])
-	copy(s.check[:], body[42:])
-	cluster, rest, ok1 := cutBytes(body[shareHeader:])
-	node, rest, ok2 := cutBytes(rest)
-	_, err = dsv.ParseNodeID(string(node))
-	if !ok1 || !ok2 || err != nil || len(cluster) == 0 || len(rest) != 1+keySize || rest[0] == 0 || s.generation == 0 || s.threshold < 2 {
+	in := cryptobyte.String(body[1:])
+	var threshold uint8
+	var cluster, node cryptobyte.String
+	ok := in.ReadUint64(&s.generation) && in.ReadUint8(&threshold) && in.CopyBytes(s.key[:]) && in.CopyBytes(s.check[:]) &&
+		in.ReadUint8LengthPrefixed(&cluster) && in.ReadUint8LengthPrefixed(&node) && in.ReadUint8(&s.x)
+	s.threshold, s.cluster, s.y = int(threshold), string(cluster), in
+	if s.node, err = dsv.ParseNodeID(string(node)); !ok || err != nil || s.cluster == "" || len(s.y) != keySize || s.x == 0 || s.generation == 0 || s.threshold < 2 {
 		return share{}, errDamaged
 	}
-	s.cluster, s.node, s.x, s.y = string(cluster), dsv.NodeID(node), rest[0], rest[1:]
 	return s, nil
 }
 
@@ -88,15 +89,6 @@ func decodeShares(b []byte) ([]share, error) {
 		return nil, errDamaged
 	}
 	return []share{first, second}, nil
-}
-
-// cutBytes takes a byte of length and that many bytes off b.
-func cutBytes(b []byte) (first, rest []byte, ok bool) {
-	if len(b) == 0 || len(b) <= int(b[0]) {
-		return nil, nil, false
-	}
-	end := 1 + int(b[0])
-	return b[1:end], b[end:], true
 }
 
 // Place is the x of every share that a keeper is given. It follows from the id alone: a

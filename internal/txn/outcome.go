@@ -76,17 +76,12 @@ var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, P
 // revoke asks every holder to remove what it staged. It does not wait for them.
 func (a *attempt) revoke() {
 	for _, h := range slices.Concat(a.holders, a.heirs) {
-		if h == "" {
-			continue
-		}
-		if h == a.r.rep.Node() {
+		if h != "" {
 			a.r.tasks.Go(func() {
 				ctx, cancel := context.WithTimeout(a.r.tasks.Ctx, 5*time.Second)
 				defer cancel()
 				a.r.peers.Revoke(ctx, h, a.tx)
 			})
-			continue
 		}
-		a.r.peers.Revoke(a.r.tasks.Ctx, h, a.tx)
 	}
 }
