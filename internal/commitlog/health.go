@@ -12,12 +12,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
 const (
@@ -65,6 +64,12 @@ type leadership struct {
 }
 
 var _ kgo.HookBrokerRead = (*health)(nil)
+
+func (h *health) init() {
+	h.brokers = map[int32]*brokerHealth{}
+	h.leads = map[dsv.Partition]leadership{}
+	h.doubts = make(chan struct{}, 1)
+}
 
 // broker returns what is known of a broker. Called locked.
 func (h *health) broker(id int32) *brokerHealth {

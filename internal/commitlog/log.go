@@ -51,7 +51,7 @@ func New(cfg Config) (*Log, error) {
 	}
 	cfg.Key = dsv.SecretOf(bytes.Clone(cfg.Key.Reveal()))
 	l := &Log{cfg: cfg, seal: newSealer(cfg)}
-	l.health = health{brokers: map[int32]*brokerHealth{}, leads: map[dsv.Partition]leadership{}, doubts: make(chan struct{}, 1)}
+	l.health.init()
 	var err error
 	if l.cl, err = newClient(cfg, &l.health); err != nil {
 		return nil, err

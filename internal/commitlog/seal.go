@@ -91,13 +91,7 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 		return inc, nil
 	}
 	copy(inc[:], v[1:])
-	aead, known := s.mine, true
-	if inc != s.cfg.Incarnation {
-		aead, known = s.others.Get(inc)
-	}
-	if !known {
-		aead = s.derive(inc)
-	}
+	aead, known := s.aead(inc)
 	ct := v[headerSize:]
 	body, err := aead.Open(ct[:0], v[headerSize-nonceSize:headerSize], ct, s.aad(topic, part, inc))
 	if err != nil {
@@ -107,4 +101,14 @@ func (s *sealer) open(topic string, part int32, v []byte) (inc dsv.Incarnation, 
 		s.others.Add(inc, aead)
 	}
 	return inc, body
+}
+
+func (s *sealer) aead(inc dsv.Incarnation) (a cipher.AEAD, known bool) {
+	if inc == s.cfg.Incarnation {
+		return s.mine, true
+	}
+	if a, known = s.others.Get(inc); !known {
+		a = s.derive(inc)
+	}
+	return a, known
 }

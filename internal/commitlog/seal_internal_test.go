@@ -10,11 +10,7 @@ import (
 
 func testSealer(t testing.TB, inc dsv.Incarnation) *sealer {
 	t.Helper()
-	s, err := newSealer(Config{ClusterID: "id", Key: dsv.SecretOf(bytes.Repeat([]byte{1}, 32)), Incarnation: inc})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
+	return newSealer(Config{ClusterID: "id", Key: dsv.SecretOf(bytes.Repeat([]byte{1}, 32)), Incarnation: inc})
 }
 
 // No nonce comes twice, also where the lower half of the counter overflows.
@@ -49,7 +45,7 @@ func TestKeysBounded(t *testing.T) {
 			t.Fatalf("opened %q", body)
 		}
 	}
-	_, own, _ := s.aead(s.cfg.Incarnation)
+	_, own := s.aead(s.cfg.Incarnation)
 	if n := s.others.Len(); n > maxAEADs || !own {
 		t.Errorf("%d keys kept, own %v", n, own)
 	}

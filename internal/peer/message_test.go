@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -111,7 +112,7 @@ func TestServeWipesWhatItDecoded(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wipe(q2)
+	crypt.Wipe(q2.Shards)
 	if bytes.ContainsFunc(q2.Shards[0], func(r rune) bool { return r != 0 }) {
 		t.Error("it is still there")
 	}

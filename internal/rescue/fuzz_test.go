@@ -32,8 +32,7 @@ func FuzzBackup(f *testing.F) {
 		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
 	config, err := c.Sign(member, meta.Config{})
 	must(nil, err)
-	aead, err := backupCipher(key)
-	must(nil, err)
+	aead := backupCipher(key)
 
 	var good, incremental bytes.Buffer
 	_ = writeFrame(&good, must(json.Marshal(Header{Format: backupFormat, ClusterID: c.ClusterID, Node: "n1", Configs: [][]byte{must(proto.Marshal(config))}})))
