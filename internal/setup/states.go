@@ -140,8 +140,10 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			r.say("%s  has not read %s to the end of the closed log, or tells something else of it: what it has does not count", ids(others), name)
 		}
 		if len(c.witnesses) < q.K {
-			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
 			unproven = append(unproven, fmt.Sprintf("%s rests on the word of %s alone", name, ids(c.witnesses)))
+		}
+		if len(c.witnesses) < q.K && !slices.ContainsFunc(c.same, r.trusts) {
+			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
 		}
 		tokens := ""
 		if p == r.t.Log.Partitions {
@@ -151,7 +153,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			lost("changes in %s that %s has applied, and that the state of %s lacks%s", name, ids(c.rivals), ids(c.same), tokens)
 		}
 		if c.rivals != nil && (!c.closed || owners(c.rivals, now, p) >= q.K) {
-			doubts = append(doubts, fmt.Sprintf("%s has changes in %s that %s does not know: they will be lost%s", ids(c.rivals), name, ids(c.same), tokens))
+			doubts = append(doubts, fmt.Sprintf("%s has changes in %s that %s does not know, and nothing proves them: they will be lost%s", ids(c.rivals), name, ids(c.same), tokens))
 		}
 		for _, what := range c.changes {
 			lost("%s", what)
@@ -171,13 +173,15 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			}
 		}
 	}
-	todo := "All nodes have answered. To go on all the same, add --newest: then " + nothing
+	todo := "All nodes have answered. To give up what is named here, add --newest: then " + nothing
 	if silent > 0 {
 		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
 		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {
-		todo += ". To keep the changes of nodes that you are sure of, add --trust NODE,NODE"
+		if r.trust == nil {
+			todo = "First name the nodes that you are sure of, with --trust NODE,NODE: that keeps changes which only they have.\n" + todo
+		}
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), todo))
 	}
 	if unproven != nil {

@@ -119,11 +119,11 @@ func (r *Runner) partitionName(p int) string {
 	return replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
 }
 
-// catchUp mends the states of partitions that the last log lost before the nodes had read its first CONFIG there.
+// catchUp mends the states of partitions in which the nodes have not read the first CONFIG of the last log before that was lost.
 // It adds the missed CONFIGs to a copy in st, which takes the place of the nodes in places and from.
 func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) (err error) {
 	for i, same := range from {
-		if !slices.ContainsFunc(same, func(n *reported) bool { return slices.Contains(n.Unopened, i) }) {
+		if !slices.ContainsFunc(same, func(n *reported) bool { return n.Generation < l.now.Generation || slices.Contains(n.Unopened, i) }) {
 			continue
 		}
 		p := rescue.PartitionAt(i, l.now.Partitions)

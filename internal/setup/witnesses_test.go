@@ -271,6 +271,30 @@ func (a *apart) makeLog(nodes []*reported, after int) *newLog {
 	return l
 }
 
+// Two nodes read a new log, which is lost before the three others have changed to it.
+func TestNewLogLostBeforeMostFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := stopApart(t)
+		nodes, all := a.stopAll(), a.Nodes
+		a.Nodes = all[:2]
+		a.Must(a.tool.remember(a.makeLog(nodes, 0).configs))
+		a.Nodes = all
+		for _, n := range all[:2] {
+			n.Start()
+			time.Sleep(5 * time.Second)
+			n.Stop()
+		}
+		a.makeLog(a.reports(), 1)
+		for _, n := range all {
+			n.Start()
+		}
+		a.Eventually(time.Minute, func() error { _, err := all[4].Put(core.Path("app", "NEW"), "v"); return err })
+		if got := a.read(0, core.Path("app", "K5")); got != "v" {
+			t.Error(got)
+		}
+	})
+}
+
 // All nodes change to a new log, and one partition of it is lost before any of them has read it.
 func TestNewLogLostInOnePartition(t *testing.T) {
 	for topic, p := range map[string]dsv.Partition{"test.log.1": 0, "test.control.1": commitlog.Control} {
