@@ -201,10 +201,16 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if err := t.plan(cfg); err != nil {
 		return *now, err
 	}
-	if now.Whole && own.Epoch > 0 { // it drops no state before it has seen the whole new one
-		if err := t.pieces(cfg, func(dsv.Partition, *metapb.State) error { return nil }); err != nil {
+	if now.Whole && own.Epoch > 0 {
+		// It drops no state before it has the whole new one in memory. All nodes may be here at once, and
+		// if the log were lost then, none would have a state to make the next one from.
+		if err := t.pieces(cfg, func(p dsv.Partition, piece *metapb.State) error {
+			t.read = append(t.read, func() error { return replica.AddState(ctx, st, p, piece) })
+			return nil
+		}); err != nil {
 			return *now, err
 		}
+		t.want = nil
 	}
 	if len(t.drop) > 0 {
 		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
@@ -231,6 +237,7 @@ type taking struct {
 	drop []dsv.Partition          // whose rows are replaced
 	want map[dsv.Partition][]byte // of them: sum of the next piece to take; none if the log has all records
 	ends map[dsv.Partition]int64  // no piece of it comes after this place
+	read []func() error           // each stores a piece that was read already
 }
 
 // plan finds out which partitions need a state, and which one.
@@ -296,6 +303,11 @@ func (t *taking) take(cfg commitlog.Config) error {
 	}
 	for _, p := range t.drop {
 		if err := replica.DropState(t.ctx, t.st, p); err != nil {
+			return err
+		}
+	}
+	for _, add := range t.read {
+		if err := add(); err != nil {
 			return err
 		}
 	}

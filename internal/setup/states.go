@@ -108,8 +108,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	}
 	furthest := trusted[len(trusted)-1][0]
 	word := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
-	if ok && len(word.rivals) >= r.t.Quorum.K {
-		r.say("--trust does not count for %s: %s would lose changes", r.partitionName(p), ids(word.rivals))
+	if ok && len(word.rivals) >= r.t.Quorum.K { // his word does not drop the changes of so many
 		return c, nil
 	}
 	return word, nil
@@ -134,6 +133,10 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		}
 		places, from = append(places, c.same[0].Places[p]), append(from, c.same)
 		name := r.partitionName(p)
+		if dropped := those(c.rivals, r.trusts); len(dropped) > 0 {
+			return nil, nil, conflict("--trust", fmt.Sprintf("%s has changes in %s that the state of %s lacks, or could not be compared with it, so no new log was made. Run this again. "+
+				"If it says the same, choose whose changes are lost: leave %[1]s out of --trust, or stop the nodes that disagree with it", ids(dropped), name, ids(c.same)))
+		}
 		if !c.closed {
 			silent = len(nodes) - len(have)
 		} else if others := without(have, c.same); len(others) > 0 {

@@ -247,6 +247,20 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 
 // makeLog takes the steps of RebuildLog with --newest, without TLS, and has the stopped nodes change to the new log.
 func (a *apart) makeLog(nodes []*reported, after int) *newLog {
+	l := a.fillLog(nodes, after)
+	for _, n := range a.Nodes {
+		a.Must(a.follow(n, slog.DiscardHandler))
+	}
+	return l
+}
+
+func (a *apart) follow(n *core.Node, log slog.Handler) error {
+	_, err := rescue.Follow(a.T.Context(), n.Store, a.LogConfig("tool", dsv.NewIncarnation()), slog.New(log))
+	return err
+}
+
+// fillLog is makeLog without the nodes.
+func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c, r, ctx, l := a.Cluster, a.tool, a.T.Context(), new(newLog)
 	places, from, _, err := r.states(ctx, nodes, true)
 	c.Must(err)
@@ -264,10 +278,6 @@ func (a *apart) makeLog(nodes []*reported, after int) *newLog {
 	c.Must(err)
 	c.Must(l.fill(ctx, pb, rescue.Filled(next, c.Operator), from))
 	l.configs = append(l.configs, pb)
-	for _, n := range c.Nodes {
-		_, err := rescue.Follow(ctx, n.Store, c.LogConfig("tool", dsv.NewIncarnation()), slog.New(slog.DiscardHandler))
-		c.Must(err)
-	}
 	return l
 }
 
