@@ -120,7 +120,7 @@ func Lacks(tx store.Txn) (int, error) { return tx.Count([]byte("rh")) }
 
 // copyPrefixes are the rows that a copy of the store has: everything but what belongs to this
 // directory alone, its keys above all.
-var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, settingsKey, settingsDigestKey, {'r', 's'}}
+var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, settingsKey, settingsDigestKey, {'r', 's'}, {'r', 'y'}}
 
 // EachOfCopy calls each with every piece of all rows that a copy of the store has.
 func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {

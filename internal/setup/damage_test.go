@@ -225,7 +225,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 // Of four backups one is old, and a node with a new one is late. The old one must not decide unasked.
 func TestRestoreWaitsForAllBackups(t *testing.T) {
 	top, first, _ := signedConfigs(t)
-	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true,
+	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true, trust: []string{"n1", "n2", "n3"},
 		t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 3), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
 	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {

@@ -23,7 +23,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -38,9 +37,6 @@ func newApart(t *testing.T) *apart {
 
 func (a *apart) snap(i int) {
 	a.rows[i] = rowsOf(a.Nodes[i])
-	a.Nodes[i].View(func(tx store.Txn) error {
-		return replica.EachOfTail(tx, 0, func(p *metapb.State) error { a.rows[i] = append(a.rows[i], p); return nil })
-	})
 }
 
 // stopAll stops the nodes and returns what their real stores report.

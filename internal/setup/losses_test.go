@@ -89,9 +89,9 @@ func TestRebuildComparesRows(t *testing.T) {
 		says        []string
 		needsNewest bool
 	}{
-		"k have the write":   {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
-		"one has the write":  {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
-		"and no tail for it": {[5][]*metapb.State{lost, before, before, before, before}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
+		"k have the write":  {[5][]*metapb.State{lost, lost, lost, lost, far}, "n1, n2, n3, n4", "may be lost", []string{"nothing is lost"}, false},
+		"one has the write": {[5][]*metapb.State{lost, far, far, far, far}, "n2, n3, n4, n5", "SAFE", []string{"a change of app:OLD", token}, true},
+		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
 	} {
 		out := new(strings.Builder)
 		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}

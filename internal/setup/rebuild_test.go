@@ -183,6 +183,9 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil || r.restoring && i == 0 {
 				n.ID += "-spare"
 			}
+			if r.restoring { // these backups have no tails
+				r.trust = append(r.trust, string(n.ID))
+			}
 		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
 			places, _, _, err := r.states(t.Context(), c.nodes, newest)

@@ -136,6 +136,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 		var nodes []*reported
 		for _, b := range c.files {
 			places := slices.Repeat([]meta.Place{{Next: b.Time.Unix(), Sum: blankSum}}, top.Log.Partitions+1)
+			r.trust = append(r.trust, string(b.Node))
 			nodes = append(nodes, &reported{source: blank{}, Node: rescue.Node{ID: b.Node}, Report: rescue.Report{Configs: b.Configs, Places: places}})
 		}
 		if places, _, err := r.commonStates(t.Context(), nodes); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {

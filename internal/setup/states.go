@@ -221,7 +221,6 @@ func owners(nodes []*reported, now meta.Config, p int) int {
 }
 
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k owners have shards of.
-// Their backups must not contradict it.
 func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
 	_, now, _ := newestChain(nodes, r.t.Cluster.ID) // rebuild has judged it
 	k := r.t.Quorum.K
@@ -229,38 +228,42 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 		if have := owners(nodes, now, p); have < k {
 			return nil, nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%d owners of some secrets have told the state of their backup, and it takes %d: start them, and unseal them, then run this again", have, k))
 		}
-		taken := r.decidingBackups(ctx, nodes, now, p)
-		if taken == nil {
-			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("fewer than %d backups agree on %s, so nothing was done: restore with more backups, "+
-				"or name the nodes that you are sure of: --trust NODE,NODE. The oldest of their backups counts then", k, r.partitionName(p)))
+		deciding := r.decidingBackup(ctx, nodes, now, p)
+		if deciding == nil {
+			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, and nothing proves that the newer ones followed from the older: they were made far apart, or one is forged. "+
+				"Nothing was done. Name all nodes whose backups you are sure of, with --trust NODE,NODE: a forged one could destroy any secret", r.partitionName(p)))
 		}
-		places, from = append(places, taken[0].Places[p]), append(from, taken)
-		r.say("%s: as in the backup of %s", r.partitionName(p), ids(taken))
-		if p < r.t.Log.Partitions {
-			r.sayNewer(ctx, taken, nodes, p)
+		same := those(nodes, func(n *reported) bool { return n.Places[p] == deciding.Places[p] })
+		places, from = append(places, deciding.Places[p]), append(from, same)
+		r.say("%s: as in the backup of %s", r.partitionName(p), ids(same))
+		for _, what := range r.compare(ctx, candidate{same, same}, nodes, p).changes {
+			r.say("only in other backups, and so lost: %s", what)
 		}
 	}
 	return places, from, nil
 }
 
-// decidingBackups returns the nodes whose state of a partition is restored, nil if there are none.
-func (r *Runner) decidingBackups(ctx context.Context, nodes []*reported, now meta.Config, p int) (trusted []*reported) {
-	if p == r.t.Log.Partitions { // settings need no shards, so the majority can decide
-		if all := r.candidates(ctx, nodes, p); 2*len(all[0].same) > len(nodes) {
-			return all[0].same
+// decidingBackup returns the node whose state of a partition is restored, nil if none is proven or trusted.
+func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta.Config, p int) (deciding *reported) {
+	// kth returns the newest of some nodes, in order from the newest, that k owners have reached; else the oldest.
+	kth := func(some []*reported) (n *reported, reached bool) {
+		for i := 0; i < len(some) && !reached; i++ {
+			n, reached = some[i], owners(some[:i+1], now, p) >= r.t.Quorum.K
+		}
+		return n, reached
+	}
+	trusted := slices.Concat(byState(those(nodes, r.trusts), p)...)
+	slices.Reverse(trusted)
+	deciding, enough := kth(trusted)
+	for _, c := range r.candidates(ctx, nodes, p) {
+		if p == r.t.Log.Partitions && 2*len(c.same) > len(nodes) { // settings need no shards, and their tokens are revoked
+			return c.same[0]
+		}
+		if n, proven := kth(c.witnesses); proven && (!enough || n.Places[p].Next > deciding.Places[p].Next) {
+			deciding, enough = n, true
 		}
 	}
-	for _, same := range slices.Backward(byState(nodes, p)) {
-		at := same[0].Places[p]
-		newer := those(nodes, func(n *reported) bool { return n.Places[p] == at || n.Places[p].Next > at.Next })
-		if k := r.t.Quorum.K; owners(newer, now, p) >= k && owners(without(newer, r.contradictions(ctx, same, newer, p)), now, p) >= k {
-			return same
-		}
-		if slices.ContainsFunc(same, r.trusts) {
-			trusted = same
-		}
-	}
-	return trusted
+	return deciding
 }
 
 // those returns the nodes for which is holds.

@@ -205,7 +205,7 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 	})
 }
 
-// The oldest of k backups decides a restore, but only where the newer ones bear it out.
+// The oldest of k backups decides a restore, but only if records lead from it to the newer ones.
 func TestAFalseBackupDoesNotDecide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
@@ -221,6 +221,17 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 		if got := a.taken(backups(nil, 2, 3), false); got != "n2" || !strings.Contains(a.said.String(), "so lost: a change of app:K4") || strings.Contains(a.said.String(), "K2") {
 			t.Errorf("true backups: %s; it says:\n%s", got, a.said)
 		}
+		far := backups(nil, 0, 3)
+		far[3] = a.node(3, a.dropTail())
+		far[3].Restored = true
+		if got := a.taken(far, true); !strings.Contains(got, "--trust") {
+			t.Errorf("backups that are far apart: %s", got)
+		}
+		a.tool.trust = []string{"n4", "n1", "n2"}
+		if got := a.taken(far, false); got != "n1" {
+			t.Errorf("backups that are far apart, with --trust: %s", got)
+		}
+		a.tool.trust = nil
 		secret := append(meta.Prefix(0), "sapp\x00OLD"...)
 		deleted, _ := proto.Marshal(&metapb.SecretRow{LastVersion: 1})
 		for name, lie := range map[string]func(store.Store){
@@ -228,9 +239,12 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 			"a destroyed version": a.forge(func(v *metapb.VersionRow) { v.Destroyed = true }),
 			"a later version":     a.forge(func(v *metapb.VersionRow) { v.CommittedOffset++ }),
 			"a secret less":       a.edit(func(tx store.Txn) error { _, err := tx.Delete(secret); return err }),
+			"more intervals":      a.forge(func(v *metapb.VersionRow) { v.Earlier++ }),
+			"a broken outcome":    a.edit(func(tx store.Txn) error { return tx.Put(fmt.Appendf(meta.Prefix(0), "t%24s", "\xff"), []byte{0xff}) }),
+			"a stray version":     a.edit(func(tx store.Txn) error { return tx.Put(append(meta.Prefix(0), "vapp\x00OLD\x00x"...), nil) }),
 			"a deleted secret":    a.edit(func(tx store.Txn) error { return tx.Put(secret, deleted) }),
 		} {
-			if got := a.taken(backups(lie, 2, 3), true); !strings.Contains(got, "--trust") || !strings.Contains(a.said.String(), "first about app:OLD") {
+			if got := a.taken(backups(lie, 2, 3), true); !strings.Contains(got, "--trust") {
 				t.Errorf("%s: %s; it says:\n%s", name, got, a.said)
 			}
 			if got := a.taken(backups(lie, 0, 2, 3), false); got != "n1" {
