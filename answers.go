@@ -23,9 +23,7 @@ func (t Time) MarshalJSON() ([]byte, error) {
 	if t.IsZero() {
 		return []byte("null"), nil
 	}
-	b := make([]byte, 0, len(timeLayout)+2)
-	b = t.UTC().AppendFormat(append(b, '"'), timeLayout)
-	return append(b, '"'), nil
+	return []byte(`"` + t.String() + `"`), nil
 }
 
 // String is the time as in JSON, without quotes; "" for zero.

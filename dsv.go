@@ -7,6 +7,7 @@
 package dsv
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -100,12 +101,9 @@ type Path struct {
 
 // ParsePath parses both halves.
 func ParsePath(ns, key string) (Path, error) {
-	n, err := ParseNamespace(ns)
-	if err != nil {
-		return Path{}, err
-	}
-	k, err := ParseKey(key)
-	if err != nil {
+	n, err1 := ParseNamespace(ns)
+	k, err2 := ParseKey(key)
+	if err := cmp.Or(err1, err2); err != nil {
 		return Path{}, err
 	}
 	return Path{n, k}, nil
@@ -116,16 +114,9 @@ func (p Path) String() string { return p.NS.s + ":" + p.Key.s }
 // MarshalText is String, so a line of a log names both halves.
 func (p Path) MarshalText() ([]byte, error) { return []byte(p.String()), nil }
 
+// alphabet reports whether s has no character outside [A-Za-z0-9._-].
 func alphabet(s string) bool {
-	for i := range len(s) {
-		c := s[i]
-		switch {
-		case 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z', '0' <= c && c <= '9', c == '.', c == '_', c == '-':
-		default:
-			return false
-		}
-	}
-	return true
+	return strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-") == ""
 }
 
 // NodeID is the name of a member or keeper: 1 to 64 of [a-z0-9-].
@@ -228,9 +219,7 @@ func TxIDFromBytes(b []byte) (TxID, error) {
 	if len(b) != TxIDSize {
 		return TxID{}, Invalid("txid", "is not 26 bytes long")
 	}
-	t := TxID{Partition: Partition(binary.BigEndian.Uint16(b)), T0: int64(binary.BigEndian.Uint64(b[2:]))}
-	copy(t.Nonce[:], b[10:])
-	return t, nil
+	return TxID{Partition: Partition(binary.BigEndian.Uint16(b)), T0: int64(binary.BigEndian.Uint64(b[2:])), Nonce: [16]byte(b[10:])}, nil
 }
 
 // String is the operation id users see: unpadded base64url of the binary form.
