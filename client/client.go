@@ -73,7 +73,6 @@ func New(cfg Config) (*Client, error) {
 		e, detail := endpoint(s)
 		if detail != "" {
 			bad("endpoints", fmt.Sprintf("has an address, number %d, that %s", i+1, detail))
-			continue
 		}
 		c.endpoints = append(c.endpoints, e)
 	}
@@ -97,7 +96,7 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
-	c.http = &http.Client{Transport: &c.trust, CheckRedirect: noRedirect}
+	c.http = &http.Client{Transport: &c.trust, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return c, nil
 }
 
@@ -171,8 +170,6 @@ func (t *trust) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 func (t *trust) CloseIdleConnections() { t.transport().CloseIdleConnections() }
-
-func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // endpoint is s as "https://host:port", or what is wrong with it.
 func endpoint(s string) (string, string) {

@@ -25,9 +25,7 @@ func (c *Client) Shards(ctx context.Context, p dsv.Path) (s dsv.Shards, err erro
 // it is KindGone with CodeForgotten.
 func (c *Client) Operation(ctx context.Context, id dsv.TxID) (o dsv.Outcome, err error) {
 	a, err := c.fetch(ctx, reading("operation", http.MethodGet, id.String(), "/v1/operations/"+id.String()), &o)
-	if err == nil {
-		o.Position = a.position()
-	}
+	o.Position = a.position
 	return o, err
 }
 

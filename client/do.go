@@ -48,9 +48,11 @@ func reading(op, method, name, url string) *call {
 
 // answer is a 2xx answer.
 type answer struct {
-	status int
-	header http.Header
-	body   []byte
+	status   int
+	header   http.Header
+	body     []byte
+	position dsv.Position // its offset is -1 if the node has told none
+	lag      time.Duration
 }
 
 // Answered is the cause inside an error that a node answered with, or a proxy.
@@ -106,7 +108,12 @@ func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Erro
 	if resp.StatusCode/100 != 2 || resp.Header.Get("DSV-Code") == "" {
 		return nil, refused(q, endpoint, resp, b)
 	}
-	return &answer{resp.StatusCode, resp.Header, b}, nil
+	position, err := dsv.ParsePosition(resp.Header.Get("DSV-Position"))
+	if err != nil {
+		position.Offset = -1
+	}
+	lag, _ := strconv.ParseInt(resp.Header.Get("DSV-Lag"), 10, 64) // 0 where there is none
+	return &answer{resp.StatusCode, resp.Header, b, position, time.Duration(lag) * time.Millisecond}, nil
 }
 
 // refused returns the error that a node answered with. An answer without DSV-Code comes from a proxy,
@@ -146,18 +153,13 @@ func unreachable(q *call, endpoint string, sent bool, cause error) *dsv.Error {
 		cause = u.Err // it repeats the address
 	}
 	if errors.Is(cause, context.DeadlineExceeded) {
-		cause = errLate
+		cause = errors.New("it took too long")
 	}
 	e.Op, e.Path, e.Err = q.op, q.name, cause
 	return e
 }
 
-var errLate = errors.New("it took too long")
-
 func readAll(resp *http.Response) ([]byte, error) {
-	if resp.Request.Method == http.MethodHead {
-		return nil, nil
-	}
 	most := maxAnswer + 1
 	if n := resp.ContentLength; n >= 0 && n <= maxAnswer {
 		most = int(n)
@@ -200,14 +202,17 @@ func (r *sourceReader) Read(p []byte) (int, error) {
 
 func (r *sourceReader) Close() error { return nil }
 
-// fetch does a call whose 2xx answer is JSON.
-func (c *Client) fetch(ctx context.Context, q *call, v any) (*answer, error) {
+// fetch does a call whose 2xx answer is JSON. With an error it returns the zero answer.
+func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {
 	a, err := c.do(ctx, q)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = a.decode(q, v)
+		clear(a.body) // it may hold a value
 	}
-	defer clear(a.body) // it may hold a value
-	return a, a.decode(q, v)
+	if err != nil {
+		return answer{}, err
+	}
+	return *a, nil
 }
 
 // decode reads a 2xx answer into v.
@@ -221,17 +226,4 @@ func (a *answer) decode(q *call, v any) error {
 // malformed returns the error for an answer that does not have the form of the API.
 func (q *call) malformed(cause error) error {
 	return &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: q.op, Path: q.name, Detail: "the answer is not what the API says", Err: cause}
-}
-
-func (a *answer) position() dsv.Position {
-	p, err := dsv.ParsePosition(a.header.Get("DSV-Position"))
-	if err != nil {
-		return dsv.Position{Offset: -1}
-	}
-	return p
-}
-
-func (a *answer) lag() time.Duration {
-	ms, _ := strconv.ParseInt(a.header.Get("DSV-Lag"), 10, 64) // 0 where there is none
-	return time.Duration(ms) * time.Millisecond
 }

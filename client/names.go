@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"strconv"
@@ -11,9 +12,7 @@ import (
 // List is one page of the names of a namespace.
 func (c *Client) List(ctx context.Context, ns dsv.Namespace, o *dsv.ListOptions) (n dsv.Names, err error) {
 	a, err := c.fetch(ctx, listing(ns.String(), nsURL(ns)+"/secrets", "prefix", o), &n)
-	if err == nil {
-		n.Position, n.Lag = a.position(), a.lag()
-	}
+	n.Position, n.Lag = a.position, a.lag
 	return n, err
 }
 
@@ -26,9 +25,7 @@ func (c *Client) Namespaces(ctx context.Context, o *dsv.ListOptions) (n dsv.Name
 
 func listing(name, url, prefix string, o *dsv.ListOptions) *call {
 	q := reading("list", http.MethodGet, name, url)
-	if o == nil {
-		return q
-	}
+	o = cmp.Or(o, &dsv.ListOptions{})
 	q.param(prefix, o.Prefix)
 	q.param("after", o.After)
 	if o.Limit != 0 {
@@ -49,8 +46,6 @@ func (c *Client) Changes(ctx context.Context, ns dsv.Namespace, prefix string, f
 		q.param("from", from.String())
 	}
 	a, err := c.fetch(ctx, q, &got)
-	if err == nil {
-		got.Position = a.position()
-	}
+	got.Position = a.position
 	return got, err
 }

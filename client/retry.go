@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -119,21 +120,14 @@ func (f *failures) add(err *dsv.Error, again bool) {
 // err picks the error for the caller. An unknown outcome of a write comes first. Next comes an answer,
 // because it says more than a timeout.
 func (f *failures) err() error {
-	switch {
-	case f.unknown != nil && f.answered != nil && f.unknown != f.answered:
+	if f.unknown != nil && f.answered != nil && f.unknown != f.answered {
 		e, cause := *f.unknown, *f.answered
 		cause.Op, cause.Path = "", ""
 		e.Detail += "; another try was answered"
 		e.Err = &cause
 		return &e
-	case f.unknown != nil:
-		return f.unknown
-	case f.answered != nil:
-		return f.answered
-	case f.certificate != nil:
-		return f.certificate
 	}
-	return f.last
+	return cmp.Or(f.unknown, f.answered, f.certificate, f.last)
 }
 
 // harmless reports whether q may be sent again after err.

@@ -60,20 +60,17 @@ func (c *Client) Undelete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv
 // Destroy removes the shards of the named versions for good: ascending and
 // distinct, at least one.
 func (c *Client) Destroy(ctx context.Context, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
-	return c.destroy(ctx, p, versions, false, o)
+	return c.destroy(ctx, p, dsv.Op{Versions: versions}, o)
 }
 
 // DestroyAll removes the shards of every version for good.
 func (c *Client) DestroyAll(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv.Written, error) {
-	return c.destroy(ctx, p, nil, true, o)
+	return c.destroy(ctx, p, dsv.Op{All: true}, o)
 }
 
-func (c *Client) destroy(ctx context.Context, p dsv.Path, versions []uint64, all bool, o *WriteOptions) (dsv.Written, error) {
+func (c *Client) destroy(ctx context.Context, p dsv.Path, which dsv.Op, o *WriteOptions) (dsv.Written, error) {
 	q := c.change("destroy", http.MethodPost, p, "/destroy", o)
-	q.json(struct {
-		Versions []uint64 `json:"versions,omitempty"`
-		All      bool     `json:"all,omitempty"`
-	}{versions, all})
+	q.json(which)
 	return c.written(ctx, q)
 }
 
@@ -108,12 +105,11 @@ func (q *call) json(v any) {
 	q.body, _ = json.Marshal(v) // plain structs of ours always encode
 }
 
-func (c *Client) written(ctx context.Context, q *call) (dsv.Written, error) {
+func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return dsv.Written{}, err
 	}
-	w := dsv.Written{}
 	if a.status == http.StatusNoContent {
 		w.Version, _ = strconv.ParseUint(a.header.Get("DSV-Version"), 10, 64)
 		w.PreviousValidTo = headerTime(a.header, "DSV-Valid-To")
@@ -121,19 +117,16 @@ func (c *Client) written(ctx context.Context, q *call) (dsv.Written, error) {
 	} else if err := a.decode(q, &w); err != nil {
 		return dsv.Written{}, err
 	}
-	w.Position = a.position()
+	w.Position = a.position
 	return w, nil
 }
 
 // Batch does all operations or none, at one point in the order: either gets or
 // writes. Of an operation that fails, the error holds the 1-based Index.
 func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *WriteOptions) (dsv.BatchResult, error) {
-	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: make(http.Header, 8)}
-	q.header["Content-Type"] = []string{"application/json"}
-	reads := len(ops) > 0 && ops[0].Kind == dsv.OpGet
-	if reads {
-		q.read = true
-	} else {
+	q := &call{op: "batch", name: ns.String(), method: http.MethodPost, url: nsURL(ns) + "/batch", header: http.Header{"Content-Type": {"application/json"}}}
+	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
+	if !q.read {
 		c.meta(q, o)
 	}
 	q.body = append(dsv.AppendList([]byte(`{"operations":`), ops, valueOf), '}')
@@ -141,14 +134,14 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	var written struct{ Results []dsv.Written }
 	var found struct{ Results []foundWire }
 	var answer any = &written
-	if reads {
+	if q.read {
 		answer = &found
 	}
 	a, err := c.fetch(ctx, q, answer)
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
-	r := dsv.BatchResult{Written: written.Results, Position: a.position()}
+	r := dsv.BatchResult{Written: written.Results, Position: a.position}
 	for _, f := range found.Results {
 		r.Found = append(r.Found, f.found())
 	}
@@ -184,7 +177,7 @@ func (c *Client) Get(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.F
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	f.Position, f.Lag = a.position(), a.lag()
+	f.Position, f.Lag = a.position, a.lag
 	return f.found(), nil
 }
 
@@ -199,7 +192,7 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 		Namespace: p.NS.String(), Key: p.Key.String(), State: h.Get("DSV-State"), Author: h.Get("DSV-Author"),
 		ValidFrom: headerTime(h, "DSV-Valid-From"), ValidTo: headerTime(h, "DSV-Valid-To"), RequestedAt: headerTime(h, "DSV-Requested-At"),
 		NotFinal: h.Get("DSV-Not-Final") != "", FromHint: h.Get("DSV-From-Hint") != "",
-		Position: a.position(), Lag: a.lag(),
+		Position: a.position, Lag: a.lag,
 	}
 	f.Version, _ = strconv.ParseUint(h.Get("DSV-Version"), 10, 64)
 	f.PaddedSize, _ = strconv.Atoi(h.Get("DSV-Padded-Size"))
@@ -208,21 +201,16 @@ func (c *Client) Head(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.
 
 // History lists all versions, without values. Only the consistency and the
 // position of the options count.
-func (c *Client) History(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (dsv.History, error) {
-	var h dsv.History
+func (c *Client) History(ctx context.Context, p dsv.Path, o *dsv.ReadOptions) (h dsv.History, err error) {
 	a, err := c.fetch(ctx, read("history", http.MethodGet, p, "/versions", o), &h)
-	if err == nil {
-		h.Position = a.position()
-	}
+	h.Position = a.position
 	return h, err
 }
 
 // read is a read of one secret.
 func read(op, method string, p dsv.Path, rest string, o *dsv.ReadOptions) *call {
 	q := reading(op, method, p.String(), secretURL(p)+rest)
-	if o == nil {
-		return q
-	}
+	o = cmp.Or(o, &dsv.ReadOptions{})
 	if o.Version != 0 {
 		q.param("version", strconv.FormatUint(o.Version, 10))
 	}
