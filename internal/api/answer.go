@@ -26,6 +26,14 @@ func (c *call) reply(v any, err error) error {
 	return c.json(http.StatusOK, v)
 }
 
+// replyAt is reply for an answer that stands on a place in the log: see setPosition.
+func (c *call) replyAt(v any, err error, p dsv.Position, lag time.Duration, local bool) error {
+	if err == nil {
+		c.setPosition(p, lag, local)
+	}
+	return c.reply(v, err)
+}
+
 // empty answers without a body.
 func (c *call) empty(status int) error {
 	c.begin(status)

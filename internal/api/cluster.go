@@ -16,11 +16,7 @@ func (c *call) operation() error {
 		return err
 	}
 	o, err := c.coord.Operation(c.ctx, c.session, id)
-	if err != nil {
-		return err
-	}
-	c.setPosition(o.Position, 0, false)
-	return c.json(http.StatusOK, o)
+	return c.replyAt(o, err, o.Position, 0, false)
 }
 
 // reshare is PUT /v1/keepers.

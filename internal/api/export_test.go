@@ -8,7 +8,7 @@ import (
 )
 
 // Routes is the table of routes.
-func (s *Server) Routes() []Route { return s.routes }
+func (s *Server) Routes() []Route { return table() }
 
 // WalkRoutes lists "METHOD pattern" of everything the router serves.
 func WalkRoutes(t *testing.T, s *Server) []string {

@@ -75,22 +75,16 @@ func (g *guest) Close() error {
 
 type guestKey struct{}
 
+// guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that door has accepted.
+func guestUnder(conn net.Conn) *guest { return conn.(*tls.Conn).NetConn().(*guest) }
+
 // withGuest lets a request find its connection.
 func withGuest(ctx context.Context, conn net.Conn) context.Context {
-	if c, ok := conn.(*tls.Conn); ok {
-		return context.WithValue(ctx, guestKey{}, c.NetConn())
-	}
-	return ctx // Handler, on a server of somebody else
+	return context.WithValue(ctx, guestKey{}, guestUnder(conn))
 }
 
 // goOn allows a connection more bytes whenever a request begins or ends.
-func goOn(conn net.Conn, _ http.ConnState) {
-	if c, ok := conn.(*tls.Conn); ok {
-		if g, ok := c.NetConn().(*guest); ok {
-			g.Allow(maxUnused)
-		}
-	}
-}
+func goOn(conn net.Conn, _ http.ConnState) { guestUnder(conn).Allow(maxUnused) }
 
 // usedBody is the body of a request. Its connection is allowed more bytes with each read.
 type usedBody struct{ r *http.Request }

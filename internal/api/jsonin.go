@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -186,14 +187,11 @@ func (d *decoder) text(field string) (string, error) {
 // secretText reads a string as a secret of its own bytes.
 func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 	raw, err := d.str(field)
-	switch {
-	case err != nil:
-		return dsv.Secret{}, err
-	case len(raw) > limit:
+	if len(raw) > limit {
 		clear(raw)
 		return dsv.Secret{}, tooLarge(field, limit, "bytes")
 	}
-	return dsv.SecretOf(raw), nil
+	return dsv.SecretOf(raw), err
 }
 
 // secretBase64 reads a string in strict, padded standard base64 as a secret.
@@ -225,10 +223,7 @@ func clip(s string) string {
 	if len(s) > 64 {
 		s = s[:64] + "…"
 	}
-	if s == "" {
-		return `""`
-	}
-	return s
+	return cmp.Or(s, `""`)
 }
 
 func tooLarge(field string, limit int, unit string) *dsv.Error {

@@ -17,9 +17,6 @@ import (
 // readQuery reads the query string strictly: only the parameters of the route,
 // each once.
 func (c *call) readQuery() (url.Values, error) {
-	if c.r.URL.RawQuery == "" {
-		return nil, nil
-	}
 	v, err := url.ParseQuery(c.r.URL.RawQuery)
 	if err != nil {
 		return nil, dsv.Invalid("query", "is not well-formed")

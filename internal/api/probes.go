@@ -10,9 +10,9 @@ import (
 //go:embed openapi.json
 var openapi []byte
 
-// livez tells that the process answers, sealed or not.
-func (c *call) livez() error {
-	return c.bytes(http.StatusOK, textType, []byte("ok\n"))
+// fixed handles a route whose answer is always the same, sealed or not: /livez tells only that the process answers.
+func fixed(contentType []string, body []byte) func(*call) error {
+	return func(c *call) error { return c.bytes(http.StatusOK, contentType, body) }
 }
 
 // readyz tells whether the node serves: all named checks, the seal first.
@@ -59,11 +59,6 @@ func (c *call) checks() []Check {
 // showMetrics is GET /metrics, in Prometheus' text form.
 func (c *call) showMetrics() error {
 	c.begin(http.StatusOK)
-	c.s.metrics.handler.ServeHTTP(c.w, c.r)
+	c.s.metrics.ServeHTTP(c.w, c.r)
 	return nil
-}
-
-// document is GET /v1/openapi.json.
-func (c *call) document() error {
-	return c.bytes(http.StatusOK, jsonType, openapi)
 }

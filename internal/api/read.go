@@ -24,7 +24,7 @@ func (c *call) get() error {
 		return err
 	}
 	c.setPosition(f.Position, f.Lag, isLocal(o))
-	if wantsBytes(c.r.Header["Accept"]) {
+	if wantsBytes(c.header("Accept")) {
 		setFound(c.w.Header(), f)
 		return c.bytes(http.StatusOK, bytesType, f.Value.Reveal())
 	}
@@ -56,11 +56,7 @@ func (c *call) history() error {
 		return err
 	}
 	h, err := c.coord.History(c.ctx, c.session, c.path, o)
-	if err != nil {
-		return err
-	}
-	c.setPosition(h.Position, 0, isLocal(o))
-	return c.json(http.StatusOK, h)
+	return c.replyAt(h, err, h.Position, 0, isLocal(o))
 }
 
 // shards is GET …/secrets/{key}/shards.
@@ -103,27 +99,21 @@ func (c *call) list() error {
 		return err
 	}
 	names, err := c.coord.List(c.ctx, c.session, c.path.NS, o)
-	if err != nil {
-		return err
-	}
-	c.setPosition(names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
-	return c.json(http.StatusOK, names)
+	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
 }
 
 func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
 
 // wantsBytes reports whether Accept names application/octet-stream, and not
 // application/json before it.
-func wantsBytes(accept []string) bool {
-	for _, line := range accept {
-		for part := range strings.SplitSeq(line, ",") {
-			t, _, _ := strings.Cut(part, ";")
-			switch strings.TrimSpace(t) {
-			case "application/octet-stream":
-				return true
-			case "application/json":
-				return false
-			}
+func wantsBytes(accept string) bool {
+	for part := range strings.SplitSeq(accept, ",") {
+		t, _, _ := strings.Cut(part, ";")
+		switch strings.TrimSpace(t) {
+		case "application/octet-stream":
+			return true
+		case "application/json":
+			return false
 		}
 	}
 	return false

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -67,26 +68,19 @@ type call struct {
 // register builds the router from the table. It is the only place that hands
 // chi a handler.
 func (s *Server) register() {
-	s.routes = s.table()
-	for i := range s.routes {
-		rt := &s.routes[i]
-		s.router.Method(rt.Method, rt.Pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(rt, w, r) }))
+	for _, rt := range table() {
+		s.router.Method(rt.Method, rt.Pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { s.serve(&rt, w, r) }))
 	}
 	s.router.NotFound(func(w http.ResponseWriter, r *http.Request) {
 		(&call{w: w, id: requestID(r)}).problem(dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no such route: a namespace is one element of the path, with / written %2F"))
 	})
 	s.router.MethodNotAllowed(func(w http.ResponseWriter, r *http.Request) {
-		w.Header()["Allow"] = []string{s.allowed(r)}
+		path := cmp.Or(r.URL.RawPath, r.URL.Path)
+		methods := []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
+		methods = slices.DeleteFunc(methods, func(m string) bool { return !s.router.Match(chi.NewRouteContext(), m, path) })
+		w.Header().Set("Allow", strings.Join(methods, ", "))
 		(&call{w: w, id: requestID(r)}).problem(dsv.E(dsv.KindMethodNotAllowed, dsv.CodeMethodNotAllowed, "the route has other methods: see Allow"))
 	})
-}
-
-// allowed lists the methods of the path of r.
-func (s *Server) allowed(r *http.Request) string {
-	path := cmp.Or(r.URL.RawPath, r.URL.Path)
-	list := []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
-	list = slices.DeleteFunc(list, func(m string) bool { return !s.router.Match(chi.NewRouteContext(), m, path) })
-	return strings.Join(list, ", ")
 }
 
 // serve answers one request of the route rt.
@@ -95,13 +89,13 @@ func (s *Server) serve(rt *Route, w http.ResponseWriter, r *http.Request) {
 	c := &call{s: s, route: rt, w: w, r: r, id: requestID(r)}
 	defer func() {
 		if p := recover(); p != nil {
-			s.log.Error("handler panicked", "request_id", c.id, "route", rt.Pattern, "stack", string(debug.Stack()))
+			s.cfg.Log.Error("handler panicked", "request_id", c.id, "route", rt.Pattern, "stack", string(debug.Stack()))
 			c.fail(dsv.E(dsv.KindInternal, dsv.CodeInternal, ""))
 		}
 		took := time.Since(start)
-		s.metrics.observe(rt, c.status, took)
-		if s.log.Enabled(r.Context(), slog.LevelDebug) {
-			s.log.Debug("request", "request_id", c.id, "method", rt.Method, "route", rt.Pattern, "status", c.status, "took", took)
+		s.duration.WithLabelValues(rt.Pattern, rt.Method, strconv.Itoa(c.status)).Observe(took.Seconds())
+		if s.cfg.Log.Enabled(r.Context(), slog.LevelDebug) {
+			s.cfg.Log.Debug("request", "request_id", c.id, "method", rt.Method, "route", rt.Pattern, "status", c.status, "took", took)
 		}
 	}()
 	if s.draining.Load() {
@@ -232,24 +226,20 @@ func (c *call) param(name string) string {
 // allow asks the caller's rights. It looks at nothing but the request's path,
 // query and headers.
 func (c *call) allow() error {
-	if c.route.Guard == Signed {
-		return nil
-	}
-	caller := c.session.Caller
 	verbs := c.route.Verbs
 	if c.route.verbs != nil {
 		verbs = c.route.verbs(c)
 	}
 	switch c.route.Guard {
-	case Known:
+	case Known, Signed:
 		return nil
 	case Observe:
-		return caller.AllowObserve()
+		return c.session.Caller.AllowObserve()
 	case Secret:
-		return caller.Allow(verbs, c.path.NS, c.path.Key)
+		return c.session.Caller.Allow(verbs, c.path.NS, c.path.Key)
 	case Namespace:
 		for v := auth.Verb(1); v <= auth.AllVerbs; v <<= 1 {
-			if verbs&v != 0 && caller.AllowNamespace(v, c.path.NS) == nil {
+			if verbs&v != 0 && c.session.Caller.AllowNamespace(v, c.path.NS) == nil {
 				return nil
 			}
 		}
@@ -261,10 +251,9 @@ func (c *call) allow() error {
 func (c *call) fail(err error) {
 	e := shown(err, c.route.Write)
 	if e.Kind == dsv.KindInternal {
-		c.s.log.Error("request failed", "request_id", c.id, "method", c.route.Method, "route", c.route.Pattern, "error", err)
+		c.s.cfg.Log.Error("request failed", "request_id", c.id, "method", c.route.Method, "route", c.route.Pattern, "error", err)
 	}
-	if c.status != 0 {
-		return // the answer has begun
+	if c.status == 0 { // else the answer has begun
+		c.problem(e)
 	}
-	c.problem(e)
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/go-chi/chi/v5"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/dsvault/dsv/internal/crowd"
 )
@@ -66,24 +67,23 @@ type Gauge struct {
 // has a coordinator and State says that the node is not sealed.
 type Server struct {
 	cfg      Config
-	log      *slog.Logger
 	coord    atomic.Pointer[Coordinator]
 	inFlight crowd.Share // requests
 	watching crowd.Share // requests that wait for changes
 	memory   crowd.Share // bytes
 	mostHeld int64       // bytes
 	draining atomic.Bool
-	metrics  *metrics
+	duration *prometheus.HistogramVec // of requests
+	metrics  http.Handler
 	router   chi.Router
-	routes   []Route
 	http     *http.Server
 	guests   crowd.Crowd
 }
 
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, log: cfg.Log, router: chi.NewRouter(), mostHeld: maxHeld}
-	s.metrics = newMetrics(&s.inFlight, cfg.Gauges)
+	s := &Server{cfg: cfg, router: chi.NewRouter(), mostHeld: maxHeld}
+	s.registerMetrics()
 	s.register()
 	s.http = &http.Server{
 		Handler:           s.router,
@@ -101,11 +101,8 @@ func New(cfg Config) *Server {
 	s.http.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 	for name, serve := range cfg.Other {
 		s.http.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
-			known := func() {}
-			if g, ok := c.NetConn().(*guest); ok {
-				known = func() { g.enter(); g.Allow(math.MaxInt64) }
-			}
-			serve(c, known)
+			g := guestUnder(c)
+			serve(c, func() { g.enter(); g.Allow(math.MaxInt64) })
 		}
 	}
 	return s

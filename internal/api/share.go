@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -32,8 +33,5 @@ func (a arriving) Read(b []byte) (int, error) {
 	if a.c.route.Guard == Signed && a.c.r.ContentLength >= 0 && a.c.r.ContentLength <= freeBody {
 		return n, err
 	}
-	if e := a.c.hold(n); e != nil {
-		return n, e
-	}
-	return n, err
+	return n, cmp.Or(a.c.hold(n), err)
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // table is every route with its guard.
-func (s *Server) table() []Route {
+func table() []Route {
 	const (
 		get, head, post, put, del = http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete
 
@@ -18,9 +18,9 @@ func (s *Server) table() []Route {
 	)
 	read := []string{"version", "at", "consistency"}
 	return []Route{
-		{Method: get, Pattern: "/livez", Guard: Public, handle: (*call).livez},
+		{Method: get, Pattern: "/livez", Guard: Public, handle: fixed(textType, []byte("ok\n"))},
 		{Method: get, Pattern: "/readyz", Guard: Public, handle: (*call).readyz},
-		{Method: get, Pattern: "/v1/openapi.json", Guard: Public, handle: (*call).document},
+		{Method: get, Pattern: "/v1/openapi.json", Guard: Public, handle: fixed(jsonType, openapi)},
 
 		{Method: get, Pattern: "/metrics", Guard: Observe, handle: (*call).showMetrics},
 		{Method: get, Pattern: "/v1/cluster", Guard: Observe, handle: (*call).cluster},
