@@ -35,6 +35,7 @@ const (
 // each partition one batch, which is one sync of the broker's disk.
 type producer struct {
 	cl    *kgo.Client
+	first int64  // as Log.First
 	doubt func() // called when a record was not taken
 
 	mu      sync.Mutex
@@ -85,11 +86,7 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 	case l.Silent(p):
 		return ErrSilent
 	}
-	at := done
-	if done != nil {
-		at = func(offset int64, err error) { done(l.First()+offset, err) }
-	}
-	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, at)
+	return l.producer.add(p, &kgo.Record{Topic: topic, Partition: part, Value: l.seal.seal(topic, part, body)}, done)
 }
 
 func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
@@ -108,7 +105,7 @@ func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error))
 		if err != nil {
 			p.doubt()
 		}
-		p.settle(at, r.Offset, err)
+		p.settle(at, p.first+r.Offset, err)
 	})
 	p.unlock(p.sent < company)
 	return nil

@@ -71,7 +71,14 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		cfg.NetListen = net.Listen
 	}
 	b := &Broker{cfg: cfg, unlock: func() error { return nil }}
-	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(b.listen)}
+	listen := func(network, addr string) (net.Listener, error) { // kfake asks for 127.0.0.1 on a free port
+		ln, err := cfg.NetListen(network, cmp.Or(cfg.Listen, addr))
+		if err != nil {
+			return nil, err
+		}
+		return &brokerListener{ln, b}, nil
+	}
+	opts := []kfake.Opt{kfake.NumBrokers(n), kfake.ClusterID("dsv-embedded"), kfake.WithLogger(brokerLog{cfg.Logger}), kfake.ListenFn(listen)}
 	if cfg.DataDir != "" {
 		err := os.MkdirAll(cfg.DataDir, 0o700)
 		if err == nil {
@@ -94,15 +101,6 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 			When: func(kmsg.Request) bool { return !cfg.Room() }})
 	}
 	return b, nil
-}
-
-// listen is how kfake gets its listeners. It asks for 127.0.0.1 on a free port.
-func (b *Broker) listen(network, addr string) (net.Listener, error) {
-	ln, err := b.cfg.NetListen(network, cmp.Or(b.cfg.Listen, addr))
-	if err != nil {
-		return nil, err
-	}
-	return &brokerListener{ln, b}, nil
 }
 
 // Addrs are the addresses to connect to, host:port.

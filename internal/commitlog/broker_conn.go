@@ -45,25 +45,27 @@ func (b *Broker) stamp() {
 	b.cluster.Fault(kfake.Fault{
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
-			b.stampBatches(req.(*kmsg.ProduceRequest), time.Now().Add(time.Duration(b.ahead.Load())))
+			now := time.Now().Add(time.Duration(b.ahead.Load()))
+			for _, topic := range req.(*kmsg.ProduceRequest).Topics {
+				for _, p := range topic.Partitions {
+					b.stampBatch(p.Records, now)
+				}
+			}
 			return false
 		},
 	})
 }
 
-func (b *Broker) stampBatches(req *kmsg.ProduceRequest, t time.Time) {
-	for _, topic := range req.Topics {
-		for _, p := range topic.Partitions {
-			if r := p.Records; len(r) >= batchHeader && batchOK(r) {
-				binary.BigEndian.PutUint64(r[batchFirstTS:], uint64(t.UnixMilli()))
-				binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
-				r[batchAttrs+1] &^= appendTime // kfake would set times of its own and break the CRC
-				signBatch(r)
-				if !readable(r) && !b.lax.Load() {
-					r[batchCRC] ^= 1 // kfake refuses it then
-				}
-			}
-		}
+func (b *Broker) stampBatch(r []byte, t time.Time) {
+	if len(r) < batchHeader || binary.BigEndian.Uint32(r[batchCRC:]) != crc32.Checksum(r[batchAttrs:], castagnoli) {
+		return // it is not as its producer made it: kfake refuses it, and must go on doing so
+	}
+	binary.BigEndian.PutUint64(r[batchFirstTS:], uint64(t.UnixMilli()))
+	binary.BigEndian.PutUint64(r[batchMaxTS:], uint64(t.UnixMilli()))
+	r[batchAttrs+1] &^= appendTime // kfake would set times of its own and break the CRC
+	signBatch(r)
+	if !readable(r) && !b.lax.Load() {
+		r[batchCRC] ^= 1 // kfake refuses it then
 	}
 }
 
@@ -84,12 +86,6 @@ func readable(r []byte) bool {
 		rest = rest[n+int(size):]
 	}
 	return len(rest) == 0
-}
-
-// batchOK reports whether a batch is as its producer made it; kfake refuses it
-// if not, and must go on doing so.
-func batchOK(r []byte) bool {
-	return binary.BigEndian.Uint32(r[batchCRC:]) == crc32.Checksum(r[batchAttrs:], castagnoli)
 }
 
 func signBatch(r []byte) {
@@ -185,10 +181,8 @@ func (c *brokerConn) next() error {
 	}
 	size := binary.BigEndian.Uint32(head)
 	key, version := int16(binary.BigEndian.Uint16(head[4:])), int16(binary.BigEndian.Uint16(head[6:]))
-	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil {
-		return errRequest
-	}
-	if slices.Contains(managing, kmsg.Key(key)) && !c.manages() {
+	forbidden := slices.Contains(managing, kmsg.Key(key)) && !c.manages()
+	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil || forbidden {
 		return errRequest
 	}
 	if kmsg.Key(key) == kmsg.Fetch {

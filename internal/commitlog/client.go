@@ -3,7 +3,6 @@ package commitlog
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
@@ -130,11 +128,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		if err != nil || cfg.TLS == nil {
 			return conn, err
 		}
-		host, _, err := net.SplitHostPort(addr)
-		if err != nil {
-			_ = conn.Close()
-			return nil, err
-		}
+		host, _, _ := net.SplitHostPort(addr) // the client library has joined it
 		hs, cancel := context.WithTimeout(ctx, tlsTimeout)
 		defer cancel()
 		tc := cfg.TLS(host)
@@ -196,30 +190,21 @@ type Login struct {
 }
 
 func (l Login) mechanism() sasl.Mechanism {
-	password := func() (string, error) {
+	auth := func(context.Context) (scram.Auth, error) {
 		p, err := l.Password()
 		defer p.Wipe()
-		return string(p.Reveal()), err
+		return scram.Auth{User: l.User, Pass: string(p.Reveal())}, err
 	}
-	if l.Mechanism == Plain {
-		return plain.Plain(func(context.Context) (plain.Auth, error) {
-			p, err := password()
-			return plain.Auth{User: l.User, Pass: p}, err
+	switch l.Mechanism {
+	case Plain:
+		return plain.Plain(func(ctx context.Context) (plain.Auth, error) {
+			a, err := auth(ctx)
+			return plain.Auth{User: a.User, Pass: a.Pass}, err
 		})
-	}
-	auth := func(context.Context) (scram.Auth, error) {
-		p, err := password()
-		return scram.Auth{User: l.User, Pass: p}, err
-	}
-	if l.Mechanism == ScramSHA256 {
+	case ScramSHA256:
 		return scram.Sha256(auth)
 	}
 	return scram.Sha512(auth)
-}
-
-// loginRefused reports whether err is the brokers' refusal of a login.
-func loginRefused(err error) bool {
-	return errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.UnsupportedSaslMechanism)
 }
 
 // notAllowed is the error for rights that no ACL gives, each with its topic.

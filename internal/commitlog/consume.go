@@ -147,11 +147,10 @@ func (c *consumer) diverge(reasons map[dsv.Partition]string, begins map[dsv.Part
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for p, reason := range reasons {
-		if c.diverged[p] {
-			continue
+		if !c.diverged[p] {
+			c.diverged[p] = true
+			c.fresh = append(c.fresh, Divergence{p, reason, begins[p]})
 		}
-		c.diverged[p] = true
-		c.fresh = append(c.fresh, Divergence{p, reason, begins[p]})
 	}
 	if len(c.fresh) > 0 && c.wake != nil {
 		c.wake()

@@ -82,17 +82,13 @@ func (h *health) broker(id int32) *brokerHealth {
 }
 
 // start notes the leaders that Connect has found; silence counts from here.
-func (h *health) start(cfg Config, st *topicState) {
+func (h *health) start(st *topicState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, b := range st.brokers {
 		h.broker(b.NodeID).addr = hostPort(b.Host, b.Port)
 	}
-	for _, p := range cfg.all() {
-		leader, ok := st.leaders[p]
-		if !ok {
-			leader = -1
-		}
+	for p, leader := range st.leaders {
 		h.leads[p] = leadership{leader, time.Now()}
 	}
 }
@@ -293,9 +289,7 @@ func (l *Log) lost() (string, error) {
 	}
 	l.consumer.mu.Unlock()
 	slices.Sort(names)
-	if len(names) > 0 {
-		l.cl.PauseFetchTopics(names...) // else the client library asks for them without a pause
-	}
+	l.cl.PauseFetchTopics(names...) // else the client library asks for them without a pause
 	return strings.Join(names, ", "), nil
 }
 

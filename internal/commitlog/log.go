@@ -57,7 +57,7 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	l.adm = kadm.NewClient(l.cl)
-	l.producer = producer{cl: l.cl, doubt: l.health.doubt}
+	l.producer = producer{cl: l.cl, first: l.First(), doubt: l.health.doubt}
 	l.consumer = consumer{suspects: map[dsv.Partition]string{}, diverged: map[dsv.Partition]bool{}, parts: map[dsv.Partition]*reading{}}
 	l.life, l.end = context.WithCancel(context.Background())
 	return l, nil
@@ -78,7 +78,7 @@ func (l *Log) Connect(ctx context.Context) error {
 		return err
 	}
 	l.ids = st.ids
-	l.health.start(l.cfg, st)
+	l.health.start(st)
 	l.work.Go(l.probe)
 	l.work.Go(l.guard)
 	return nil

@@ -215,7 +215,7 @@ func inspectUntil(ctx context.Context, adm *kadm.Client, cfg Config, done func(*
 			return nil, ErrClosed
 		case errors.Is(err, ErrRefused):
 			return nil, err
-		case loginRefused(err):
+		case errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.UnsupportedSaslMechanism):
 			return nil, fmt.Errorf("%w the login of user %s with %s and the password in %s: %w", ErrRefused, cfg.Login.User, cfg.Login.Mechanism, cfg.Login.From, err)
 		case last == nil || ctx.Err() == nil:
 			last = err
