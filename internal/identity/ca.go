@@ -29,10 +29,9 @@ const backdate = 5 * time.Minute
 // CA is the certificate authority of one cluster, whose name is its trust
 // domain as well. It is safe for concurrent use.
 type CA struct {
-	cluster string
-	cert    *x509.Certificate
-	key     *ecdsa.PrivateKey
-	others  []*x509.Certificate // authorities that are trusted too, while one takes over from another
+	cert   *x509.Certificate
+	key    *ecdsa.PrivateKey
+	others []*x509.Certificate // authorities that are trusted too, while one takes over from another
 }
 
 // NewCA makes a self-signed authority (ECDSA P-256) that is valid from a few
@@ -53,7 +52,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &CA{cluster: cluster, cert: cert, key: key}, nil
+	return &CA{cert: cert, key: key}, nil
 }
 
 // certify draws a key and makes its certificate from t. If by is nil, the key signs it itself.
@@ -73,7 +72,7 @@ func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey,
 }
 
 // Cluster is the name of the cluster that this CA issues for.
-func (ca *CA) Cluster() string { return ca.cluster }
+func (ca *CA) Cluster() string { return ca.cert.URIs[0].Host }
 
 // PEM is the CA's certificate, and those of the other authorities that are trusted: the
 // content of Files.CA.
@@ -90,7 +89,7 @@ func (ca *CA) Alone() bool { return len(ca.others) == 0 }
 
 // Successor makes a new authority of the same cluster, beside which ca is still trusted.
 func (ca *CA) Successor(validity time.Duration) (*CA, error) {
-	next, err := NewCA(ca.cluster, validity)
+	next, err := NewCA(ca.Cluster(), validity)
 	if err == nil {
 		next.others = []*x509.Certificate{ca.cert}
 	}
@@ -98,13 +97,13 @@ func (ca *CA) Successor(validity time.Duration) (*CA, error) {
 }
 
 // WithoutOthers is the same authority, and no other is trusted.
-func (ca *CA) WithoutOthers() *CA { return &CA{cluster: ca.cluster, cert: ca.cert, key: ca.key} }
+func (ca *CA) WithoutOthers() *CA { return &CA{cert: ca.cert, key: ca.key} }
 
 // Issue makes a key and a certificate for (role, name), for TLS clients and
 // servers, valid for the hosts (DNS names and IP addresses) until validity
 // from now or until the CA ends, whichever is first. The key is PKCS #8.
 func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Duration) (cert, key []byte, err error) {
-	id, err := ParseID(ID{ca.cluster, ca.cluster, role, name}.String())
+	id, err := ParseID(ID{ca.Cluster(), ca.Cluster(), role, name}.String())
 	if err != nil {
 		return nil, nil, err
 	}
@@ -166,7 +165,6 @@ func LoadCA(dir string) (*CA, error) {
 	case !ca.cert.IsCA || len(ca.cert.URIs) != 1 || ca.cert.URIs[0].Scheme != "spiffe" || !validCluster(ca.cert.URIs[0].Host):
 		return nil, fmt.Errorf("identity: %s is not the certificate of a CA that names a cluster", certPath)
 	}
-	ca.cluster = ca.cert.URIs[0].Host
 	return ca, nil
 }
 

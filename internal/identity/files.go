@@ -48,7 +48,7 @@ func WriteKeyFile(path string, key dsv.Secret) error {
 // ReadKeyFile reads what WriteKeyFile wrote. The error says which file and
 // why: missing, open to group or others, not one line of base64 of 32 bytes.
 func ReadKeyFile(path string) (dsv.Secret, error) {
-	line, err := readPrivate("key file", path)
+	line, err := readFile("key file", path, true)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
@@ -65,7 +65,7 @@ func ReadKeyFile(path string) (dsv.Secret, error) {
 
 // ReadPasswordFile reads a password: one line in a file of mode 0600.
 func ReadPasswordFile(path string) (dsv.Secret, error) {
-	text, err := readPrivate("password file", path)
+	text, err := readFile("password file", path, true)
 	if err != nil {
 		return dsv.Secret{}, err
 	}
@@ -161,8 +161,6 @@ func readFile(what, path string, private bool) ([]byte, error) {
 	return b, nil
 }
 
-func readPrivate(what, path string) ([]byte, error) { return readFile(what, path, true) }
-
 func readCerts(what, path string) ([]*x509.Certificate, error) {
 	text, err := readFile(what, path, false)
 	if err != nil {
@@ -193,7 +191,7 @@ func parseCerts(what, path string, text []byte) (certs []*x509.Certificate, err 
 }
 
 func readKeys(path string) ([]crypto.Signer, error) {
-	b, err := readPrivate("private key", path)
+	b, err := readFile("private key", path, true)
 	if err != nil {
 		return nil, err
 	}

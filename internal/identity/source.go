@@ -117,12 +117,9 @@ func (i *Identity) Watch(ctx context.Context, log *slog.Logger) {
 			own := i.source.now.Load().own()
 			log.Info("the certificate files have changed and are in use", "of", own.Who, "ends", own.At)
 		}
-		fault := ""
-		if err != nil {
-			fault = err.Error()
-		}
+		fault := fmt.Sprint(err)
 		if fault == last && fault != told { // seen twice: nobody is writing the files right now
-			if told = fault; fault != "" {
+			if told = fault; err != nil {
 				log.Error("the certificate files have changed and are refused; those from before stay in use", "err", err)
 			}
 		}

@@ -106,19 +106,14 @@ func (i *Identity) HTTPServerTLS() *tls.Config {
 }
 
 // HTTPClientTLS is the client side of the public HTTP API: host names are
-// checked against the certificates in caFile, or the system's if it is "".
+// checked against the certificates in caFile.
 // No client certificate is shown.
 func HTTPClientTLS(caFile string) (*tls.Config, error) {
-	c := &tls.Config{MinVersion: tls.VersionTLS13}
-	if caFile == "" {
-		return c, nil
-	}
 	certs, err := readCerts("CA certificate", caFile)
 	if err != nil {
 		return nil, err
 	}
-	c.RootCAs = newMaterial(certs, nil, nil).roots
-	return c, nil
+	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: newMaterial(certs, nil, nil).roots}, nil
 }
 
 // BrokerTLS is the client side towards the Kafka broker at host, a name or an IP
