@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
@@ -143,13 +144,10 @@ func (g *Gossip) memberlistConfig(ctx context.Context) (*memberlist.Config, erro
 	return mc, nil
 }
 
-func hostPort(s string) (host string, port int, err error) {
-	host, p, err := net.SplitHostPort(s)
-	if err != nil {
-		return "", 0, err
-	}
-	port, err = strconv.Atoi(p)
-	return host, port, err
+func hostPort(s string) (string, int, error) {
+	host, text, err1 := net.SplitHostPort(s)
+	port, err2 := strconv.Atoi(text)
+	return host, port, cmp.Or(err1, err2)
 }
 
 // repeat calls f now, and again after each pause, until Close.

@@ -2,7 +2,6 @@ package gossip
 
 import (
 	"bytes"
-	"crypto/aes"
 	"crypto/cipher"
 	"encoding/binary"
 	"errors"
@@ -14,6 +13,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // Limits of the connections that others make. A member needs one every now and then.
@@ -36,16 +36,11 @@ type transport struct {
 
 // listen opens the port of mc.
 func (g *Gossip) listen(mc *memberlist.Config) error {
-	block, err := aes.NewCipher(mc.SecretKey)
-	if err != nil {
-		return err
-	}
-	key, _ := cipher.NewGCM(block) // fails for other ciphers only
 	n, err := memberlist.NewNetTransport(&memberlist.NetTransportConfig{BindAddrs: []string{mc.BindAddr}, BindPort: mc.BindPort, Logger: mc.Logger})
 	if err != nil {
 		return err
 	}
-	t := &transport{NetTransport: n, key: key, streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
+	t := &transport{NetTransport: n, key: crypt.GCM(mc.SecretKey), streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
 	if mc.Transport = t; mc.BindPort == 0 {
 		mc.BindPort = n.GetAutoBindPort()
 		mc.AdvertisePort = mc.BindPort

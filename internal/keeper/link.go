@@ -41,20 +41,17 @@ type link struct {
 // newLink makes a link. timeout bounds one request in all, and each step of making
 // a connection: the next request waits for one that is being made.
 func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link {
-	var http1 http.Protocols
-	http1.SetHTTP1(true)
 	dial := cfg.Dial
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
 	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) { // with it, the transport speaks HTTP/1.1 only
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
 			return dial(ctx, network, addr)
 		},
 		TLSHandshakeTimeout:    timeout,
-		Protocols:              &http1,
 		MaxConnsPerHost:        1,
 		DisableCompression:     true,
 		MaxResponseHeaderBytes: maxHeader,
@@ -64,11 +61,6 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 		l.url, l.http.TLSClientConfig = "https://"+t.Addr+pathShare, cfg.TLS(t.Keeper)
 	}
 	return l
-}
-
-// head asks what is held, without the share.
-func (l *link) head(ctx context.Context) (answer, error) {
-	return l.do(ctx, http.MethodHead, 0, "", nil)
 }
 
 // get asks for the share. The caller wipes the answer's body.
@@ -124,8 +116,6 @@ func (l *link) do(ctx context.Context, method string, generation uint64, claim s
 // trustsText is all that status repeats of a keeper's words.
 var trustsText = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
 
-var errNoKeeper = errors.New("what answers there is no keeper")
-
 func readAnswer(resp *http.Response) (answer, error) {
 	defer resp.Body.Close()
 	body := make([]byte, MaxShare+1)
@@ -149,7 +139,7 @@ func readAnswer(resp *http.Response) (answer, error) {
 	a.claimed, err2 = strconv.ParseUint(resp.Header.Get(headClaimed), 10, 64)
 	if err1 != nil || err2 != nil || n > 0 && digestOf(a.body) != a.digest {
 		clear(body)
-		return answer{}, errNoKeeper
+		return answer{}, errors.New("what answers there is no keeper")
 	}
 	return a, nil
 }

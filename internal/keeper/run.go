@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -83,7 +84,7 @@ type sight struct {
 func (c *Client) look(ctx context.Context, l *link) sight {
 	due := c.due(l)
 	defer clear(due)
-	a, err := l.head(ctx)
+	a, err := l.do(ctx, http.MethodHead, 0, "", nil) // what is held, without the share
 	if err == nil && a.generation > 0 && (due == nil || a.digest != digestOf(due)) {
 		a, err = l.get(ctx)
 		defer clear(a.body)

@@ -158,8 +158,7 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 		v.Allow(maxRequest)
 	case http.StateActive:
 		if v.Allow(maxRequest); s.strangers.Leave(v) {
-			cs := c.ConnectionState()
-			id, _ := s.cfg.Caller(&cs)
+			id, _ := s.cfg.Caller(new(c.ConnectionState()))
 			s.nodes.Enter(v, id, maxVisits)
 		}
 	case http.StateClosed:

@@ -138,11 +138,9 @@ const persistSuffix = ".share"
 // there. A file is named after the node's ID, escaped, and is the generation in
 // eight bytes and the share. See ServerConfig.InsecurePersistDir.
 func (t *table) persistTo(dir string) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("keeper: %w", err)
-	}
-	entries, err := os.ReadDir(dir)
-	if err != nil {
+	err1 := os.MkdirAll(dir, 0o700)
+	entries, err2 := os.ReadDir(dir)
+	if err := cmp.Or(err1, err2); err != nil {
 		return fmt.Errorf("keeper: %w", err)
 	}
 	for _, e := range entries {

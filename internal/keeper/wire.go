@@ -2,7 +2,7 @@ package keeper
 
 import (
 	"crypto/sha256"
-	"encoding/hex"
+	"fmt"
 	"net/http"
 )
 
@@ -35,10 +35,7 @@ type answer struct {
 
 // digestOf is SHA-256 of an encoded share in hex. A share is random for the
 // greater part, so its digest helps nobody guess it.
-func digestOf(share []byte) string {
-	sum := sha256.Sum256(share)
-	return hex.EncodeToString(sum[:])
-}
+func digestOf(share []byte) string { return fmt.Sprintf("%x", sha256.Sum256(share)) }
 
 // refusal is a request that a keeper does not follow: the status of its answer
 // and why, as the node tells it.

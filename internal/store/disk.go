@@ -129,10 +129,7 @@ func writeBallast(opt Options) (ok bool, err error) {
 		return false, err
 	}
 	_, err = io.CopyN(f, rand.Reader, opt.Ballast)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return false, errors.Join(err, os.Remove(path))
 	}
 	return true, nil

@@ -24,13 +24,12 @@ func verify(opt badger.Options) (used bool, err error) {
 	defer recovered(&err)
 	files, _ := filepath.Glob(filepath.Join(opt.Dir, "[0-9]*.*")) // tables and logs; fails for a bad pattern only
 	f, err := os.Open(filepath.Join(opt.Dir, badger.ManifestFilename))
-	if errors.Is(err, fs.ErrNotExist) {
-		if len(files) > 0 {
-			return false, fmt.Errorf("%w: there are data and no %s", ErrCorrupt, badger.ManifestFilename)
-		}
+	switch missing := errors.Is(err, fs.ErrNotExist); {
+	case missing && len(files) > 0:
+		return false, fmt.Errorf("%w: there are data and no %s", ErrCorrupt, badger.ManifestFilename)
+	case missing:
 		return false, nil
-	}
-	if err != nil {
+	case err != nil:
 		return false, err
 	}
 	defer f.Close()
