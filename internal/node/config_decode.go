@@ -136,14 +136,10 @@ func (f *Faults) decode(n *yaml.Node, v reflect.Value, path string) {
 	case reflect.Slice:
 		f.sequence(n, v, path)
 	default:
-		f.scalar(n, v, path)
-	}
-}
-
-func (f *Faults) scalar(n *yaml.Node, v reflect.Value, path string) {
-	fraction := v.Kind() == reflect.Int && n.ShortTag() != "!!int" // the decoder would cut it
-	if n.Kind != yaml.ScalarNode || fraction || n.Decode(v.Addr().Interface()) != nil {
-		f.Add(path, "must be %s", kindName(v))
+		fraction := v.Kind() == reflect.Int && n.ShortTag() != "!!int" // the decoder would cut it
+		if n.Kind != yaml.ScalarNode || fraction || n.Decode(v.Addr().Interface()) != nil {
+			f.Add(path, "must be %s", kindName(v))
+		}
 	}
 }
 
@@ -204,12 +200,7 @@ func yamlNames(t reflect.Type) []string {
 	return names
 }
 
-func join(path, key string) string {
-	if path == "" {
-		return key
-	}
-	return path + "." + key
-}
+func join(path, key string) string { return strings.TrimPrefix(path+"."+key, ".") }
 
 // Size is a number of bytes; in YAML a number, or one with B, KiB, MiB or GiB.
 type Size int64

@@ -178,28 +178,25 @@ func (p probe) Self() dsv.MemberStatus {
 
 func (p probe) Members() (out []dsv.MemberStatus) {
 	for _, c := range p.n.members() {
-		if c.ID != p.n.cfg.Node.ID {
-			out = append(out, p.member(c))
+		if c.ID == p.n.cfg.Node.ID {
+			continue
 		}
+		m := p.n.gossip.Member(c.ID)
+		rtt, _ := p.n.pool.RTT(c.ID)
+		s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
+			RTT: dsv.MillisOf(rtt), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
+		o, said := p.n.opened.Load(), p.n.said(c.ID)
+		if said != nil {
+			s.Position, s.Lag = said.Position, 0
+		}
+		for _, ps := range said.GetPositions() {
+			if o != nil && int(ps.Partition) < o.rep.Partitions() {
+				s.Lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
+			}
+		}
+		out = append(out, s)
 	}
 	return out
-}
-
-func (p probe) member(c Member) dsv.MemberStatus {
-	m := p.n.gossip.Member(c.ID)
-	rtt, _ := p.n.pool.RTT(c.ID)
-	s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
-		RTT: dsv.MillisOf(rtt), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
-	o, said := p.n.opened.Load(), p.n.said(c.ID)
-	if said != nil {
-		s.Position, s.Lag = said.Position, 0
-	}
-	for _, ps := range said.GetPositions() {
-		if o != nil && int(ps.Partition) < o.rep.Partitions() {
-			s.Lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
-		}
-	}
-	return s
 }
 
 func (p probe) Keepers() []dsv.KeeperStatus { return p.n.keepers.Status() }

@@ -321,11 +321,3 @@ func (n *Node) waitFor(err error) {
 		n.sealed.CompareAndSwap(was, &reason)
 	}
 }
-
-func (n *Node) watchReplica(ctx context.Context, rep *replica.Replica) {
-	select {
-	case <-ctx.Done():
-	case <-rep.Failed():
-		n.fail(rep.Err())
-	}
-}

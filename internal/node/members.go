@@ -1,7 +1,6 @@
 package node
 
 import (
-	"crypto/tls"
 	"fmt"
 	"slices"
 	"sync"
@@ -85,10 +84,4 @@ func (n *Node) allowMember(id identity.ID) error {
 		return nil
 	}
 	return fmt.Errorf("%s is no member of this cluster", id)
-}
-
-// peerName returns the node at the other end of a connection.
-func peerName(cs *tls.ConnectionState) (dsv.NodeID, error) {
-	id, err := identity.PeerID(cs)
-	return id.NodeID(), err
 }

@@ -185,7 +185,10 @@ func (n *Node) listen(ctx context.Context) error {
 	if n.id != nil {
 		pc.ServerTLS = n.id.ServerTLS(n.allowMember)
 		pc.ClientTLS = func(to dsv.NodeID) *tls.Config { return n.id.ClientTLS(n.id.ID().Peer(identity.RoleNode, to)) }
-		pc.PeerName = peerName
+		pc.PeerName = func(cs *tls.ConnectionState) (dsv.NodeID, error) {
+			id, err := identity.PeerID(cs)
+			return id.NodeID(), err
+		}
 	}
 	n.pool = peer.NewPool(pc)
 	n.peers.Use(n.pool)
@@ -297,7 +300,13 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	o.coord = coordinator.New(coordinator.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, Repair: o.repair, Hints: hints{n},
 		Probe: probe{n}, Reshare: n.reshare, Rotate: n.rotate, Timeout: n.cfg.API.RequestTimeout, Logger: n.log})
 	n.opened.Store(o)
-	n.wg.Go(func() { n.watchReplica(ctx, o.rep) })
+	n.wg.Go(func() {
+		select {
+		case <-ctx.Done():
+		case <-o.rep.Failed():
+			n.fail(o.rep.Err())
+		}
+	})
 	n.wg.Go(func() { n.watchGenerations(ctx, o, generation) })
 	n.wg.Go(func() { n.watchTopics(ctx, o.log) })
 	n.seal("reading the log and joining the cluster")
@@ -350,15 +359,14 @@ const closeFor = 10 * time.Second
 
 // Close ends the node. It can be called again. The store is closed last, so that the next
 // start finds a clean close.
-func (n *Node) Close() error {
-	var errs []error
+func (n *Node) Close() (err error) {
 	n.closed.Do(func() {
 		n.leave() // first: the process may be killed before all requests have ended
 		ctx, cancel := context.WithTimeout(context.Background(), closeFor)
 		defer cancel()
-		errs = append(errs, n.api.Shutdown(ctx))
+		err = n.api.Shutdown(ctx)
 		if n.gossip != nil {
-			errs = append(errs, n.gossip.Close())
+			err = errors.Join(err, n.gossip.Close())
 		}
 		n.peers.Open(nil)
 		if n.pool != nil {
@@ -370,11 +378,11 @@ func (n *Node) Close() error {
 		n.wg.Wait()
 		n.keepers.Close()
 		if o := n.opened.Load(); o != nil {
-			errs = append(errs, o.close(n.log))
+			err = errors.Join(err, o.close(n.log))
 		}
 		if n.root != nil {
 			n.root.Wipe()
 		}
 	})
-	return errors.Join(errs...)
+	return err
 }

@@ -41,8 +41,7 @@ func (n *Node) Replica() *replica.Replica {
 	return nil
 }
 
-func (o *opened) close(log *slog.Logger) error {
-	var errs []error
+func (o *opened) close(log *slog.Logger) (err error) {
 	if o.repair != nil {
 		o.repair.Close()
 	}
@@ -53,14 +52,13 @@ func (o *opened) close(log *slog.Logger) error {
 		o.rep.Close()
 	}
 	if o.log != nil {
-		errs = append(errs, o.log.Close())
+		err = o.log.Close()
 	}
 	if o.store != nil {
-		errs = append(errs, o.store.Close())
+		err = errors.Join(err, o.store.Close())
 	}
 	o.rowKey.Wipe()
 	o.backupKey.Wipe()
-	err := errors.Join(errs...)
 	if err != nil {
 		log.Warn("close", "err", err)
 	}

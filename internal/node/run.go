@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -55,10 +56,8 @@ func serve(ctx context.Context, cfg Config, world World) error {
 		n.Drain()
 	case <-n.Failed():
 	}
-	if err := n.Close(); err != nil && n.Err() == nil {
-		return err
-	}
-	return n.Err()
+	err = n.Close()
+	return cmp.Or(n.Err(), err)
 }
 
 // newWithIdentity is New with an identity of the SPIFFE Workload API, if that is where it comes
