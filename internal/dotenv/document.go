@@ -84,8 +84,7 @@ func yamlString(name string) bool {
 // not print is \u and four digits. encoding/json would go through a Go string.
 func appendJSON(out, b []byte) []byte {
 	out = append(out, '"')
-	for i := 0; i < len(b); {
-		r, n := utf8.DecodeRune(b[i:])
+	for _, r := range string(b) { // it is valid UTF-8, and range makes no copy
 		switch {
 		case r == '"' || r == '\\':
 			out = append(out, '\\', byte(r))
@@ -94,9 +93,8 @@ func appendJSON(out, b []byte) []byte {
 		case r < 0x20 || 0x7F <= r && r < 0xA0 || r == 0x2028 || r == 0x2029 || r == 0xFEFF || r == 0xFFFE || r == 0xFFFF:
 			out = fmt.Appendf(out, `\u%04x`, r)
 		default:
-			out = append(out, b[i:i+n]...)
+			out = utf8.AppendRune(out, r)
 		}
-		i += n
 	}
 	return append(out, '"')
 }

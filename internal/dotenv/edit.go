@@ -42,10 +42,7 @@ func byLine(faults []dsv.Fault) []dsv.Fault {
 // chooses what most readers agree on.
 func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 	was := it.all.of(f.text)
-	own := ""
-	if it.quote != 0 {
-		own = string(rune(it.quote))
-	}
+	own := string(f.text[it.outer.from:it.value.from]) // the quote that it has, if any
 	for _, q := range [...]string{own, "", `"`, `'`} {
 		line := apply(was, []edit{{span{it.outer.from - it.all.from, it.outer.to - it.all.from}, []byte(q + "secret(X)" + q)}})
 		probe, faults := Parse(line)

@@ -11,30 +11,16 @@ import (
 // shell that sources the file too. After export a shell also expands braces
 // and patterns. zsh puts the path of a command for "=ls", also after a colon.
 func safe(b []byte, export bool) bool {
-	for i := 0; i < len(b); {
-		c := b[i]
-		switch {
-		case c == '=' && (i == 0 || b[i-1] == ':'):
-			return false
-		case wordByte(c) || strings.IndexByte("./:@%+,=^-", c) >= 0:
-			i++
-			continue
-		case strings.IndexByte("*?!{}[]", c) >= 0:
-			if export {
-				return false
-			}
-			i++
-			continue
-		case c < utf8.RuneSelf:
-			return false
-		}
-		r, n := utf8.DecodeRune(b[i:])
-		if r == utf8.RuneError && n == 1 || unicode.IsSpace(r) || !unicode.IsGraphic(r) {
-			return false
-		}
-		i += n
+	const patterns = "*?!{}[]"
+	if !utf8.Valid(b) || bytes.HasPrefix(b, []byte("=")) || bytes.Contains(b, []byte(":=")) || export && bytes.ContainsAny(b, patterns) {
+		return false
 	}
-	return true
+	return !bytes.ContainsFunc(b, func(r rune) bool {
+		if r < utf8.RuneSelf {
+			return !wordByte(byte(r)) && !strings.ContainsRune("./:@%+,=^-"+patterns, r)
+		}
+		return unicode.IsSpace(r) || !unicode.IsGraphic(r)
+	})
 }
 
 // plain is safe for readers that are no shell: a back-slash is itself without quotes.

@@ -34,9 +34,9 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 			e := entry{name: string(m[1]) + string(m[2]), line: line, alone: m[3] == nil}
 			switch {
 			case m[4] != nil:
-				e.value = unescape(m[4], `\'`, `\'`)
+				e.value = unescape(m[4], `\'`)
 			case m[5] != nil:
-				e.value = unescape(m[5], `\'"abfnrtv`, "\\'\"\a\b\f\n\r\t\v")
+				e.value = unescape(m[5], `\'"abfnrtv`)
 			default:
 				e.value = bytes.Clone(bytes.TrimSpace(pyComment.ReplaceAll(m[6], nil)))
 			}
@@ -51,16 +51,14 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 	return out, nil
 }
 
-// unescape puts the byte of to for a back-slash and the byte of from in its place.
-func unescape(b []byte, from, to string) []byte {
+// unescape reads the back-slashes that stand before one of escapes, and leaves the others.
+func unescape(b []byte, escapes string) []byte {
 	out := make([]byte, 0, len(b))
 	for i := 0; i < len(b); i++ {
 		c := b[i]
-		if c == '\\' && i+1 < len(b) {
-			if n := strings.IndexByte(from, b[i+1]); n >= 0 {
-				c = to[n]
-				i++
-			}
+		if c == '\\' && i+1 < len(b) && strings.IndexByte(escapes, b[i+1]) >= 0 {
+			i++
+			c = unescaped(b[i])
 		}
 		out = append(out, c)
 	}

@@ -23,18 +23,18 @@ type grammar struct {
 	dollarPair   bool   // $$ outside single quotes is one $
 	noTicks      bool   // back-ticks are never active
 	keepsCR      bool   // CR LF in quotes is not read as LF
-	escapes      string // pairs: the byte after a back-slash in double quotes, what it stands for
+	escapes      string // the bytes that a back-slash escapes in double quotes: see unescaped
 }
 
 const (
-	commonEscapes = "n\nr\rt\t\"\"\\\\$$"
+	commonEscapes = `nrt"\$`
 	bom           = "\ufeff"
 )
 
 var (
-	smartGrammar    = grammar{tabComment: true, bareDollar: true, escapes: commonEscapes + "``"}
-	templateGrammar = grammar{template: true, tabComment: true, bareDollar: true, escapes: commonEscapes + "``"}
-	composeGrammar  = grammar{hashValue: true, singleEscape: true, dollarPair: true, noTicks: true, keepsCR: true, escapes: commonEscapes + "a\ab\bf\fv\v"}
+	smartGrammar    = grammar{tabComment: true, bareDollar: true, escapes: commonEscapes + "`"}
+	templateGrammar = grammar{template: true, tabComment: true, bareDollar: true, escapes: commonEscapes + "`"}
+	composeGrammar  = grammar{hashValue: true, singleEscape: true, dollarPair: true, noTicks: true, keepsCR: true, escapes: commonEscapes + "abfv"}
 )
 
 // statement is one NAME=value or NAME.
@@ -229,11 +229,7 @@ func (s *scanner) bare(st *statement) {
 		}
 		s.pos++
 	}
-	to := s.pos
-	for to > from && blank(s.text[to-1]) {
-		to--
-	}
-	st.outer = span{from, to}
+	st.outer = span{from, from + len(bytes.TrimRight(s.text[from:s.pos], " \t"))}
 	st.value = st.outer
 }
 

@@ -2,6 +2,7 @@ package dotenv
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -29,28 +30,22 @@ func (s *script) write(_ string, all []entry) []byte {
 	}
 	for _, e := range all {
 		out = append(append(append(out, s.head...), e.name...), s.equals...)
-		for i := 0; i < len(e.value); {
-			r, n := utf8.DecodeRune(e.value[i:])
-			if strings.ContainsRune(s.quotes, r) && s.escape != "" {
-				out = append(out, s.escape...)
-			} else if strings.ContainsRune(s.quotes, r) {
-				out = append(out, e.value[i:i+n]...)
+		for _, r := range string(e.value) { // it is valid UTF-8, and range makes no copy
+			if strings.ContainsRune(s.quotes, r) {
+				out = append(out, cmp.Or(s.escape, string(r))...)
 			}
-			out = append(out, e.value[i:i+n]...)
-			i += n
+			out = utf8.AppendRune(out, r)
 		}
 		out = append(out, "'\n"...)
 	}
 	return out
 }
 
-const githubEnd = "DSV_END"
-
 // writeGitHub writes the file that GITHUB_ENV names: NAME<<END, the value, END.
 func writeGitHub(_ string, all []entry) []byte {
 	var out []byte
 	for _, e := range all {
-		end := githubEnd
+		end := "DSV_END"
 		for bytes.Contains(e.value, []byte(end)) {
 			end += "_"
 		}

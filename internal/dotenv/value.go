@@ -1,6 +1,7 @@
 package dotenv
 
 import (
+	"cmp"
 	"regexp"
 	"strings"
 )
@@ -30,8 +31,8 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 				continue
 			}
 		case quote == '"' && c == '\\':
-			if e, ok := g.unescape(next); ok {
-				c = e
+			if strings.IndexByte(g.escapes, next) >= 0 {
+				c = unescaped(next)
 				i++
 			}
 		case c == '\\' && next == '$' && g.bareDollar:
@@ -47,14 +48,10 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 	return value, candidates
 }
 
-func (g grammar) unescape(c byte) (byte, bool) {
-	for i := 0; i+1 < len(g.escapes); i += 2 {
-		if c != 0 && g.escapes[i] == c {
-			return g.escapes[i+1], true
-		}
-	}
-	return 0, false
-}
+var controls = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
+
+// unescaped returns what a back-slash and c stand for: a control character, or else c itself.
+func unescaped(c byte) byte { return cmp.Or(controls[c], c) }
 
 func (g grammar) read(raw []byte, quote byte) reading {
 	value, candidates := g.decode(raw, quote)
