@@ -69,8 +69,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 			next = append(next, name)
 		}
 	}
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		if it.alone || it.literal {
 			continue
 		}

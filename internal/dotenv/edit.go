@@ -50,7 +50,7 @@ func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 			continue
 		}
 		probe.crlf = f.crlf
-		with, fault := smart.renderItem(probe, &probe.items[0], [][]byte{value})
+		with, fault := smart.renderItem(probe, probe.items[0], [][]byte{value})
 		if fault == nil && bytes.Equal(apply(line, []edit{with}), was) {
 			return q, true
 		}

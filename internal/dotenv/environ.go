@@ -39,8 +39,7 @@ var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+( *\|[^)]*)?\)`)
 // before it. In single quotes it is meant.
 func (f *File) Glued() []dsv.Fault {
 	var out []dsv.Fault
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		if m := glued.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
 			out = append(out, invalid(it.line, it.name, fmt.Sprintf("is not filled in: %s stands after a letter or digit, where it is text. Write X=%[1]s in a line above, and ${X} here", m[1:])))
 		}
@@ -53,8 +52,7 @@ func (f *File) Glued() []dsv.Fault {
 func (f *File) filled(values [][][]byte) []entry {
 	var all []entry
 	places := make(map[string]int)
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		if it.alone {
 			continue
 		}
@@ -74,7 +72,7 @@ func (f *File) filled(values [][][]byte) []entry {
 // Assignments and Variables: its text stays whole.
 func (f *File) Only(names []string) *File {
 	out := *f
-	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it item) bool { return !slices.Contains(names, it.name) })
+	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it *item) bool { return !slices.Contains(names, it.name) })
 	out.misfits = slices.DeleteFunc(slices.Clone(f.misfits), func(m dsv.Fault) bool { return !slices.Contains(names, m.Name) })
 	return &out
 }
@@ -82,8 +80,8 @@ func (f *File) Only(names []string) *File {
 // PlainValues returns, by name, the readable text of each value: all but its references.
 func (f *File) PlainValues() map[string][]byte {
 	out := map[string][]byte{}
-	for i := range f.items {
-		if it := &f.items[i]; !it.alone {
+	for _, it := range f.items {
+		if !it.alone {
 			out[it.name] = it.own(f.text).value
 		}
 	}

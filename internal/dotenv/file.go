@@ -20,7 +20,7 @@ const (
 // be used by several goroutines.
 type File struct {
 	text  []byte
-	items []item
+	items []*item
 	names map[string][]int // items of a name
 	crlf  bool             // lines end with CR LF
 
@@ -57,7 +57,7 @@ func Parse(text []byte) (*File, []dsv.Fault) {
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		faults = append(faults, invalid(1+bytes.Count(text[:i], []byte{'\n'}), "", "has a NUL byte"))
 	}
-	f := &File{text: text, items: make([]item, 0, len(statements)), names: make(map[string][]int)}
+	f := &File{text: text, items: make([]*item, 0, len(statements)), names: make(map[string][]int)}
 	f.crlf = crlf(text, statements)
 	for i, st := range statements {
 		it, bad := f.item(st)
@@ -114,8 +114,8 @@ func crlf(text []byte, statements []statement) bool {
 	return i > 0 && text[from+i-1] == '\r'
 }
 
-func (f *File) item(st statement) (item, []dsv.Fault) {
-	it := item{statement: st}
+func (f *File) item(st statement) (*item, []dsv.Fault) {
+	it := &item{statement: st}
 	line := st.line // a value begins on the line of its name
 	if st.alone {
 		return it, nil
@@ -238,8 +238,7 @@ func (f *File) References() []Ref {
 // Assignments lists the lines that name something, in the order of the text.
 func (f *File) Assignments() []Assignment {
 	out := make([]Assignment, len(f.items))
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		out[i] = Assignment{Name: it.name, Line: it.line, Alone: it.alone, Plain: it.plain(),
 			Own: len(it.refs) == 1 && len(it.parts) <= 1 && it.refs[0].Key.String() == it.name}
 	}

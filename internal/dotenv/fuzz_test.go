@@ -145,8 +145,7 @@ func checkUntouched(t *testing.T, file *File, out []byte) {
 	t.Helper()
 	text := file.text
 	at, in := 0, 0
-	for i := range file.items {
-		it := &file.items[i]
+	for _, it := range file.items {
 		if len(it.refs) == 0 {
 			continue
 		}
@@ -170,8 +169,7 @@ func checkCompose(t *testing.T, file *File, value, out []byte) {
 	if err != nil {
 		return // of a literal line; those are the user's
 	}
-	for i := range file.items {
-		it := &file.items[i]
+	for _, it := range file.items {
 		if len(it.refs) == 0 || len(file.names[it.name]) > 1 {
 			continue
 		}

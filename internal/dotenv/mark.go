@@ -31,8 +31,7 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	m := Marked{Values: make(map[string]dsv.Secret)}
 	var edits []edit
 	var faults []dsv.Fault
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		if !it.plain() || pick != nil && !pick(it.name) || slices.Contains(except, it.name) {
 			continue
 		}
@@ -185,8 +184,7 @@ func (f *File) namesOther(it *item, raw []byte) bool {
 func (f *File) TwoWays(to Dialect) []dsv.Fault {
 	var out []dsv.Fault
 	d := to.of()
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		if it.alone || it.literal {
 			continue
 		}

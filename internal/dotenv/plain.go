@@ -40,8 +40,7 @@ func (f *File) Plain() []string {
 			}
 		}
 	}
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		comments(it.all.from)
 		at = it.outer.to
 		switch {

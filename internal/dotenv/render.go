@@ -69,8 +69,7 @@ func (f *File) lookup(lookup func(Ref) (dsv.Secret, bool)) ([][][]byte, []dsv.Fa
 func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 	var edits []edit
 	var faults []dsv.Fault
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		if it.alone && !d.alone && !(d == sh && it.export) {
 			faults = append(faults, cannotWrite(it.line, it.name, d, "it has a name and no value: remove the line"))
 		}
@@ -333,8 +332,7 @@ func (d *dialect) verify(f *File, values [][][]byte, out []byte) []dsv.Fault {
 	if len(faults) > 0 {
 		return byLine(faults)
 	}
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		if i >= len(got) || got[i].name != it.name || got[i].alone != it.alone {
 			return []dsv.Fault{cannotWrite(it.line, it.name, d, "the line is read as another one")}
 		}

@@ -140,8 +140,7 @@ func (f *File) Names() []byte {
 // Mark would take that value from there again. It also returns the names of these lines.
 func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names []string) {
 	var edits []edit
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		if len(it.parts) != 1 || len(it.refs) != 1 || it.refs[0].String() != "secret("+it.name+")" || len(f.names[it.name]) > 1 {
 			continue
 		}

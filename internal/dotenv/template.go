@@ -98,8 +98,7 @@ func (t *templater) store(name string, s Store) {
 // literals go first, so that an enc(NAME) elsewhere finds them.
 func (t *templater) literals() {
 	f := t.file
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		if !it.literal {
 			continue
 		}
@@ -143,7 +142,7 @@ func (t *templater) enc(r Ref) {
 func (t *templater) assignment(name string) (value []byte, ok bool) {
 	f := t.file
 	for _, i := range f.names[name] {
-		it := &f.items[i]
+		it := f.items[i]
 		if !it.plain() {
 			continue
 		}

@@ -39,10 +39,11 @@ func (f *File) fillIn(values [][][]byte, lookup func(Ref) (dsv.Secret, bool), ge
 		return lookup(r)
 	}
 	out := *f
-	out.items = slices.Clone(f.items)
+	out.items = nil
 	assigned := map[string]bool{}
-	for i := range out.items {
-		it := &out.items[i]
+	for i := range f.items {
+		it := new(*f.items[i]) // a copy, since f must not change
+		out.items = append(out.items, it)
 		v.seen[it.name]++
 		if it.alone { // inherited
 			if value, ok := getenv(it.name); ok && !assigned[it.name] {
@@ -82,7 +83,7 @@ func (f *File) Needs(names []string) []string {
 		if !slices.Contains(out, f.items[i].name) {
 			continue
 		}
-		for _, m := range f.variables(&f.items[i]) {
+		for _, m := range f.variables(f.items[i]) {
 			out = append(out, string(m[1])+string(m[4]))
 		}
 	}
@@ -186,8 +187,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 // Unfilled has a fault for each value in which WithVariables has left a ${NAME}. A program would take
 // that text for the value.
 func (f *File) Unfilled() (faults []dsv.Fault) {
-	for i := range f.items {
-		it := &f.items[i]
+	for _, it := range f.items {
 		var names []string
 		for _, m := range f.variables(it) {
 			if len(m[1]) > 0 {
@@ -204,8 +204,7 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 
 // TooEarly has a fault for each variable that only a later line sets. Most readers fill in nothing for it.
 func (f *File) TooEarly() (faults []dsv.Fault) {
-	for i := range f.items {
-		it := &f.items[i]
+	for i, it := range f.items {
 		for _, m := range f.variables(it) {
 			if set := f.names[string(m[1])]; len(set) > 0 && set[0] > i {
 				faults = append(faults, invalid(it.line, it.name, "uses "+string(m[1])+", which only a later line sets, so most programs fill in nothing: move that line up"))
