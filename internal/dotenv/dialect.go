@@ -131,6 +131,3 @@ func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }
 
 // subdomain is one of DNS-1123, as names of Secrets are.
 var subdomain = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$`)
-
-// Literal reports whether the reader fills in no variables by itself.
-func (d Dialect) Literal() bool { return d.of().fills == "" }

@@ -123,7 +123,7 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 	if st.literal {
 		key, err := dsv.ParseKey(st.name)
 		if err != nil {
-			return it, []dsv.Fault{invalid(line, st.name, "enc(\"literal\") stores under the name of its line: "+detail(err))}
+			return it, []dsv.Fault{invalid(line, st.name, "enc(\"literal\") stores under the name of its line: "+err.Error())}
 		}
 		it.refs = []Ref{{Kind: Literal, Line: line, Key: key, at: st.outer}}
 		return it, nil

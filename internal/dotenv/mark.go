@@ -36,8 +36,13 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 			continue
 		}
 		read := it.read(f.text)
-		why := unmarkable(it, read)
-		if why == "" && pick == nil && len(f.variables(it)) > 0 { // to store it would cut it off from them
+		var why string
+		switch _, noKey := dsv.ParseKey(it.name); {
+		case len(read.value) == 0:
+			why = "is empty"
+		case noKey != nil:
+			why = "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"
+		case pick == nil && len(f.variables(it)) > 0: // to store it would cut it off from them
 			why = "is made of other variables"
 		}
 		if why != "" {
@@ -67,16 +72,6 @@ func (f *File) Mark(pick func(name string) bool, literal bool, except ...string)
 	}
 	m.Text = apply(f.text, edits)
 	return m, nil
-}
-
-func unmarkable(it *item, read reading) string {
-	if len(read.value) == 0 {
-		return "is empty"
-	}
-	if _, err := dsv.ParseKey(it.name); err != nil {
-		return "cannot be the name of a secret: write enc(OTHER_NAME) in the place of its value, and give that with --value OTHER_NAME=@FILE"
-	}
-	return ""
 }
 
 // filledIn is a variable that nobody takes for a part of a password: ${NAME}, with what

@@ -35,20 +35,13 @@ func readDocker(text []byte) ([]entry, []dsv.Fault) {
 		number++
 		line = bytes.TrimSuffix(bytes.TrimSuffix(line, []byte{'\n'}), []byte{'\r'})
 		fault := func(what string) { faults = append(faults, invalid(number, "", what)) }
-		if len(line) >= bufio.MaxScanTokenSize {
+		trimmed := bytes.TrimLeftFunc(line, unicode.IsSpace)
+		switch name, value, ok := bytes.Cut(trimmed, []byte{'='}); {
+		case len(line) >= bufio.MaxScanTokenSize:
 			fault("the line is longer than 64 KiB")
-			continue
-		}
-		if !utf8.Valid(line) {
+		case !utf8.Valid(line):
 			fault("the line is not UTF-8")
-			continue
-		}
-		line = bytes.TrimLeftFunc(line, unicode.IsSpace)
-		if len(line) == 0 || line[0] == '#' {
-			continue
-		}
-		name, value, ok := bytes.Cut(line, []byte{'='})
-		switch {
+		case len(trimmed) == 0 || trimmed[0] == '#':
 		case len(name) == 0:
 			fault("the line has no name")
 		case bytes.ContainsAny(name, " \t"):

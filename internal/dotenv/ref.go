@@ -67,12 +67,10 @@ func (r Ref) String() string {
 		r.At = time.Time{}
 	}
 	switch {
-	case r.filter != "" || r.HasDefault:
-		return "secret(" + r.ID() + r.filters() + ")"
-	case r.Encoded:
+	case r.Encoded && r.filter == "" && !r.HasDefault:
 		return encodes + r.ID() + ")"
 	case r.Kind == Secret:
-		return "secret(" + r.ID() + ")"
+		return "secret(" + r.ID() + r.filters() + ")"
 	case r.Kind == varRef:
 		return "${" + r.name + "}"
 	}
@@ -142,7 +140,7 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			err = errors.New("a literal must be the whole, unquoted value of its line")
 		}
 		if err != nil {
-			faults = append(faults, invalid(line, "", string(raw[from:inside])+"...): "+detail(err)))
+			faults = append(faults, invalid(line, "", string(raw[from:inside])+"...): "+err.Error()))
 			continue
 		}
 		r.Line, r.at = line, span{at + from, at + pos}
@@ -214,12 +212,4 @@ func nameByte(c byte) bool {
 
 func invalid(line int, name, text string) dsv.Fault {
 	return dsv.Fault{Line: line, Name: name, Code: dsv.CodeInvalid, Detail: text}
-}
-
-// detail is the sentence of an error of the root package, or of ours.
-func detail(err error) string {
-	if e, ok := errors.AsType[*dsv.Error](err); ok {
-		return strings.TrimSpace(e.Field + " " + e.Detail)
-	}
-	return err.Error()
 }

@@ -99,14 +99,10 @@ func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 
 // renderItem returns the replacement of one value.
 func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fault) {
-	cannot := func(why string) (edit, *dsv.Fault) {
-		fault := cannotWrite(it.line, it.name, d, why)
-		return edit{}, &fault
-	}
 	want := it.filledIn(f.text, values)
 	defer clear(want.value)
 	if text := d.refuses(want.value); text != "" {
-		return cannot(text)
+		return edit{}, new(cannotWrite(it.line, it.name, d, text))
 	}
 	for _, whole := range []bool{false, true} {
 		for _, write := range d.ways(f, it, values, want) {
@@ -126,7 +122,7 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 			clear(e.with)
 		}
 	}
-	return cannot("")
+	return edit{}, new(cannotWrite(it.line, it.name, d, ""))
 }
 
 // line writes the whole line anew, for readers that take no blanks, export or comment

@@ -111,7 +111,7 @@ func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dia
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	if full, _ := f.WithVariables(lookup, func(string) (string, bool) { return "", false }); to.Literal() && len(full.Unfilled()) > 0 {
+	if full, _ := f.WithVariables(lookup, func(string) (string, bool) { return "", false }); to.of().fills == "" && len(full.Unfilled()) > 0 {
 		return nil, full.Unfilled()
 	}
 	rendered, faults := Render(f, lookup, to)

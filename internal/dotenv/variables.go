@@ -25,12 +25,6 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 	if len(faults) > 0 {
 		return f, lookup
 	}
-	full, all := f.fillIn(values, lookup, getenv)
-	full.misfits = f.beside(lookup)
-	return full, all
-}
-
-func (f *File) fillIn(values [][][]byte, lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) (*File, func(Ref) (dsv.Secret, bool)) {
 	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[int]dsv.Secret{}, map[string]int{}, maxFilled}
 	all := func(r Ref) (dsv.Secret, bool) {
 		if value, ok := v.made[r.at.from]; ok && r.Kind == varRef {
@@ -73,6 +67,7 @@ func (f *File) fillIn(values [][][]byte, lookup func(Ref) (dsv.Secret, bool), ge
 			v.refs[it.name] = it.refs[0]
 		}
 	}
+	out.misfits = f.beside(lookup)
 	return &out, all
 }
 
