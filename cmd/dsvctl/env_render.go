@@ -50,7 +50,7 @@ hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 		if err != nil {
 			return err
 		}
-		if a.flags.output != "" {
+		if a.flags.Output != "" {
 			return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
 		}
 		if err := out.check(list[0], t.templateOut); err != nil {

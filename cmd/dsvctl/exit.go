@@ -76,7 +76,7 @@ func (a *app) report(ctx context.Context, err error) int {
 	if !ok {
 		e = &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: err.Error()}
 	}
-	if a.set.output == "json" {
+	if a.set.Output == "json" {
 		a.reportJSON(e, code)
 		return code
 	}

@@ -34,12 +34,12 @@ off can be repeated: what is there with the same value is done. The token needs 
 		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		ctx, from := cmd.Context(), list[0]
-		if a.set.namespace != "/" {
+		if a.set.Namespace != "/" {
 			if _, err := a.namespace(); err != nil {
 				return err
 			}
 		}
-		in := &importer{app: a, ns: strings.Trim(a.set.namespace, "/"), all: secrets{}, except: map[string]bool{}}
+		in := &importer{app: a, ns: strings.Trim(a.set.Namespace, "/"), all: secrets{}, except: map[string]bool{}}
 		for _, pattern := range except {
 			in.except[pattern] = false
 		}

@@ -44,7 +44,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i])
 		}
-		if f.Timeout = a.set.timeout; err == nil {
+		if f.Timeout = a.set.Timeout; err == nil {
 			err = setup.Run(cmd.Context(), f.Options, a.stdout)
 		}
 		return faultsOnce(err)

@@ -21,7 +21,7 @@ func nsCommand(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "list [NS]", Short: "List the namespaces that have secrets: NS and those below it, or all that you may list", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.namespace)...), "/"), a.how
+		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), a.how
 		all, err := namespaces(cmd.Context(), c, o)
 		if err != nil {
 			return err
@@ -97,7 +97,7 @@ func secretList(a *app) *cobra.Command {
 			return usage("TEXT is looked for in keys, which have no / or colon: name a namespace with -n")
 		}
 		o.Deleted = o.Deleted || stolen
-		names, err := a.names(cmd.Context(), c, a.set.namespace, below, o)
+		names, err := a.names(cmd.Context(), c, a.set.Namespace, below, o)
 		if err != nil {
 			return err
 		}
@@ -110,7 +110,7 @@ func secretList(a *app) *cobra.Command {
 		} else if len(names) == 0 && !stolen {
 			a.tellEmpty(cmd.Context(), c, below)
 		}
-		return a.print(dsv.Names{Namespace: a.set.namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
+		return a.print(dsv.Names{Namespace: a.set.Namespace, Names: append([]dsv.Name{}, names...)}, func(w io.Writer) {
 			row(w, "KEY", "VERSION", "STATE")
 			for _, n := range names {
 				if below {
@@ -137,7 +137,7 @@ func stateOf(n dsv.Name) string {
 
 // tellEmpty says that nothing is found in the namespace, and whether something lies below it.
 func (a *app) tellEmpty(ctx context.Context, c *client.Client, looked bool) {
-	ns := cmp.Or(a.set.namespace, "/")
+	ns := cmp.Or(a.set.Namespace, "/")
 	switch next, err := firstBelow(ctx, c, ns, looked); {
 	case err != nil:
 		a.note("nothing is found in %s; --recursive also looks below it", ns)
@@ -188,7 +188,7 @@ func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]s
 	}
 	return a.complete(cmd, func(ctx context.Context, c *client.Client) (out []string) {
 		colon := strings.IndexByte(start, ':') + 1
-		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.namespace), false, dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete"})
+		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.Namespace), false, dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete"})
 		for _, n := range names {
 			out = append(out, start[:colon]+n.Key)
 		}

@@ -226,11 +226,11 @@ of a namespace below is named sub/namespace:KEY, or a folder with a file for eac
 -o yaml. JSON holds only text. For a .env file there is dsvctl env render. This is no backup: it has no history, and is not encrypted.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to, ext := list[0], filepath.Ext(list[0])
-		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.output == "yaml"
+		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.Output == "yaml"
 		if _, err := os.Lstat(filepath.Clean(to)); to != "-" && (err == nil || !asYAML && ext != ".json" && !strings.HasSuffix(to, "/")) {
 			return usage("name a file or folder that is not there yet, and ends with .json, .yaml or /")
 		}
-		all, err := a.readAll(cmd.Context(), c, a.set.namespace, below)
+		all, err := a.readAll(cmd.Context(), c, a.set.Namespace, below)
 		if err != nil {
 			return err
 		}

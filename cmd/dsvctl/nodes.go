@@ -63,7 +63,7 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 
 // clientOf returns a client of one member alone, and the status that this member gives. The caller closes it.
 func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
-	a.set.addr, a.set.node = []string{m.Addr}, m.Node
+	a.set.Addr, a.set.node = []string{m.Addr}, m.Node
 	c, err := a.client()
 	if err != nil {
 		return nil, dsv.Status{}, err

@@ -43,9 +43,9 @@ func shown(s string) string {
 
 // print shows v as JSON or YAML, or what table writes.
 func (a *app) print(v any, table func(w io.Writer)) error {
-	if a.set.output == "json" || a.set.output == "yaml" {
+	if a.set.Output == "json" || a.set.Output == "yaml" {
 		b, err := json.MarshalIndent(v, "", "  ")
-		if b = append(b, '\n'); err == nil && a.set.output == "yaml" {
+		if b = append(b, '\n'); err == nil && a.set.Output == "yaml" {
 			b, err = yamlOf(b)
 		}
 		if err != nil {

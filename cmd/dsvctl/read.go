@@ -43,7 +43,7 @@ func secretGet(a *app) *cobra.Command {
 }
 
 func (a *app) printFound(f dsv.Found) error {
-	if a.set.output != "table" {
+	if a.set.Output != "table" {
 		return a.print(struct {
 			dsv.Found
 			Value []byte `json:"value"`

@@ -17,7 +17,7 @@ type app struct {
 	stdin          *os.File
 	stdout, stderr io.Writer
 	getenv         func(string) string
-	flags          flags
+	flags          options // the global flags as they were given
 	set            settings
 	allowEmpty     bool // see allowEmptyFlag
 	exact          bool // see exactFlag

@@ -20,30 +20,23 @@ import (
 	"github.com/dsvault/dsv/client"
 )
 
-// flags are the global flags as they were given.
-type flags struct {
-	addr                             []string
-	tokenFile, ca, namespace, output string
-	timeout                          time.Duration
-}
-
-func (f *flags) register(fs *pflag.FlagSet) {
-	fs.StringSliceVar(&f.addr, "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
-	fs.StringVar(&f.tokenFile, "token-file", "", "file with the token (DSV_TOKEN, DSV_TOKEN_FILE)")
-	fs.StringVar(&f.ca, "ca", "", "file with the CA's certificate, PEM (DSV_CA, or its text in DSV_CA_PEM)")
-	fs.StringVarP(&f.namespace, "namespace", "n", "", "namespace, like team-a/app (DSV_NAMESPACE)")
-	fs.StringVarP(&f.output, "output", "o", "", "table, json or yaml")
-	fs.DurationVar(&f.timeout, "timeout", 0, "time for one call in all, retries included (default 15s)")
-}
-
-// fileSettings is the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.
-type fileSettings struct {
+// options can be given as global flags, or in the configuration file, $XDG_CONFIG_HOME/dsv/config.yaml.
+type options struct {
 	Addr      addrs         `yaml:"addr"`
 	TokenFile string        `yaml:"token_file"`
 	CA        string        `yaml:"ca"`
 	Namespace string        `yaml:"namespace"`
 	Output    string        `yaml:"output"`
 	Timeout   time.Duration `yaml:"timeout"`
+}
+
+func (f *options) register(fs *pflag.FlagSet) {
+	fs.StringSliceVar((*[]string)(&f.Addr), "addr", nil, "nodes to ask, https://host:port; repeat or separate with commas (DSV_ADDR)")
+	fs.StringVar(&f.TokenFile, "token-file", "", "file with the token (DSV_TOKEN, DSV_TOKEN_FILE)")
+	fs.StringVar(&f.CA, "ca", "", "file with the CA's certificate, PEM (DSV_CA, or its text in DSV_CA_PEM)")
+	fs.StringVarP(&f.Namespace, "namespace", "n", "", "namespace, like team-a/app (DSV_NAMESPACE)")
+	fs.StringVarP(&f.Output, "output", "o", "", "table, json or yaml")
+	fs.DurationVar(&f.Timeout, "timeout", 0, "time for one call in all, retries included (default 15s)")
 }
 
 // addrs is one address or a list of them.
@@ -59,15 +52,10 @@ func (a *addrs) UnmarshalYAML(n *yaml.Node) error {
 
 // settings is what counts: flags before the environment before the file.
 type settings struct {
-	addr      []string
-	node      dsv.NodeID // that must answer there; "" for any
-	token     dsv.Secret
-	tokenFile string
-	ca        string
-	caPEM     string // one of ca and caPEM at most
-	namespace string
-	output    string
-	timeout   time.Duration
+	options
+	node  dsv.NodeID // that must answer at Addr; "" for any
+	token dsv.Secret
+	caPEM string // one of CA and caPEM at most
 }
 
 // load works the settings out. It opens no connection.
@@ -80,41 +68,41 @@ func (a *app) load(cmd *cobra.Command) error {
 		return err
 	}
 	s := &a.set
-	s.addr = a.flags.addr
-	if len(s.addr) == 0 && a.getenv("DSV_ADDR") != "" {
-		s.addr = strings.Split(a.getenv("DSV_ADDR"), ",")
+	s.Addr = a.flags.Addr
+	if len(s.Addr) == 0 && a.getenv("DSV_ADDR") != "" {
+		s.Addr = strings.Split(a.getenv("DSV_ADDR"), ",")
 	}
-	if len(s.addr) == 0 {
-		s.addr = file.Addr
+	if len(s.Addr) == 0 {
+		s.Addr = file.Addr
 	}
-	if s.ca = a.flags.ca; s.ca == "" {
+	if s.CA = a.flags.CA; s.CA == "" {
 		s.caPEM = a.getenv("DSV_CA_PEM")
 	}
-	if s.ca == "" && s.caPEM == "" {
-		s.ca = cmp.Or(a.getenv("DSV_CA"), file.CA)
+	if s.CA == "" && s.caPEM == "" {
+		s.CA = cmp.Or(a.getenv("DSV_CA"), file.CA)
 	}
-	s.namespace = cmp.Or(a.flags.namespace, a.getenv("DSV_NAMESPACE"), file.Namespace)
-	s.output = cmp.Or(a.flags.output, file.Output, "table")
-	s.tokenFile = a.flags.tokenFile
-	if t := a.getenv("DSV_TOKEN"); s.tokenFile == "" && t != "" {
+	s.Namespace = cmp.Or(a.flags.Namespace, a.getenv("DSV_NAMESPACE"), file.Namespace)
+	s.Output = cmp.Or(a.flags.Output, file.Output, "table")
+	s.TokenFile = a.flags.TokenFile
+	if t := a.getenv("DSV_TOKEN"); s.TokenFile == "" && t != "" {
 		s.token = client.TokenOf([]byte(t))
 		if file := a.getenv("DSV_TOKEN_FILE"); file != "" {
 			a.note("note: the token is that of DSV_TOKEN, which goes before %s of DSV_TOKEN_FILE", file)
 		}
 	} else {
-		s.tokenFile = cmp.Or(s.tokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
+		s.TokenFile = cmp.Or(s.TokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
 	}
-	s.timeout = file.Timeout
+	s.Timeout = file.Timeout
 	if cmd.Flags().Changed("timeout") {
-		s.timeout = a.flags.timeout
+		s.Timeout = a.flags.Timeout
 	}
-	if s.timeout < 0 || cmd.Flags().Changed("timeout") && s.timeout == 0 {
+	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && s.Timeout == 0 {
 		return usage("timeout must be more than 0")
 	}
 	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal(a.stderr) {
 		a.note("as of %s", &a.at)
 	}
-	if s.output != "table" && s.output != "json" && s.output != "yaml" {
+	if s.Output != "table" && s.Output != "json" && s.Output != "yaml" {
 		return usage("output must be table, json or yaml")
 	}
 	return nil
@@ -145,8 +133,8 @@ func (a *app) configFile() string {
 }
 
 // readSettings reads the file. A missing file, or no path, gives empty settings.
-func readSettings(path string) (fileSettings, error) {
-	var s fileSettings
+func readSettings(path string) (options, error) {
+	var s options
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return s, nil
@@ -165,17 +153,17 @@ func readSettings(path string) (fileSettings, error) {
 // client is a client by the settings.
 func (a *app) client() (*client.Client, error) {
 	s := &a.set
-	if len(s.addr) == 0 {
+	if len(s.Addr) == 0 {
 		return nil, usage("no node to ask: give --addr, or set DSV_ADDR")
 	}
-	if s.tokenFile != "" {
-		token, err := a.readToken(s.tokenFile)
+	if s.TokenFile != "" {
+		token, err := a.readToken(s.TokenFile)
 		if err != nil {
 			return nil, err
 		}
 		s.token = token
 	}
-	cfg := client.Config{Endpoints: s.addr, Node: s.node, Token: s.token, CAFile: s.ca, CAPEM: []byte(s.caPEM), Timeout: s.timeout, UserAgent: "dsvctl/" + version()}
+	cfg := client.Config{Endpoints: s.Addr, Node: s.node, Token: s.token, CAFile: s.CA, CAPEM: []byte(s.caPEM), Timeout: s.Timeout, UserAgent: "dsvctl/" + version()}
 	if terminal(a.stderr) {
 		var told sync.Once
 		cfg.Waiting = func(err error) { told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) }) }
@@ -199,10 +187,10 @@ func (a *app) readToken(path string) (dsv.Secret, error) {
 
 // namespace is the one the settings name.
 func (a *app) namespace() (dsv.Namespace, error) {
-	if a.set.namespace == "" {
+	if a.set.Namespace == "" {
 		return dsv.Namespace{}, usage("no namespace: give -n, or set DSV_NAMESPACE")
 	}
-	return dsv.ParseNamespace(a.set.namespace)
+	return dsv.ParseNamespace(a.set.Namespace)
 }
 
 // path reads [NS:]KEY.

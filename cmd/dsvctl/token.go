@@ -95,7 +95,7 @@ func tokenCreate(a *app) *cobra.Command {
 // signed is remote for a command that an administrator's signature is enough for. It reads and sends no other
 // token: that one may be gone, or be the administrator's by mistake.
 func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
-	cmd.PreRun = func(*cobra.Command, []string) { a.set.tokenFile, a.set.token = "", dsv.Secret{} }
+	cmd.PreRun = func(*cobra.Command, []string) { a.set.TokenFile, a.set.token = "", dsv.Secret{} }
 	a.adminFlag(cmd)
 	return a.remote(cmd, run)
 }
@@ -179,7 +179,7 @@ func (a *app) printNewToken(id string, r auth.Request, text dsv.Secret, file str
 	if file == "" {
 		v.Text = string(text.Reveal())
 	}
-	if a.set.output == "table" {
+	if a.set.Output == "table" {
 		a.note("token %s (%s)", id, r.Name)
 	}
 	return a.print(v, func(w io.Writer) {
