@@ -37,23 +37,18 @@ func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Clie
 	})
 }
 
-// writeFlags are the flags that all write commands share.
-type writeFlags struct {
-	ifVersion uint64
-	key       string
-}
-
-func (f *writeFlags) register(cmd *cobra.Command) {
-	cmd.Flags().Uint64Var(&f.ifVersion, "if-version", 0, "only if the live version is this; 0 = only if there is none")
-	cmd.Flags().StringVar(&f.key, "idempotency-key", "", "makes it safe to run the same command again, for at least 24 hours: it gets the same answer, a refusal too; never use one for another command (drawn anew for each run by default)")
-}
-
-func (f *writeFlags) options(cmd *cobra.Command) *client.WriteOptions {
-	o := &client.WriteOptions{IdempotencyKey: f.key}
-	if cmd.Flags().Changed("if-version") {
-		o.IfVersion = &f.ifVersion
-	}
-	return o
+// writing is onSecret for a command that makes one write. It adds the flags that all of these share, and prints the result.
+func (a *app) writing(cmd *cobra.Command, write func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)) *cobra.Command {
+	var o client.WriteOptions
+	ifVersion := cmd.Flags().Uint64("if-version", 0, "only if the live version is this; 0 = only if there is none")
+	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "makes it safe to run the same command again, for at least 24 hours: it gets the same answer, a refusal too; never use one for another command (drawn anew for each run by default)")
+	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+		if cmd.Flags().Changed("if-version") {
+			o.IfVersion = ifVersion
+		}
+		w, err := write(cmd, c, p, &o)
+		return a.printWritten(p, w, err)
+	})
 }
 
 // writeFunc is Client.Create, Update or Put.
@@ -61,20 +56,17 @@ type writeFunc func(c *client.Client, ctx context.Context, p dsv.Path, value dsv
 
 // secretWrite is a command that stores a value.
 func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
-	var f writeFlags
-	cmd := a.onSecret(&cobra.Command{
+	cmd := a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY [-|@FILE]", Short: short, Args: args(1, 2),
 		Long: short + ".\n\nThe value comes from standard input (-), from a file (@FILE), or from a prompt on\na terminal. A single line loses its line end, as in $(…); a value of several lines\nkeeps every byte, and so does any value with --exact. An empty input is an\nerror without --allow-empty.",
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		value, err := a.value(cmd.Context(), cmd.Flags().Arg(1), p.String())
 		if err != nil {
-			return err
+			return dsv.Written{}, err
 		}
 		defer value.Wipe()
-		w, err := write(c, cmd.Context(), p, value, f.options(cmd))
-		return a.printWritten(p, w, err)
+		return write(c, cmd.Context(), p, value, o)
 	})
-	f.register(cmd)
 	a.allowEmptyFlag(cmd)
 	a.exactFlag(cmd)
 	return cmd
@@ -103,26 +95,21 @@ type changeFunc func(c *client.Client, ctx context.Context, p dsv.Path, o *clien
 
 // secretChange is a command that changes a secret without a value.
 func secretChange(a *app, verb, short string, change changeFunc) *cobra.Command {
-	var f writeFlags
-	cmd := a.onSecret(&cobra.Command{
+	return a.writing(&cobra.Command{
 		Use: verb + " [NS:]KEY", Short: short, Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		w, err := change(c, cmd.Context(), p, f.options(cmd))
-		return a.printWritten(p, w, err)
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
+		return change(c, cmd.Context(), p, o)
 	})
-	f.register(cmd)
-	return cmd
 }
 
 func secretDestroy(a *app) *cobra.Command {
-	var f writeFlags
 	var versions []uint
 	var all, yes bool
-	cmd := a.onSecret(&cobra.Command{
+	cmd := a.writing(&cobra.Command{
 		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Remove the shards of versions for good", Args: args(1, 1),
-	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
+	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
-			return usage("name the versions with --versions, or give --all")
+			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
 		slices.Sort(versions)
 		var numbers []uint64
@@ -130,16 +117,13 @@ func secretDestroy(a *app) *cobra.Command {
 			numbers = append(numbers, uint64(v))
 		}
 		if err := a.confirm(cmd.Context(), yes, "destroy", p.String()); err != nil {
-			return err
+			return dsv.Written{}, err
 		}
 		if all {
-			w, err := c.DestroyAll(cmd.Context(), p, f.options(cmd))
-			return a.printWritten(p, w, err)
+			return c.DestroyAll(cmd.Context(), p, o)
 		}
-		w, err := c.Destroy(cmd.Context(), p, numbers, f.options(cmd))
-		return a.printWritten(p, w, err)
+		return c.Destroy(cmd.Context(), p, numbers, o)
 	})
-	f.register(cmd)
 	cmd.Flags().UintSliceVar(&versions, "versions", nil, "versions to destroy")
 	cmd.Flags().BoolVar(&all, "all", false, "all versions")
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
