@@ -41,11 +41,7 @@ func (a *app) readEnv(ctx context.Context, name string) (*envFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := a.parseEnv(name, text.Reveal())
-	if err == nil {
-		e.was = text.Reveal()
-	}
-	return e, err
+	return a.parseEnv(name, text.Reveal())
 }
 
 func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
@@ -56,7 +52,7 @@ func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 	if err := file.CheckLimits(); err != nil {
 		return nil, err
 	}
-	e := &envFile{name: name, file: file, at: a.at.Time, known: map[string]dsv.Secret{}}
+	e := &envFile{name: name, was: text, file: file, at: a.at.Time, known: map[string]dsv.Secret{}}
 	if slices.ContainsFunc(file.References(), func(r dotenv.Ref) bool { return r.NS.IsZero() }) {
 		var err error
 		if e.ns, err = a.namespace(); err != nil {

@@ -36,11 +36,9 @@ stays and has text of its own, beside secret() and variables like ${NAME}, is na
 warning, and so are comments: check that none of it is secret.`,
 		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
-		names, err := trimNames("--names", names)
-		if err != nil {
-			return err
-		}
-		if except, err = trimNames("--except", except); err != nil {
+		names, err1 := trimNames("--names", names)
+		except, err2 := trimNames("--except", except)
+		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
 		e, values, err := a.marked(cmd.Context(), list[0], &s, all, names, except)

@@ -116,7 +116,11 @@ func secretList(a *app) *cobra.Command {
 				if below {
 					n.Key = n.Namespace + ":" + n.Key
 				}
-				row(w, n.Key, strconv.FormatUint(n.Version, 10), stateOf(n))
+				state := "live"
+				if n.Deleted {
+					state = "deleted"
+				}
+				row(w, n.Key, strconv.FormatUint(n.Version, 10), state)
 			}
 		})
 	})
@@ -126,13 +130,6 @@ func secretList(a *app) *cobra.Command {
 	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value after thefts of machines, also deleted ones")
 	a.consistencyFlag(cmd)
 	return cmd
-}
-
-func stateOf(n dsv.Name) string {
-	if n.Deleted {
-		return "deleted"
-	}
-	return "live"
 }
 
 // tellEmpty says that nothing is found in the namespace, and whether something lies below it.

@@ -33,29 +33,23 @@ func secretGet(a *app) *cobra.Command {
 		if found.NotFinal {
 			a.note(notFinal)
 		}
-		return a.printFound(found)
+		if a.set.Output != "table" {
+			return a.print(struct {
+				dsv.Found
+				Value []byte `json:"value"`
+			}{found, found.Value.Reveal()}, nil)
+		}
+		err = a.data(found.Value.Reveal())
+		if err == nil && terminal(a.stdout) && !bytes.HasSuffix(found.Value.Reveal(), []byte("\n")) {
+			return a.data([]byte("\n"))
+		}
+		return err
 	})
 	cmd.Flags().Uint64Var(&o.Version, "version", 0, "this version instead of the latest")
 	a.atFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	a.consistencyFlag(cmd)
 	return cmd
-}
-
-func (a *app) printFound(f dsv.Found) error {
-	if a.set.Output != "table" {
-		return a.print(struct {
-			dsv.Found
-			Value []byte `json:"value"`
-		}{f, f.Value.Reveal()}, nil)
-	}
-	if err := a.data(f.Value.Reveal()); err != nil {
-		return err
-	}
-	if terminal(a.stdout) && !bytes.HasSuffix(f.Value.Reveal(), []byte("\n")) {
-		return a.data([]byte("\n"))
-	}
-	return nil
 }
 
 func secretHistory(a *app) *cobra.Command {

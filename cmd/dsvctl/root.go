@@ -42,7 +42,6 @@ func newRoot(a *app) *cobra.Command {
 	}
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err.Error()) })
 	a.flags.register(root.PersistentFlags())
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists

@@ -140,7 +140,7 @@ func readSettings(path string) (options, error) {
 		return s, nil
 	}
 	if err != nil {
-		return s, usage(err.Error())
+		return s, err
 	}
 	d := yaml.NewDecoder(bytes.NewReader(b))
 	d.KnownFields(true)

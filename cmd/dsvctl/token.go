@@ -214,7 +214,7 @@ func prefixText(list []string) string {
 }
 
 func tokenRevoke(a *app) *cobra.Command {
-	cmd := a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
+	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
 		Long: "Revoke a token. A write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
@@ -231,5 +231,4 @@ func tokenRevoke(a *app) *cobra.Command {
 			}
 			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})
-	return cmd
 }

@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -89,11 +88,8 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 		}
 	} else {
 		f, err := await(ctx, func() (*os.File, error) { return os.Open(name) }) // a named pipe waits for its writer
-		if _, interrupted := errors.AsType[exitError](err); interrupted {
-			return dsv.Secret{}, err
-		}
 		if err != nil {
-			return dsv.Secret{}, usage(err.Error())
+			return dsv.Secret{}, err
 		}
 		defer f.Close()
 		in, from = f, name
@@ -132,18 +128,16 @@ func isUTF16(b []byte) bool {
 // await runs read, which waits for a file or a person. Where ctx ends first, it
 // leaves read behind and returns exitInterrupted.
 func await[T any](ctx context.Context, read func() (T, error)) (T, error) {
-	type answer struct {
-		value T
-		err   error
-	}
-	done := make(chan answer, 1)
+	var value T
+	done := make(chan error, 1)
 	go func() {
-		value, err := read()
-		done <- answer{value, err}
+		var err error
+		value, err = read()
+		done <- err
 	}()
 	select {
-	case got := <-done:
-		return got.value, got.err
+	case err := <-done:
+		return value, err
 	case <-ctx.Done():
 		var none T
 		return none, exitError(exitInterrupted)
