@@ -12,38 +12,29 @@ import (
 )
 
 func serveCommand(h hangups) *cobra.Command {
-	var file string
 	var check bool
-	c := &cobra.Command{
+	c := onNode(&cobra.Command{
 		Use:   "serve --config FILE",
 		Short: "Run a node",
 		Long: "Run a node. It answers 503 and says why until it has collected its root key from the keepers,\n" +
 			"opened its store and joined the log. On its first start it makes that key, as `dsvnode bootstrap` does.\n" +
 			"Variables DSV_* override the file (docs/OPERATIONS.md).",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, world, err := loadNode(file)
-			if err != nil {
-				return err
-			}
-			if check {
-				fmt.Fprintln(cmd.OutOrStdout(), "the configuration is good")
-				return nil
-			}
-			world.Hangups = h
-			world.Config = func() (node.Config, error) { return node.LoadConfig(file, os.LookupEnv) }
-			return node.Serve(cmd.Context(), cfg, world)
-		},
-	}
-	c.Flags().StringVar(&file, "config", "", "configuration file (YAML)")
+	}, func(cmd *cobra.Command, file string, cfg node.Config, world node.World) error {
+		if check {
+			fmt.Fprintln(cmd.OutOrStdout(), "the configuration is good")
+			return nil
+		}
+		world.Hangups = h
+		world.Config = func() (node.Config, error) { return node.LoadConfig(file, os.LookupEnv) }
+		return node.Serve(cmd.Context(), cfg, world)
+	})
 	c.Flags().BoolVar(&check, "check", false, "check the configuration, print every fault, and exit")
-	_ = c.MarkFlagRequired("config")
 	return c
 }
 
 func bootstrapCommand() *cobra.Command {
-	var file string
-	c := &cobra.Command{
+	return onNode(&cobra.Command{
 		Use:   "bootstrap --config FILE",
 		Short: "Make the root key of a new node and give its keepers their shares",
 		Long: "Make the root key of a new node, give every keeper its share, and end. `dsvnode serve` then gets the key\n" +
@@ -51,24 +42,24 @@ func bootstrapCommand() *cobra.Command {
 			"Exit code 2 says that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
 			"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES (5 attempts within it) set how long it tries.",
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cfg, world, err := loadNode(file)
-			if err != nil {
-				return err
-			}
-			return node.Bootstrap(cmd.Context(), cfg, world)
-		},
-	}
-	c.Flags().StringVar(&file, "config", "", "configuration file of the node (YAML)")
-	_ = c.MarkFlagRequired("config")
-	return c
+	}, func(cmd *cobra.Command, _ string, cfg node.Config, world node.World) error {
+		return node.Bootstrap(cmd.Context(), cfg, world)
+	})
 }
 
-// loadNode reads what a node is told by its file and the environment.
-func loadNode(file string) (node.Config, node.World, error) {
-	cfg, err := node.LoadConfig(file, os.LookupEnv)
-	limits, err2 := node.BootstrapLimits(os.LookupEnv)
-	return cfg, node.World{Bootstrap: limits}, errors.Join(err, err2)
+// onNode makes run the body of c, with what a node is told by the file of --config and by the environment.
+func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg node.Config, world node.World) error) *cobra.Command {
+	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
+	_ = c.MarkFlagRequired("config")
+	c.RunE = func(cmd *cobra.Command, _ []string) error {
+		cfg, err1 := node.LoadConfig(*file, os.LookupEnv)
+		limits, err2 := node.BootstrapLimits(os.LookupEnv)
+		if err := errors.Join(err1, err2); err != nil {
+			return err
+		}
+		return run(cmd, *file, cfg, node.World{Bootstrap: limits})
+	}
+	return c
 }
 
 func probeCommand() *cobra.Command {
