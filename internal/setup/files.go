@@ -50,13 +50,6 @@ func (r *Runner) files() error {
 	return errors.Join(r.keystore(), r.copyKafka(r.lay.Operator()))
 }
 
-// tell says where each file belongs, and what cannot be done without it.
-func (r *Runner) tell() error {
-	r.tellMachines()
-	r.tellOperators()
-	return r.tellPeople()
-}
-
 // ca loads the certificate authority or makes it. Its folder is complete as soon as it is
 // there.
 func (r *Runner) ca() (*identity.CA, error) {
@@ -142,7 +135,7 @@ func (r *Runner) node(n Node) error {
 	if !exists(r.lay.MemberKey(n.ID)) {
 		r.say("%s has no %s, which is on its machine or in a copy of this directory: without it, %s cannot take part", dir, memberKeyFile, n.ID)
 	}
-	if err := errors.Join(r.copyPeople(n.ID), r.copyKafka(dir)); err != nil {
+	if err := errors.Join(r.copyFile(r.lay.People(), filepath.Join(dir, peopleFile)), r.copyKafka(dir)); err != nil {
 		return err
 	}
 	path := r.lay.NodeConfig(n.ID)
@@ -251,13 +244,7 @@ func (r *Runner) copyKafka(dir string) error {
 		if *p == "" || exists(*p) {
 			continue
 		}
-		b, err := os.ReadFile(*from.Files()[i])
-		if err != nil {
-			return local(*from.Files()[i], err)
-		}
-		err = r.write(*p, b, 0o600)
-		clear(b)
-		if err != nil {
+		if err := r.copyFile(*from.Files()[i], *p); err != nil {
 			return err
 		}
 	}

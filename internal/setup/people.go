@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -64,7 +62,7 @@ func (r *Runner) SetPeople(asked string) error {
 		return err
 	}
 	for _, n := range r.t.Nodes {
-		if err := r.copyPeople(n.ID); err != nil {
+		if err := r.copyFile(r.lay.People(), filepath.Join(r.lay.Node(n.ID), peopleFile)); err != nil {
 			return err
 		}
 	}
@@ -166,11 +164,7 @@ func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
 	for _, n := range r.t.Nodes {
 		c.Nodes = append(c.Nodes, people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)})
 	}
-	text, err := yaml.Marshal(map[string]any{"cluster": c})
-	if err != nil {
-		return nil, err
-	}
-	return c, r.write(r.lay.PeopleCluster(), text, 0o600)
+	return c, r.writeYAML(r.lay.PeopleCluster(), "", map[string]any{"cluster": c})
 }
 
 // writePeople writes the private keys before the public ones, which bring them into use.
@@ -190,21 +184,8 @@ func (r *Runner) writePeople(g people.Group, fresh []*people.Key) error {
 			return err
 		}
 	}
-	public, err := yaml.Marshal(g)
-	if err != nil {
-		return err
-	}
 	head := fmt.Sprintf("# Public keys of people. Any %d of them open a node that gets its root key from no keeper.\n", g.Need)
-	return r.write(r.lay.People(), append([]byte(head), public...), 0o600)
-}
-
-// copyPeople gives a node's folder the public keys.
-func (r *Runner) copyPeople(id dsv.NodeID) error {
-	text, err := os.ReadFile(r.lay.People())
-	if err != nil {
-		return local(r.lay.People(), err)
-	}
-	return r.write(filepath.Join(r.lay.Node(id), peopleFile), text, 0o600)
+	return r.writeYAML(r.lay.People(), head, g)
 }
 
 // tellPeople says where each private key belongs that still lies here.

@@ -78,22 +78,21 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 	if len(o.Restore) > 0 {
 		return r.tellRestore()
 	}
-	if o.Offline {
-		if err := r.tell(); err != nil {
+	if !o.Offline {
+		ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+		defer cancel()
+		r.say("log   asking %s, for up to %s", strings.Join(r.t.Log.Brokers, ", "), o.Timeout)
+		if err := r.log(ctx); err != nil {
 			return err
 		}
-		if !exists(r.lay.Token()) { // else the log was made before
-			r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
-		}
-		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
-	defer cancel()
-	r.say("log   asking %s, for up to %s", strings.Join(r.t.Log.Brokers, ", "), o.Timeout)
-	if err := r.log(ctx); err != nil {
-		return err
+	r.tellMachines()
+	r.tellOperators()
+	err := r.tellPeople()
+	if err == nil && o.Offline && !exists(r.lay.Token()) { // with a token, the log was made before
+		r.say("offline: nothing was written to the log; run init again without --offline when the brokers are up, before any node starts")
 	}
-	return r.tell()
+	return err
 }
 
 // Open locks the directory of a cluster that Run has made, for one command. That writes to out what it
@@ -160,6 +159,25 @@ func (r *Runner) write(path string, text []byte, mode fs.FileMode) error {
 	return err
 }
 
+// writeYAML is write for v as YAML, below the comment head.
+func (r *Runner) writeYAML(path, head string, v any) error {
+	text, err := yaml.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return r.write(path, append([]byte(head), text...), 0o600)
+}
+
+// copyFile is write for the text of another file.
+func (r *Runner) copyFile(from, to string) error {
+	text, err := os.ReadFile(from)
+	if err != nil {
+		return local(from, err)
+	}
+	defer clear(text)
+	return r.write(to, text, 0o600)
+}
+
 // begin makes and locks the directory, and reads or writes its topology.
 func (r *Runner) begin() error {
 	old, err := readStored(r.lay)
@@ -214,12 +232,8 @@ func (r *Runner) resume(old Topology) error {
 }
 
 func (r *Runner) writeTopology() error {
-	text, err := yaml.Marshal(r.t)
-	if err != nil {
-		return err
-	}
 	head := "# The topology of this cluster. Written by dsvctl init, which reads it when it is run again.\n"
-	return r.write(r.lay.Topology(), append([]byte(head), text...), 0o600)
+	return r.writeYAML(r.lay.Topology(), head, r.t)
 }
 
 // readStored returns the topology of a directory, nil if that is new. It refuses a
