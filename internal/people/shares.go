@@ -84,10 +84,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 	all := tag(root, list)
 	for _, s := range list {
 		s.Tag = all
-		line, err := json.Marshal(s)
-		if err != nil {
-			return false, err
-		}
+		line, _ := json.Marshal(s) // plain fields always encode
 		sum := sha256.Sum256(line)
 		text = fmt.Appendf(text, "%x %s\n", sum[:4], line)
 	}
