@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -106,7 +105,7 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 		}
 		return file, err
 	case t.templateOut != "":
-		if err := cmp.Or(revealsNothing(t.templateOut, template), t.losesNothing(t.templateOut, template, template, replaced(t.templateOut, e.was, template)...)); err != nil {
+		if err := t.mayReplace(e.was, template); err != nil {
 			return nil, err
 		}
 		return prepare(ctx, t.templateOut, len(template), 0)
@@ -114,41 +113,33 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 	return nil, nil
 }
 
-// revealsNothing refuses to put readable values into a template where that has references now.
-func revealsNothing(name string, template []byte) error {
+// mayReplace refuses to put readable values into the file of --template-out where that has references now. It also refuses
+// to put a reference in the place of a plain value there, unless the template's source has that value too.
+func (t *targets) mayReplace(source, template []byte) error {
+	name := t.templateOut
 	old := peek(name)
+	was, _ := dotenv.Parse(source) // readEnv has found no fault in it
 	next, _ := dotenv.Parse(template)
 	if old == nil || next == nil {
-		return nil
+		return t.losesNothing(name, template, template)
 	}
-	var open []string
+	references := func(f *dotenv.File, variable string) int { return len(f.Only([]string{variable}).References()) }
+	var open, replaced []string
 	for _, x := range next.Assignments() {
-		if only := []string{x.Name}; len(next.Only(only).References()) < len(old.Only(only).References()) {
+		if references(next, x.Name) < references(old, x.Name) {
 			open = append(open, x.Name)
 		}
 	}
 	if len(open) > 0 {
 		return usage(name + " has secret() for " + strings.Join(open, ", ") + ", and would get readable values there: make your changes in " + name + ", and encrypt that with --in-place")
 	}
-	return nil
-}
-
-// replaced lists the plain values of a file for which a template has a reference, but for those that the
-// template's source has too.
-func replaced(name string, source, template []byte) (names []string) {
-	old := peek(name)
-	was, _ := dotenv.Parse(source)
-	next, _ := dotenv.Parse(template)
-	if old == nil || was == nil || next == nil {
-		return nil
-	}
 	there, stored := old.PlainValues(), was.PlainValues()
 	for _, x := range old.Assignments() {
-		if x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && len(next.Only([]string{x.Name}).References()) > 0 {
-			names = append(names, x.Name)
+		if x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0 {
+			replaced = append(replaced, x.Name)
 		}
 	}
-	return names
+	return t.losesNothing(name, template, template, replaced...)
 }
 
 // losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty, or those in more.

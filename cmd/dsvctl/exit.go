@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"encoding/json"
@@ -46,19 +47,15 @@ func exitCode(err error) int {
 	case e.Code == client.CodeUnreachable:
 		return exitServer
 	}
-	switch e.Kind {
-	case dsv.KindInvalid, dsv.KindTooLarge, dsv.KindUnsupportedMedia:
-		return exitUsage
-	case dsv.KindUnauthenticated, dsv.KindDenied:
-		return exitDenied
-	case dsv.KindNotFound, dsv.KindGone:
-		return exitNotFound
-	case dsv.KindConflict, dsv.KindPrecondition, dsv.KindUnprocessable:
-		return exitConflict
-	case dsv.KindUnavailable:
-		return exitUnavailable
-	}
-	return exitServer
+	return cmp.Or(exitOfKind[e.Kind], exitServer)
+}
+
+var exitOfKind = map[dsv.Kind]int{
+	dsv.KindInvalid: exitUsage, dsv.KindTooLarge: exitUsage, dsv.KindUnsupportedMedia: exitUsage,
+	dsv.KindUnauthenticated: exitDenied, dsv.KindDenied: exitDenied,
+	dsv.KindNotFound: exitNotFound, dsv.KindGone: exitNotFound,
+	dsv.KindConflict: exitConflict, dsv.KindPrecondition: exitConflict, dsv.KindUnprocessable: exitConflict,
+	dsv.KindUnavailable: exitUnavailable,
 }
 
 // report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only

@@ -42,7 +42,7 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 	if arg != "-" && arg[0] != '@' {
 		return dsv.Secret{}, usage("a value never stands in an argument, where others see it: use - for standard input or @FILE")
 	}
-	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), valueOf(what), dsv.MaxValue)
+	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
 	if line := withoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !a.exact && isText(line) {
 		return dsv.SecretOf(line), nil
 	} else if err == nil && !a.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {
@@ -55,8 +55,6 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 func isText(b []byte) bool {
 	return utf8.Valid(b) && bytes.IndexFunc(b, func(r rune) bool { return r != '\t' && unicode.IsControl(r) }) < 0
 }
-
-func valueOf(what string) string { return "the value of " + what }
 
 // notEmpty refuses an input that is empty or one line end, unless --allow-empty is given: that is what
 // a program that failed leaves in a pipe or a file, on Windows behind a byte order mark.
@@ -174,7 +172,7 @@ func (a *app) prompt(ctx context.Context, what, instead string) (dsv.Secret, err
 			err = usage(manyLines + instead)
 		}
 		if err == nil {
-			err = a.notEmpty(value.Reveal(), "the answer", valueOf(what))
+			err = a.notEmpty(value.Reveal(), "the answer", "the value of "+what)
 		}
 		if err != nil {
 			value.Wipe()
