@@ -3,6 +3,7 @@ package dotenv
 import (
 	"cmp"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv"
@@ -99,23 +100,18 @@ var (
 // is that of the Secret ("env" if not given). The error is a *dsv.Error of KindInvalid.
 func ParseDialect(s string) (Dialect, error) {
 	word, name, named := strings.Cut(s, ":")
-	for _, d := range dialects {
-		switch {
-		case d.name != word:
-			continue
-		case named && d.name != "k8s":
-			return Dialect{}, dsv.Invalid("dialect", "only k8s takes a name")
-		case named && (len(name) > 253 || !subdomain.MatchString(name)):
-			return Dialect{}, dsv.Invalid("dialect", "has a Secret name that Kubernetes refuses")
-		case !named:
-			name = "env"
-		}
-		if d == smart {
-			return Dialect{}, nil
-		}
-		return Dialect{d, name}, nil
+	switch i := slices.Index(Dialects(), word); {
+	case i < 0:
+		return Dialect{}, dsv.Invalid("dialect", "is not one of "+strings.Join(Dialects(), ", "))
+	case named && word != "k8s":
+		return Dialect{}, dsv.Invalid("dialect", "only k8s takes a name")
+	case named && (len(name) > 253 || !subdomain.MatchString(name)):
+		return Dialect{}, dsv.Invalid("dialect", "has a Secret name that Kubernetes refuses")
+	case dialects[i] == smart:
+		return Dialect{}, nil
+	default:
+		return Dialect{dialects[i], cmp.Or(name, "env")}, nil
 	}
-	return Dialect{}, dsv.Invalid("dialect", "is not one of "+strings.Join(Dialects(), ", "))
 }
 
 // Dialects lists the names that ParseDialect takes.

@@ -57,14 +57,16 @@ func (p Plan) Wipe() {
 func (f *File) Template(values map[string]dsv.Secret, literal bool) (Plan, []dsv.Fault) {
 	t := templater{file: f, values: values, literal: literal, stores: make(map[string]int)}
 	t.literals()
-	for i := range f.items {
-		for _, r := range f.items[i].refs {
-			if r.Kind == Enc {
-				t.enc(r)
-			}
+	for _, r := range f.References() {
+		if r.Kind == Enc {
+			t.enc(r)
 		}
 	}
-	t.unused()
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if _, asked := t.stores[name]; !asked {
+			t.fault(0, name, "a value was given for it, but no enc() asks for it: store it with dsvctl secret create")
+		}
+	}
 	if len(t.faults) > 0 {
 		t.plan.Wipe()
 		return Plan{}, byLine(t.faults)
@@ -162,12 +164,4 @@ func (t *templater) assignment(name string) (value []byte, ok bool) {
 		t.edits = append(t.edits, edit{it.outer, []byte(quotes + "secret(" + name + ")" + quotes)})
 	}
 	return value, ok
-}
-
-func (t *templater) unused() {
-	for _, name := range slices.Sorted(maps.Keys(t.values)) {
-		if _, ok := t.stores[name]; !ok {
-			t.fault(0, name, "a value was given for it, but no enc() asks for it: store it with dsvctl secret create")
-		}
-	}
 }
