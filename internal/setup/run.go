@@ -55,9 +55,7 @@ const DefaultTimeout = time.Minute
 // belongs to another cluster or is in use by another Run, and KindUnavailable if the brokers
 // cannot be reached.
 func Run(ctx context.Context, o Options, out io.Writer) error {
-	if o.Timeout <= 0 {
-		o.Timeout = DefaultTimeout
-	}
+	o.Timeout = cmp.Or(o.Timeout, DefaultTimeout)
 	r := &Runner{Options: o, lay: Layout{o.Dir}, out: out}
 	if len(o.Restore) > 0 {
 		if exists(r.lay.known()) || exists(r.lay.Token()) { // nodes would follow the log of that cluster, and drop what their backups have
