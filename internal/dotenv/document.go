@@ -84,7 +84,9 @@ func yamlString(name string) bool {
 // not print is \u and four digits. encoding/json would go through a Go string.
 func appendJSON(out, b []byte) []byte {
 	out = append(out, '"')
-	for _, r := range string(b) { // it is valid UTF-8, and range makes no copy
+	for len(b) > 0 { // a string would be a copy that nobody wipes
+		r, n := utf8.DecodeRune(b)
+		b = b[n:]
 		switch {
 		case r == '"' || r == '\\':
 			out = append(out, '\\', byte(r))

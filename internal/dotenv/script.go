@@ -30,7 +30,9 @@ func (s *script) write(_ string, all []entry) []byte {
 	}
 	for _, e := range all {
 		out = append(append(append(out, s.head...), e.name...), s.equals...)
-		for _, r := range string(e.value) { // it is valid UTF-8, and range makes no copy
+		for rest := e.value; len(rest) > 0; { // a string would be a copy that nobody wipes
+			r, n := utf8.DecodeRune(rest)
+			rest = rest[n:]
 			if strings.ContainsRune(s.quotes, r) {
 				out = append(out, cmp.Or(s.escape, string(r))...)
 			}
