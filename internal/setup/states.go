@@ -230,8 +230,8 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 		}
 		deciding := r.decidingBackup(ctx, nodes, now, p)
 		if deciding == nil {
-			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, and nothing proves that the newer ones followed from the older: they were made far apart, or one is forged. "+
-				"Nothing was done. Name all nodes whose backups you are sure of, with --trust NODE,NODE: a forged one could destroy any secret", r.partitionName(p)))
+			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, as they do after any write between them, and no other proves the one that has to count. "+
+				"Nothing was done. Name all nodes whose backups you are sure of, with --trust NODE,NODE,NODE: a forged one could destroy any secret", r.partitionName(p)))
 		}
 		same := those(nodes, func(n *reported) bool { return n.Places[p] == deciding.Places[p] })
 		places, from = append(places, deciding.Places[p]), append(from, same)
@@ -243,27 +243,36 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 	return places, from, nil
 }
 
-// decidingBackup returns the node whose state of a partition is restored, nil if none is proven or trusted.
-func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta.Config, p int) (deciding *reported) {
-	// kth returns the newest of some nodes, in order from the newest, that k owners have reached; else the oldest.
-	kth := func(some []*reported) (n *reported, reached bool) {
-		for i := 0; i < len(some) && !reached; i++ {
-			n, reached = some[i], owners(some[:i+1], now, p) >= r.t.Quorum.K
+// decidingBackup returns the node whose state of a partition is restored, nil if none is proven or trusted. Records
+// prove only the state to which they lead, for they overwrite rows. So the oldest backup alone is never proven.
+func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta.Config, p int) *reported {
+	// kth returns the index of the newest of some nodes that k owners have reached, -1 if there is none. The newest comes first.
+	kth := func(some []*reported) int {
+		for i := range some {
+			if owners(some[:i+1], now, p) >= r.t.Quorum.K {
+				return i
+			}
 		}
-		return n, reached
+		return -1
 	}
 	trusted := slices.Concat(byState(those(nodes, r.trusts), p)...)
 	slices.Reverse(trusted)
-	deciding, enough := kth(trusted)
+	if i := kth(trusted); i >= 0 {
+		return trusted[i]
+	}
 	for _, c := range r.candidates(ctx, nodes, p) {
 		if p == r.t.Log.Partitions && 2*len(c.same) > len(nodes) { // settings need no shards, and their tokens are revoked
 			return c.same[0]
 		}
-		if n, proven := kth(c.witnesses); proven && (!enough || n.Places[p].Next > deciding.Places[p].Next) {
-			deciding, enough = n, true
+		if w, i := c.witnesses, kth(c.witnesses); i > 0 && (i+1 < len(w) || w[i-1].Places[p] == w[i].Places[p]) {
+			return w[i]
 		}
 	}
-	return deciding
+	if len(trusted) == 0 {
+		return nil
+	}
+	r.say("WARNING: you trust too few backups of %s. If the others are older or false, some versions cannot be read", r.partitionName(p))
+	return trusted[len(trusted)-1]
 }
 
 // those returns the nodes for which is holds.

@@ -205,7 +205,7 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 	})
 }
 
-// The oldest of k backups decides a restore, but only if records lead from it to the newer ones.
+// The oldest of k backups decides a restore, but only if records lead to it from one more.
 func TestAFalseBackupDoesNotDecide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
@@ -218,7 +218,10 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 			}
 			return nodes
 		}
-		if got := a.taken(backups(nil, 2, 3), false); got != "n2" || !strings.Contains(a.said.String(), "so lost: a change of app:K4") || strings.Contains(a.said.String(), "K2") {
+		if got := a.taken(backups(nil, 2, 3), true); !strings.Contains(got, "--trust") {
+			t.Errorf("k backups that differ: %s", got)
+		}
+		if got := a.taken(backups(nil, 0, 2, 3), false); got != "n2" || !strings.Contains(a.said.String(), "so lost: a change of app:K4") || strings.Contains(a.said.String(), "K2") {
 			t.Errorf("true backups: %s; it says:\n%s", got, a.said)
 		}
 		far := backups(nil, 0, 3)
@@ -235,23 +238,31 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 		secret := append(meta.Prefix(0), "sapp\x00OLD"...)
 		deleted, _ := proto.Marshal(&metapb.SecretRow{LastVersion: 1})
 		for name, lie := range map[string]func(store.Store){
-			"other digests":       a.forge(func(v *metapb.VersionRow) { v.Digests[0][0]++ }),
-			"a destroyed version": a.forge(func(v *metapb.VersionRow) { v.Destroyed = true }),
-			"a later version":     a.forge(func(v *metapb.VersionRow) { v.CommittedOffset++ }),
-			"a secret less":       a.edit(func(tx store.Txn) error { _, err := tx.Delete(secret); return err }),
-			"more intervals":      a.forge(func(v *metapb.VersionRow) { v.Earlier++ }),
-			"a broken outcome":    a.edit(func(tx store.Txn) error { return tx.Put(fmt.Appendf(meta.Prefix(0), "t%24s", "\xff"), []byte{0xff}) }),
-			"a stray version":     a.edit(func(tx store.Txn) error { return tx.Put(append(meta.Prefix(0), "vapp\x00OLD\x00x"...), nil) }),
-			"a deleted secret":    a.edit(func(tx store.Txn) error { return tx.Put(secret, deleted) }),
+			"other digests":                      a.forge(func(v *metapb.VersionRow) { v.Digests[0][0]++ }),
+			"a destroyed version":                a.forge(func(v *metapb.VersionRow) { v.Destroyed = true }),
+			"a later version":                    a.forge(func(v *metapb.VersionRow) { v.CommittedOffset++ }),
+			"a secret less":                      a.edit(func(tx store.Txn) error { _, err := tx.Delete(secret); return err }),
+			"more intervals":                     a.forge(func(v *metapb.VersionRow) { v.Earlier++ }),
+			"a broken outcome":                   a.edit(func(tx store.Txn) error { return tx.Put(fmt.Appendf(meta.Prefix(0), "t%24s", "\xff"), []byte{0xff}) }),
+			"a stray version":                    a.edit(func(tx store.Txn) error { return tx.Put(append(meta.Prefix(0), "vapp\x00OLD\x00x"...), nil) }),
+			"a row that later records overwrite": a.edit(func(tx store.Txn) error { return tx.Put(append(meta.Prefix(0), "sapp\x00K3"...), nil) }),
+			"a deleted secret":                   a.edit(func(tx store.Txn) error { return tx.Put(secret, deleted) }),
 		} {
 			if got := a.taken(backups(lie, 2, 3), true); !strings.Contains(got, "--trust") {
 				t.Errorf("%s: %s; it says:\n%s", name, got, a.said)
 			}
+			if got := a.taken(backups(lie, 0, 2, 3), true); !strings.Contains(got, "--trust") {
+				t.Errorf("%s, with an older backup: %s", name, got)
+			}
+			if got := a.taken(backups(lie, 0, 2, 3, 4), false); got != "n3" {
+				t.Errorf("%s, with all backups: %s", name, got)
+			}
+			a.tool.trust = []string{"n1", "n3", "n4"}
 			if got := a.taken(backups(lie, 0, 2, 3), false); got != "n1" {
-				t.Errorf("%s, with one more backup: %s", name, got)
+				t.Errorf("%s, with --trust n1,n3,n4: %s", name, got)
 			}
 			a.tool.trust = []string{"n3"}
-			if got := a.taken(backups(lie, 2, 3), false); got != "n3" {
+			if got := a.taken(backups(lie, 2, 3), false); got != "n3" || !strings.Contains(a.said.String(), "WARNING") {
 				t.Errorf("%s, with --trust n3: %s", name, got)
 			}
 			a.tool.trust = nil
