@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,6 +21,7 @@ const maxLosses = 100_000
 type losses struct {
 	rivals  []*reported // they have changes that it lacks, or could not be compared
 	changes []string    // these changes, and what could not be compared
+	names   []string    // of the secrets or tokens with these changes
 }
 
 // fromOne calls read with one node of same after the other, until it succeeds. They have reported the same state.
@@ -63,8 +65,8 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		if err != nil {
 			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v", replica.Name(p), ids(same), base.ID, err))
 		}
-		for _, name := range names {
-			l.changes = append(l.changes, "a change of "+name)
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+			l.changes, l.names = append(l.changes, "a change of "+name), append(l.names, name)
 		}
 		if same[0].Places[i].Next > 0 && (len(names) > 0 || err != nil) { // 0: outvoted. It may have acknowledged these, but its state is never taken
 			l.rivals = append(l.rivals, same...)
@@ -72,6 +74,22 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 	}
 	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))
 	return l
+}
+
+// shardless returns the secrets with a change in c of which too few owners have shards. An owner that has not applied a
+// write has its shard only while it is staged: it drops that once its log has gone on without the write.
+func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, p int) (paths []string) {
+	q, lack := r.t.Quorum, map[string]int{}
+	if p == r.t.Log.Partitions || owners(c.witnesses, now, p) >= q.K {
+		return nil
+	}
+	for _, same := range byState(without(nodes, c.witnesses), p) {
+		for _, path := range r.compare(ctx, candidate{same, same}, c.same, p).names {
+			lack[path] += owners(those(same, func(n *reported) bool { return !slices.Contains(n.Undecided, path) }), now, p)
+		}
+	}
+	maps.DeleteFunc(lack, func(_ string, n int) bool { return n <= q.N-q.K })
+	return slices.Sorted(maps.Keys(lack))
 }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.

@@ -263,7 +263,7 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 	case meta.Includes(configs, newest):
 	case !meta.Includes(known, now), newest.Generation != now.Generation, !newest.SameMembers(now): // nothing here checks that a change of members is still safe
 		return nil, now, conflict(r.lay.known(), "has a new log, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
-			"If another copy of this directory was used since, use that one. Else delete the file, which gives up every change that no node has read, and repeat those commands when the new log is there")
+			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file, which gives it up, and repeat those commands when the new log is there")
 	case !newest.HasOperator(key):
 		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+", run this again, and replace them once more")
 	default: // the log was lost, or a command interrupted, before a node had read these

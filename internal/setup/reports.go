@@ -38,11 +38,15 @@ type reported struct {
 const readTime = 5 * time.Minute
 
 // timed runs a transfer from the node in the time that it has left. So a node that stalls costs the others none.
+// It tries three times, since changes are given up if they cannot be read: one broken connection must not decide that.
 func (n *reported) timed(ctx context.Context, transfer func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, readTime-n.spent)
 	defer cancel()
 	began := time.Now()
 	err := transfer(ctx)
+	for tries := 1; err != nil && ctx.Err() == nil && tries < 3; tries++ {
+		err = transfer(ctx)
+	}
 	n.spent += time.Since(began)
 	return err
 }

@@ -84,12 +84,15 @@ func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 type choice struct {
 	candidate
 	losses
-	closed bool // it is what k nodes have at the end of the closed log
+	closed    bool     // it is what k nodes have at the end of the closed log
+	shardless []string // see Runner.shardless
 }
 
 // stateOf finds the newest state of a partition that is proven, or that the operator trusts, and what others have beyond it.
 func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (choice, error) {
-	choose := func(c candidate, closed bool) choice { return choice{c, r.compare(ctx, c, have, p), closed} }
+	choose := func(c candidate, closed bool) choice {
+		return choice{c, r.compare(ctx, c, have, p), closed, r.shardless(ctx, c, have, now, p)}
+	}
 	if same := r.ended(have, now, p); same != nil {
 		return choose(candidate{same, same}, true), nil
 	}
@@ -108,7 +111,8 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	}
 	furthest := trusted[len(trusted)-1][0]
 	word := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
-	if ok && len(word.rivals) >= r.t.Quorum.K { // his word does not drop the changes of so many
+	// His word does not drop the changes of k nodes, nor bring back what has no shards, or was given up for an earlier log.
+	if ok && (len(word.rivals) >= r.t.Quorum.K || len(word.shardless) > 0 || furthest.Generation < c.same[0].Generation) {
 		return c, nil
 	}
 	return word, nil
@@ -121,7 +125,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	have = those(have, func(n *reported) bool { return !n.Follows })
 	_, now, _ := newestChain(have, r.t.Cluster.ID)
 	var doubts, unproven []string // why it takes --newest, and what is said with it
-	nothing, silent := "nothing is lost", 0
+	nothing, first, silent := "nothing is lost", "", 0
 	lost := func(format string, a ...any) {
 		nothing = "nothing else is lost"
 		r.say("may be lost: "+format, a...)
@@ -134,8 +138,8 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		places, from = append(places, c.same[0].Places[p]), append(from, c.same)
 		name := r.partitionName(p)
 		if dropped := those(c.rivals, r.trusts); len(dropped) > 0 {
-			return nil, nil, conflict("--trust", fmt.Sprintf("%s has changes in %s that the state of %s lacks, or could not be compared with it, so no new log was made. Run this again. "+
-				"If it says the same, choose whose changes are lost: leave %[1]s out of --trust, or stop the nodes that disagree with it", ids(dropped), name, ids(c.same)))
+			return nil, nil, conflict("--trust", fmt.Sprintf("the changes that only %s has in %s cannot be kept, so no new log was made: %s has other changes or a later log, has dropped their shards, or could not be compared. "+
+				"Run this again. If it says the same, leave %[1]s out of --trust: the command then names what is lost", ids(dropped), name, ids(c.same)))
 		}
 		if !c.closed {
 			silent = len(nodes) - len(have)
@@ -147,6 +151,16 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		}
 		if len(c.witnesses) < q.K && !slices.ContainsFunc(c.same, r.trusts) {
 			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
+		}
+		for _, path := range c.shardless {
+			lost("the newest versions of %s: too few nodes have their shards, so write it anew", path)
+		}
+		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && slices.Contains(c.same[0].Damaged, p) {
+			lost("values in %s that Kafka has lost: other nodes may have dropped their shards", name)
+			doubts = append(doubts, fmt.Sprintf("%s has versions in %s whose shards others may have dropped: nobody can read these, and they hide older ones", ids(c.same), name))
+		}
+		if c.rivals != nil && r.trust == nil {
+			first = "First name the nodes that you are sure of, with --trust NODE,NODE: that keeps changes which only they have, if the shards are still there.\n"
 		}
 		tokens := ""
 		if p == r.t.Log.Partitions {
@@ -182,10 +196,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {
-		if r.trust == nil {
-			todo = "First name the nodes that you are sure of, with --trust NODE,NODE: that keeps changes which only they have.\n" + todo
-		}
-		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), todo))
+		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), first+todo))
 	}
 	if unproven != nil {
 		r.say("%s", strings.Join(unproven, "\n"))
