@@ -38,8 +38,10 @@ func TestRebuildBesideALiar(t *testing.T) {
 // Where fewer than k nodes agree on the settings, not even most of them have a say: two could make themselves
 // administrators. The operator has to name a node, unless all that answer agree.
 func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
-	said := func(next int64, sum byte) *reported {
-		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: [32]byte{sum}}}, Configs: make([][]byte, 1)}}
+	said := func(next int64, lie byte) *reported {
+		sum := blankSum
+		sum[0] += lie
+		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
 	}
 	dead := &reported{err: rescue.ErrNotOpen}
 	for name, c := range map[string]struct {
@@ -62,7 +64,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 			t.Errorf("%s: %v, %v", name, places, err)
 		}
 		c.nodes[0].ID, r.trust = "n1", []string{"n1"}
-		if places, _, _, err := r.states(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5}) {
+		if places, _, _, err := r.states(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5, Sum: blankSum}) {
 			t.Errorf("%s, with --trust: %v, %v", name, places, err)
 		}
 	}

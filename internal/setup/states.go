@@ -112,8 +112,12 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	furthest := trusted[len(trusted)-1][0]
 	word := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
 	// His word does not drop the changes of k nodes, nor bring back what has no shards, or was given up for an earlier log.
-	if ok && (len(word.rivals) >= r.t.Quorum.K || len(word.shardless) > 0 || furthest.Generation < c.same[0].Generation) {
+	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })
+	switch many := len(word.rivals) >= r.t.Quorum.K; {
+	case ok && (many || givenUp || len(word.shardless) > 0):
 		return c, nil
+	case many:
+		return c, r.errUnproven(nodes, p)
 	}
 	return word, nil
 }

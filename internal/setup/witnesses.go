@@ -48,8 +48,11 @@ func (r *Runner) candidates(ctx context.Context, nodes []*reported, p int) (all 
 func leadTo(ctx context.Context, same []*reported, older []candidate, i int) (witnesses []*reported) {
 	p := dsv.Partition(i)
 	for _, n := range same {
-		tail := new(replica.Tail)
-		if n.timed(ctx, func(ctx context.Context) error { return n.source.Tail(ctx, p, tail.Add) }) != nil {
+		var tail *replica.Tail
+		if n.timed(ctx, func(ctx context.Context) error {
+			tail = new(replica.Tail)
+			return n.source.Tail(ctx, p, tail.Add)
+		}) != nil {
 			continue
 		}
 		for _, c := range older {
@@ -110,7 +113,7 @@ func (r *Runner) errUnproven(nodes []*reported, p int) error {
 		text += fmt.Sprintf("\n  %s has read up to place %d", ids(same), same[0].Places[p].Next-1)
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
-		"\nStart more nodes and run this again. If all run that can, name those that you are sure of: --trust NODE,NODE. The furthest of them counts then")
+		"\nStart more nodes and run this again. If all run that can, name all that you are sure of: --trust NODE,NODE. The furthest of them counts then")
 }
 
 func (r *Runner) trusts(n *reported) bool { return slices.Contains(r.trust, string(n.ID)) }
