@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -41,7 +42,7 @@ func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (meta.T
 // the caller may read them and they can be rebuilt.
 func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, first dsv.TxID) ([]dsv.Written, dsv.Position, error) {
 	st, err := c.lookupTx(first)
-	if err != nil {
+	if err = cmp.Or(c.rep.Usable(first.Partition), err); err != nil { // the log may have lost that outcome
 		return nil, dsv.Position{}, err
 	}
 	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
