@@ -78,17 +78,18 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 
 // shardless returns the secrets with a change in c of which too few owners have shards. An owner that has not applied a
 // write has its shard only while it is staged: it drops that once its log has gone on without the write.
+// A witness may never have had it, and a node that is silent may never come back.
 func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, p int) (paths []string) {
-	q, lack := r.t.Quorum, map[string]int{}
-	if p == r.t.Log.Partitions || owners(c.witnesses, now, p) >= q.K {
+	k, lack := r.t.Quorum.K, map[string]int{}
+	if p == r.t.Log.Partitions || owners(c.same, now, p) >= k || len(without(nodes, c.witnesses)) == 0 {
 		return nil
 	}
-	for _, same := range byState(without(nodes, c.witnesses), p) {
+	for _, same := range byState(without(nodes, c.same), p) {
 		for _, path := range r.compare(ctx, candidate{same, same}, c.same, p).names {
 			lack[path] += owners(those(same, func(n *reported) bool { return !slices.Contains(n.Undecided, path) }), now, p)
 		}
 	}
-	maps.DeleteFunc(lack, func(_ string, n int) bool { return n <= q.N-q.K })
+	maps.DeleteFunc(lack, func(_ string, n int) bool { return n == 0 || owners(nodes, now, p)-n >= k })
 	return slices.Sorted(maps.Keys(lack))
 }
 

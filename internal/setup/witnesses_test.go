@@ -195,6 +195,9 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 4)
 		nodes[3] = a.node(3, a.ticks(50, time.Now()))
+		for _, n := range nodes[:3] { // their rows were copied before they staged the later writes
+			n.Undecided = []string{"app:K2", "app:K3", "app:K4", "app:K5"}
+		}
 		if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 			t.Errorf("unasked: %s; it says:\n%s", got, a.said)
 		}
