@@ -63,6 +63,9 @@ type Recorder struct {
 	ops   []porcupine.Operation
 }
 
+// never is when an operation of unknown outcome returns.
+const never = 1 << 62
+
 // New starts a history.
 func New() *Recorder { return &Recorder{start: time.Now()} }
 
@@ -76,7 +79,7 @@ func (r *Recorder) Do(client int, in Input, f func() Output) Output {
 		return out
 	}
 	if out.Outcome == Unknown {
-		ret = 1 << 62
+		ret = never
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -240,7 +243,11 @@ func describe(ops []porcupine.Operation) string {
 	}
 	s := ""
 	for _, op := range ops {
-		s += fmt.Sprintf("\n  [%d..%d] c%d %s", op.Call, op.Return, op.ClientId, model.DescribeOperation(op.Input, op.Output))
+		s += "\n  " + line(op)
 	}
 	return s
+}
+
+func line(op porcupine.Operation) string {
+	return fmt.Sprintf("[%d..%d] c%d %s", op.Call, op.Return, op.ClientId, model.DescribeOperation(op.Input, op.Output))
 }

@@ -53,7 +53,7 @@ func (w *world) mixed(t *testing.T, h *history.Recorder, paths []dsv.Path, from,
 			r := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), uint64(c)))
 			for i := from + c; i < from+n; i += clients {
 				p := paths[r.IntN(len(paths))]
-				in := randomInput(r, p.String())
+				in := history.Random(r, p.String())
 				in.Value = fmt.Sprintf("v-%d-%d", c, i)
 				at := r.IntN(w.Nodes())
 				h.Do(c, in, func() history.Output { return ask(t, w.at[at], p, in) })
@@ -63,55 +63,9 @@ func (w *world) mixed(t *testing.T, h *history.Recorder, paths []dsv.Path, from,
 	wg.Wait()
 }
 
-func randomInput(r *rand.Rand, key string) history.Input {
-	in := history.Input{Key: key}
-	switch p := r.IntN(100); {
-	case p < 40:
-		in.Kind = history.Get
-	case p < 50:
-		in.Kind, in.Version = history.GetVersion, 1+r.Uint64N(12)
-	case p < 60:
-		in.Kind = history.Create
-	case p < 80:
-		in.Kind = history.Update
-	case p < 92:
-		in.Kind = history.Put
-	default:
-		in.Kind = history.Delete
-	}
-	return in
-}
-
 // ask does one operation and tells what came of it.
 func ask(t *testing.T, cl *client.Client, p dsv.Path, in history.Input) history.Output {
-	ctx := t.Context()
-	var err error
-	var wrote dsv.Written
-	var found dsv.Found
-	switch in.Kind {
-	case history.Create:
-		wrote, err = cl.Create(ctx, p, secret(in.Value), nil)
-	case history.Update:
-		wrote, err = cl.Update(ctx, p, secret(in.Value), nil)
-	case history.Put:
-		wrote, err = cl.Put(ctx, p, secret(in.Value), nil)
-	case history.Delete:
-		wrote, err = cl.Delete(ctx, p, nil)
-	case history.Get:
-		found, err = cl.Get(ctx, p, nil)
-	case history.GetVersion:
-		found, err = cl.Get(ctx, p, &dsv.ReadOptions{Version: in.Version})
-	}
-	switch fateOf(t, err) {
-	case unknown, broken:
-		return history.Output{Outcome: history.Unknown}
-	case noEffect:
-		return history.Output{Outcome: history.NoEffect}
-	case judged:
-		if dsv.KindOf(err) == dsv.KindConflict {
-			return history.Output{Outcome: history.Exists}
-		}
-		return history.Output{Outcome: history.NotFound}
-	}
-	return history.Output{Version: max(wrote.Version, found.Version), Value: text(found)}
+	out, err := history.Ask(t.Context(), cl, p, in)
+	fateOf(t, err)
+	return out
 }
