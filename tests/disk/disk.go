@@ -1,4 +1,5 @@
 // Package disk reads what lies on the disks of nodes and brokers, as a thief does who has the keys.
+// It also damages their files, and makes small disks that can be filled and frozen.
 package disk
 
 import (

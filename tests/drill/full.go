@@ -4,44 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
-	"syscall"
-	"time"
 
 	"github.com/dsvault/dsv"
 )
-
-func (k *disk) filler() string { return filepath.Join(k.at, "something-else") }
-
-// fill takes every byte that is free, 640 MB in a second, as a large copy does.
-func (k *disk) fill(ctx context.Context) error {
-	f, err := os.Create(k.filler())
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }()
-	tick := time.NewTicker(50 * time.Millisecond)
-	defer tick.Stop()
-	end, step := int64(0), int64(32<<20)
-	for step > 0 {
-		err := syscall.Fallocate(int(f.Fd()), 0, end, step)
-		switch {
-		case errors.Is(err, syscall.ENOSPC):
-			step /= 2
-			continue
-		case err != nil:
-			return err
-		}
-		end += step
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-	return nil
-}
 
 // disk: each of three nodes has a small disk of its own.
 func (d *drill) disk() {
@@ -49,7 +15,7 @@ func (d *drill) disk() {
 	full := func(nodes ...int) func(context.Context) error {
 		return func(ctx context.Context) error {
 			for _, i := range nodes {
-				if err := d.disks[i].fill(ctx); err != nil {
+				if err := d.disks[i].Fill(ctx); err != nil {
 					return err
 				}
 			}
@@ -77,7 +43,7 @@ func (d *drill) disk() {
 	d.Step("every secret is read", d.readAll)
 	d.Step("the disks have room again, and the cluster is healthy by itself", func(ctx context.Context) error {
 		for _, k := range d.disks {
-			if err := os.Remove(k.filler()); err != nil {
+			if err := k.Free(); err != nil {
 				return err
 			}
 		}

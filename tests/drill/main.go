@@ -23,6 +23,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/disk"
 )
 
 // drill is one of them, as it is played.
@@ -30,7 +31,7 @@ type drill struct {
 	cluster.Play
 	dir     string // for all that it makes
 	options cluster.Options
-	disks   []*disk
+	disks   []*disk.Volume
 	c       *cluster.Cluster
 	clients []*client.Client // each asks another node first, and then the others
 	nodes   []*client.Client // each asks one node alone
@@ -142,8 +143,8 @@ func (d *drill) close() error {
 	if d.c != nil {
 		errs = append(errs, d.c.Close())
 	}
-	for _, disk := range d.disks {
-		errs = append(errs, disk.unmount())
+	for _, k := range d.disks {
+		errs = append(errs, k.Unmount())
 	}
 	return errors.Join(append(errs, os.RemoveAll(d.dir))...)
 }

@@ -47,17 +47,17 @@ func (d *drill) cut(ctx context.Context) error {
 	}
 	k := d.disks[0]
 	cut := filepath.Join(d.dir, "cut")
-	if err := errors.Join(d.c.Off(), command("cp", "--sparse=always", k.image, cut)); err != nil {
+	if err := errors.Join(d.c.Off(), k.CopyImage(cut)); err != nil {
 		return err
 	}
 	stop()
 	<-done
 	d.Note("%d are acknowledged", d.acked.count())
-	if err := k.unmount(); err != nil {
+	if err := k.Unmount(); err != nil {
 		return err
 	}
-	k.image = cut
-	return k.mount()
+	k.Image = cut
+	return k.Mount()
 }
 
 // sealed is a step: everything starts after it was off, and nothing is served.

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,68 +16,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/tests/disk"
 )
 
 var seedFlag = flag.Uint64("seed", 0, "seed of TestDamage, 0 draws one")
-
-// damage is one way to harm one class of files of a node that is not running.
-type damage struct {
-	files string // in the node's data directory
-	how   string
-	do    func(*rand.Rand, []byte) []byte // nil removes the file
-	kill  bool                            // the node was killed, not stopped: what is newest is in the write-ahead log
-}
-
-// damages are all cases.
-func damages() (all []damage) {
-	flip := func(r *rand.Rand, b []byte) []byte {
-		if used := lastUsed(b); used > 0 {
-			b[r.IntN(used)] ^= 1 << r.IntN(8)
-		}
-		return b
-	}
-	cut := func(r *rand.Rand, b []byte) []byte { return b[:r.IntN(max(1, lastUsed(b)))] }
-	zero := func(_ *rand.Rand, b []byte) []byte { clear(b); return b }
-	hole := func(r *rand.Rand, b []byte) []byte { // a block that was never written
-		at := r.IntN(max(1, lastUsed(b)))
-		clear(b[at:min(len(b), at+512)])
-		return b
-	}
-	head := func(r *rand.Rand, b []byte) []byte { // where formats have numbers and lengths
-		b[r.IntN(min(len(b), 28))] ^= 1 << r.IntN(8)
-		return b
-	}
-	early := func(r *rand.Rand, b []byte) []byte { return b[:min(len(b), 28)] } // all of KEYREGISTRY but its keys
-	none := func(*rand.Rand, []byte) []byte { return []byte{} }
-	add := func(files string, kill bool, how ...string) {
-		do := map[string]func(*rand.Rand, []byte) []byte{"flip": flip, "head": head, "early": early, "cut": cut, "zero": zero, "hole": hole, "empty": none, "gone": nil}
-		for _, x := range how {
-			all = append(all, damage{files, x, do[x], kill})
-		}
-	}
-	add("store/*.sst", false, "flip", "flip", "flip", "cut", "zero", "hole", "empty", "gone")
-	add("store/*.mem", true, "flip", "flip", "head", "cut", "zero", "hole", "empty", "gone")
-	add("store/*.vlog", false, "head", "cut", "zero", "gone")
-	add("store/MANIFEST", false, "flip", "head", "cut", "zero", "gone")
-	add("store/MANIFEST", true, "cut", "gone") // tables go, newer rows stay
-	add("store/*.sst", true, "flip", "gone")
-	add("store/KEYREGISTRY", true, "gone")
-	add("store/KEYREGISTRY", false, "flip", "cut", "early", "gone")
-	add("store/DISCARD", false, "flip", "empty", "gone")
-	add("store/CLEAN", false, "flip", "cut", "gone")
-	add("root.check", false, "flip", "empty", "gone")
-	return all
-}
-
-// lastUsed is the length of b without the zeros at its end: files are made
-// longer than what is in them.
-func lastUsed(b []byte) int {
-	n := len(b)
-	for n > 0 && b[n-1] == 0 {
-		n--
-	}
-	return n
-}
 
 // TestDamage harms one node's files in one way after the other, each time while
 // it is down, and starts it. Either it serves, and every strict read through it
@@ -97,17 +38,17 @@ func TestDamage(t *testing.T) {
 	smallBallast(t, h, victim)
 	b := h.book(t)
 	stop := b.readAlong(t)
-	all := damages()
+	all := disk.Damages()
 	r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	served, refused := 0, 0
 	for _, d := range all {
-		if d.kill { // tables with older rows and a write-ahead log with newer ones
+		if d.Kill { // tables with older rows and a write-ahead log with newer ones
 			if err := errors.Join(h.Node(victim).Stop(), h.Node(victim).Start(), h.WaitReady(t.Context(), victim)); err != nil {
 				t.Fatal(err)
 			}
 		}
 		b.write(t, 3)
-		what := d.how + " " + d.files
+		what := d.How + " " + d.Files
 		file := h.harm(t, r, victim, d)
 		said, err := h.begin(t, victim)
 		switch {
@@ -149,31 +90,16 @@ func smallBallast(t *testing.T, h *house, i int) {
 }
 
 // harm ends the node and damages one of the files.
-func (h *house) harm(t *testing.T, r *rand.Rand, i int, d damage) string {
+func (h *house) harm(t *testing.T, r *rand.Rand, i int, d disk.Damage) string {
 	t.Helper()
 	end := h.Node(i).Stop
-	if d.kill {
+	if d.Kill {
 		end = h.Node(i).Kill
 	}
 	if err := end(); err != nil {
 		t.Fatal(err)
 	}
-	files := must[[]string](t)(filepath.Glob(filepath.Join(h.DataDir(i), d.files)))
-	if len(files) == 0 {
-		t.Fatalf("%s: there is no such file", d.files)
-	}
-	file := files[r.IntN(len(files))]
-	if d.do == nil {
-		if err := os.Remove(file); err != nil {
-			t.Fatal(err)
-		}
-		return filepath.Base(file)
-	}
-	b := must[[]byte](t)(os.ReadFile(file))
-	if err := os.WriteFile(file, d.do(r, b), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return filepath.Base(file)
+	return must[string](t)(d.Do(r, h.DataDir(i)))
 }
 
 // begin starts a node and waits until it serves or has ended; what it said
@@ -194,30 +120,17 @@ func (h *house) begin(t *testing.T, i int) (said string, err error) {
 	return string(must[[]byte](t)(os.ReadFile(log))[before:]), err
 }
 
-// told is what a node says that cannot use what is on its disk, with what is to
-// be taken away. A flipped bit can make a store one of another version: that is to
-// be kept, but here it is known to be damaged.
-var told = regexp.MustCompile(`^dsvnode: .*(?: move (\S+/data/store) away| (\S+/data/root\.check) is damaged.* remove it| store in (\S+/data/store): .*another version of DSV)`)
-
 // checkRefusal: a node that ends says why and what to do, and does not crash.
 // It returns what is to be taken away.
 func (h *house) checkRefusal(t *testing.T, i int, what, said string) string {
 	t.Helper()
-	for _, crash := range []string{"panic:", "goroutine ", "SIGSEGV", "SIGBUS", "fatal error"} {
-		if strings.Contains(said, crash) {
-			t.Errorf("%s: it crashes (%s):\n%s", what, crash, said[max(0, len(said)-3000):])
-			return h.DataDir(i)
-		}
-	}
-	lines := strings.Split(strings.TrimSpace(said), "\n")
-	last := lines[len(lines)-1]
-	m := told.FindStringSubmatch(last)
-	if m == nil || !strings.HasPrefix(m[1]+m[2]+m[3], h.DataDir(i)) {
-		t.Errorf("%s: the last line does not say what to do: %s", what, last)
+	away, last, err := disk.Refusal(said, h.DataDir(i))
+	if err != nil {
+		t.Errorf("%s: %v", what, err)
 		return h.DataDir(i)
 	}
 	t.Logf("%s: %s", what, strings.ReplaceAll(last, h.dir, "…"))
-	return m[1] + m[2] + m[3]
+	return away
 }
 
 // book is what the secrets are known to hold.
