@@ -50,7 +50,7 @@ type Options struct {
 	Drain      time.Duration // api.drain of the nodes
 	// Front, where set, is told of each port that processes use among
 	// themselves ("n1 peer", "n1 gossip" with UDP as well, "k1 keeper", and
-	// "broker" with the embedded one): the address that the others dial, and the
+	// "broker" for each of them): the address that the others dial, and the
 	// one where the process listens. It stands between the two from then on.
 	Front func(what, dialled, listens string) error
 }
@@ -249,7 +249,13 @@ func (c *Cluster) plan() error {
 			return err
 		}
 		for i := range brokers {
-			c.topo.Log.Brokers = append(c.topo.Log.Brokers, loopback(base+10*(i+1)+1))
+			port := base + 10*(i+1) + 1
+			c.topo.Log.Brokers = append(c.topo.Log.Brokers, loopback(port))
+			if c.opt.Front != nil {
+				if err := c.opt.Front("broker", loopback(port), loopback(kafka.Hidden(port))); err != nil {
+					return err
+				}
+			}
 		}
 		return nil
 	}

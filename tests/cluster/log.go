@@ -155,6 +155,6 @@ func (c *Cluster) startLog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.kafka, err = kafka.Start(ctx, kafka.Options{Brokers: c.opt.Kafka, Dir: filepath.Join(c.opt.Dir, "kafka"), TLSDir: c.lay.Broker(), BasePort: base - 11, Heap: c.opt.Heap})
+	c.kafka, err = kafka.Start(ctx, kafka.Options{Brokers: c.opt.Kafka, Dir: filepath.Join(c.opt.Dir, "kafka"), TLSDir: c.lay.Broker(), BasePort: base - 11, Behind: c.opt.Front != nil, Heap: c.opt.Heap})
 	return err
 }

@@ -24,6 +24,7 @@ type Options struct {
 	Libs     string   // folder of the jars, filled if it has none; "" is .kafka/libs of the module
 	BasePort int      // broker i (from 1) has BasePort+10i for plain text, +1 for TLS, +2 among controllers, +3 for SASL; 0 is free ports
 	TLSDir   string   // "" is no TLS; else a folder with ca.pem, cert.pem and key.pem (or .crt, .key), for 127.0.0.1
+	Behind   bool     // with BasePort: the TLS port is a proxy's, which passes on to Hidden of it
 	Heap     string   // "" is 384m
 	Java     []string // more flags for the JVM
 
@@ -220,6 +221,9 @@ func (c *Cluster) addrs(port func(broker) int) []string {
 	return as
 }
 
+// Hidden is where a broker listens whose TLS port is a proxy's.
+func Hidden(tlsPort int) int { return tlsPort + 3 }
+
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // ports chooses the ports of all brokers.
@@ -247,7 +251,9 @@ func (c *Cluster) ports() error {
 		var errs [4]error
 		base := o.BasePort + 10*i
 		b.Plain, errs[0] = port(base)
-		b.TLS, errs[1] = port(base + 1)
+		if b.TLS = base + 1; !o.Behind {
+			b.TLS, errs[1] = port(b.TLS)
+		}
 		b.Control, errs[2] = port(base + 2)
 		b.SASL, errs[3] = port(base + 3)
 		if err := errors.Join(errs[:]...); err != nil {

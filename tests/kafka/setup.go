@@ -88,8 +88,11 @@ func (c *Cluster) properties(i int) ([]byte, error) {
 	set("process.roles", "broker,controller")
 	set("node.id", i)
 	set("controller.quorum.voters", strings.Join(voters, ","))
-	set("listeners", listeners+",CONTROLLER://"+loopback(me.Control))
 	set("advertised.listeners", listeners)
+	if c.state.Options.Behind {
+		listeners = strings.Replace(listeners, ",SSL://"+loopback(me.TLS), ",SSL://"+loopback(Hidden(me.TLS)), 1)
+	}
+	set("listeners", listeners+",CONTROLLER://"+loopback(me.Control))
 	set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT")
 	set("inter.broker.listener.name", "PLAINTEXT")
 	set("controller.listener.names", "CONTROLLER")
