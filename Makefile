@@ -56,6 +56,18 @@ sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that m
 	[ ! -w /dev/shm ] || export TMPDIR=$${TMPDIR:-/dev/shm}; \
 	go test -count=1 -timeout 0 -v -run TestRandom ./tests/sim -seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
 
+.PHONY: chaos
+chaos: ## real processes are broken at random under load (root); RUNS=3, SEED=7, KAFKA=1 or 3
+	go run ./tests/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),0) $(CHAOSFLAGS)
+
+.PHONY: damage
+damage: ## files of nodes are damaged under load until FLIPS=20 bits are flipped
+	go run ./tests/chaos -flips $(or $(FLIPS),20) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),0) $(CHAOSFLAGS)
+
+.PHONY: repro
+repro: ## the faults of the newest failed run of these two, again; RUN=folder takes another
+	go run ./tests/chaos -runs $(or $(RUNS),1) -repro $(or $(RUN),$(lastword $(sort $(wildcard .chaos/*))),$(error no run has failed)) $(CHAOSFLAGS)
+
 .PHONY: model
 model: ## every order of steps of a write and a read, with SPIN (root on Debian installs it); MODEL=small
 	tests/model/run.sh $(MODEL)

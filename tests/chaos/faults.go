@@ -1,0 +1,175 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+// each does something to some nodes.
+func each(list []int, do func(i int) error) (err error) {
+	for _, i := range list {
+		err = errors.Join(err, do(i))
+	}
+	return err
+}
+
+// during does begin to the nodes of a fault, and end when its time is over.
+func during(ctx context.Context, f fault, begin, end func(i int) error) error {
+	err := each(f.Nodes, begin)
+	if err == nil {
+		sleep.For(ctx, f.For)
+	}
+	return errors.Join(err, each(f.Nodes, end))
+}
+
+// kill does not wait until the nodes serve again: the next fault may hit them while they start.
+func (r *run) kill(ctx context.Context, f fault) error {
+	return during(ctx, f, func(i int) error { return r.c.Node(i).Kill() }, func(i int) error { return r.c.Node(i).Start() })
+}
+
+func (r *run) pause(ctx context.Context, f fault) error {
+	return during(ctx, f, func(i int) error { return r.c.Node(i).Pause() }, func(i int) error { return r.c.Node(i).Resume() })
+}
+
+func (r *run) fillDisks(ctx context.Context, f fault) error {
+	return during(ctx, f, func(i int) error { return r.volumes[i].Fill(ctx) }, func(i int) error { return r.volumes[i].Free() })
+}
+
+func (r *run) freezeDisks(ctx context.Context, f fault) error {
+	return during(ctx, f, func(i int) error { return r.volumes[i].Freeze() }, func(i int) error { return r.volumes[i].Thaw() })
+}
+
+// slowDisks stutter: they stand for up to half a second, and work for a twentieth.
+func (r *run) slowDisks(ctx context.Context, f fault) error {
+	rnd := f.rand()
+	for end := time.Now().Add(f.For); time.Now().Before(end) && sleep.For(ctx, 50*time.Millisecond); {
+		if err := r.freezeDisks(ctx, fault{Nodes: f.Nodes, For: between(rnd, 100*time.Millisecond, 500*time.Millisecond)}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// killLog kills all brokers.
+func (r *run) killLog(ctx context.Context, f fault) error {
+	if err := r.c.StopLog(); err != nil {
+		return err
+	}
+	sleep.For(ctx, f.For)
+	ctx, cancel := context.WithTimeout(ctx, *patience)
+	defer cancel()
+	return r.c.StartLog(ctx)
+}
+
+func (r *run) pauseLog(ctx context.Context, f fault) error {
+	err := r.c.PauseLog()
+	sleep.For(ctx, f.For)
+	return errors.Join(err, r.c.ResumeLog())
+}
+
+// killBroker kills one of several. Others become leaders of its partitions.
+func (r *run) killBroker(ctx context.Context, f fault) error {
+	f.Nodes = []int{1 + f.rand().IntN(r.Kafka)}
+	return during(ctx, f, r.c.Kafka().Kill, func(i int) error {
+		ctx, cancel := context.WithTimeout(ctx, *patience)
+		defer cancel()
+		return r.c.Kafka().Restart(ctx, i)
+	})
+}
+
+// pauseBroker stops one of several. After a long pause it takes itself for a leader that it is not any more.
+func (r *run) pauseBroker(ctx context.Context, f fault) error {
+	f.Nodes = []int{1 + f.rand().IntN(r.Kafka)}
+	return during(ctx, f, r.c.Kafka().Pause, r.c.Kafka().Resume)
+}
+
+func (f fault) hits(who string) bool { return slices.Contains(names(f.Nodes), who) }
+
+func isNode(who string) bool { return who != "" && who[0] == 'n' }
+
+// cut lets nothing pass where it says so, for the time of a fault.
+func (r *run) cut(ctx context.Context, f fault, where func(from, to string) bool) error {
+	return r.rule(ctx, f, func(from, to string) link { return link{cut: where(from, to)} })
+}
+
+func (r *run) rule(ctx context.Context, f fault, links func(from, to string) link) error {
+	r.net.set(links)
+	sleep.For(ctx, f.For)
+	r.net.set(nil)
+	return nil
+}
+
+// isolate: the nodes reach each other and their clients, but no other node, keeper or broker.
+func (r *run) isolate(ctx context.Context, f fault) error {
+	return r.cut(ctx, f, func(from, to string) bool { return f.hits(from) != f.hits(to) })
+}
+
+// split: two sides that both reach the log and the keepers.
+func (r *run) split(ctx context.Context, f fault) error {
+	return r.cut(ctx, f, func(from, to string) bool { return isNode(from) && isNode(to) && f.hits(from) != f.hits(to) })
+}
+
+// bridge: a split, but one node reaches both sides.
+func (r *run) bridge(ctx context.Context, f fault) error {
+	both := pick(f.rand(), slices.DeleteFunc(names(f.rand().Perm(nodes)), f.hits))
+	return r.cut(ctx, f, func(from, to string) bool {
+		return isNode(from) && isNode(to) && f.hits(from) != f.hits(to) && from != both && to != both
+	})
+}
+
+// mute: what the nodes send does not arrive.
+func (r *run) mute(ctx context.Context, f fault) error {
+	return r.cut(ctx, f, func(from, _ string) bool { return f.hits(from) })
+}
+
+// deafen: what the nodes send arrives, also their records, and they hear nothing.
+func (r *run) deafen(ctx context.Context, f fault) error {
+	return r.cut(ctx, f, func(_, to string) bool { return f.hits(to) })
+}
+
+// cutLog: the nodes reach all but the log, so they fall behind while they answer.
+func (r *run) cutLog(ctx context.Context, f fault) error {
+	return r.cut(ctx, f, func(from, to string) bool { return f.hits(from) && to == "broker" || from == "broker" && f.hits(to) })
+}
+
+// flap isolates the nodes again and again.
+func (r *run) flap(ctx context.Context, f fault) (err error) {
+	rnd := f.rand()
+	for end := time.Now().Add(f.For); err == nil && time.Now().Before(end) && ctx.Err() == nil; {
+		err = r.isolate(ctx, fault{Nodes: f.Nodes, For: min(time.Until(end), between(rnd, 100*time.Millisecond, 5*time.Second))})
+		sleep.For(ctx, min(time.Until(end), between(rnd, 100*time.Millisecond, 2*time.Second)))
+	}
+	return err
+}
+
+// delay gives each link of the nodes a delay of its own in each direction, so that messages overtake each other.
+func (r *run) delay(ctx context.Context, f fault) error {
+	rnd, drawn := f.rand(), map[[2]string]link{}
+	all := append(names(f.rand().Perm(nodes)), "broker")
+	for _, from := range all {
+		for _, to := range all {
+			if f.hits(from) || f.hits(to) {
+				drawn[[2]string{from, to}] = link{delay: between(rnd, 5*time.Millisecond, time.Second)}
+			}
+		}
+	}
+	return r.rule(ctx, f, func(from, to string) link { return drawn[[2]string{from, to}] })
+}
+
+// halfOpen: each connection of the nodes is closed at one end. The other end is not told before
+// the fault is over, and what it sends is lost. New connections work.
+func (r *run) halfOpen(ctx context.Context, f fault) error {
+	rnd := f.rand()
+	for _, c := range r.net.connections() {
+		if f.hits(c.who[0]) || f.hits(c.who[1]) {
+			c.halfOpen(rnd.IntN(2))
+			defer c.close()
+		}
+	}
+	sleep.For(ctx, f.For)
+	return nil
+}
