@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -37,10 +38,12 @@ func (c *Cluster) StartLog(ctx context.Context) error {
 		}
 		return c.waitPort(ctx, c.brokerAt, c.broker)
 	}
-	var errs []error
-	for i := 1; i <= c.opt.Kafka; i++ {
-		errs = append(errs, c.kafka.Restart(ctx, i))
+	errs := make([]error, c.opt.Kafka)
+	var wg sync.WaitGroup
+	for i := range errs { // all at once: none is ready before most of them run
+		wg.Go(func() { errs[i] = c.kafka.Restart(ctx, i+1) })
 	}
+	wg.Wait()
 	return errors.Join(errs...)
 }
 
