@@ -123,7 +123,7 @@ func (l *load) ask(ctx context.Context, r *rand.Rand, c, n int, usual map[histor
 		l.tally.add("requests aborted", 1)
 	default:
 		w.operation = e.Operation
-		l.tally.add("requests refused or unanswered", 1)
+		l.tally.add("requests ended by "+string(e.Code), 1)
 		sleep.For(ctx, 40*time.Millisecond)
 	}
 	if !reads(in) && out.Outcome != history.NoEffect {
