@@ -136,6 +136,21 @@ func (r *run) cutLog(ctx context.Context, f fault) error {
 	return r.cut(ctx, f, func(from, to string) bool { return f.hits(from) && to == "broker" || from == "broker" && f.hits(to) })
 }
 
+// hangUp: the nodes lose their connections to the log, and new ones are accepted and closed. A load
+// balancer or a published port of a container does that while the broker behind it is away.
+func (r *run) hangUp(ctx context.Context, f fault) error {
+	toLog := func(from, to string) bool { return f.hits(from) && to == "broker" }
+	r.net.set(func(from, to string) link { return link{hangUp: toLog(from, to)} })
+	defer r.net.set(nil)
+	for _, c := range r.net.connections() {
+		if toLog(c.who[0], c.who[1]) {
+			c.close()
+		}
+	}
+	sleep.For(ctx, f.For)
+	return nil
+}
+
 // flap isolates the nodes again and again.
 func (r *run) flap(ctx context.Context, f fault) (err error) {
 	rnd := f.rand()

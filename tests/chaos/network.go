@@ -20,6 +20,8 @@ import (
 type link struct {
 	cut   bool // datagrams are lost; the bytes of a connection wait, as TCP sends them again
 	delay time.Duration
+
+	hangUp bool // a new connection is accepted, and closed after its first bytes
 }
 
 // network stands before every port that the processes use among themselves. They are called
@@ -142,7 +144,12 @@ func (n *network) connect(in net.Conn, who, listens string) {
 	if err != nil {
 		return
 	}
+	defer func() { _ = out.Close() }()
 	c := &connection{who: [2]string{n.dialler(in), who}, ends: [2]net.Conn{in, out}}
+	if l, _ := n.link(c.who[0], who); l.hangUp {
+		_, _ = in.Read(make([]byte, 1<<16)) // bytes that are not read would turn the end into a reset
+		return
+	}
 	c.ctx, c.close = context.WithCancel(n.ctx)
 	n.mu.Lock()
 	n.conns[c] = true
@@ -150,7 +157,6 @@ func (n *network) connect(in net.Conn, who, listens string) {
 	go n.carry(c, 0, 1)
 	go n.carry(c, 1, 0)
 	<-c.ctx.Done()
-	_ = out.Close()
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.conns, c)

@@ -100,6 +100,7 @@ var kinds = []kind{
 	{"mute", netLane, []int{1, 1, 2}, (*run).mute, nil},
 	{"deaf", netLane, []int{1, 1, 2}, (*run).deafen, nil},
 	{"no-log", netLane, []int{1, 1, 2}, (*run).cutLog, nil},
+	{"hang-up", netLane, []int{1, nodes}, (*run).hangUp, nil},
 	{"flap", netLane, []int{1, 2}, (*run).flap, nil},
 	{"delay", netLane, []int{1, 2, nodes}, (*run).delay, nil},
 	{"half-open", netLane, []int{1, 2}, (*run).halfOpen, nil},
