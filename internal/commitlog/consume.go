@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"maps"
 	"sync"
 	"time"
@@ -278,6 +279,10 @@ func (at *reading) admit(r *kgo.Record) string {
 // at once, any other when it persists. That an authorisation was taken away is
 // mended from outside and stops nothing; the partition is merely not read.
 func (at *reading) fail(err error) string {
+	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
+	if _, network := errors.AsType[net.Error](err); hangsUp || network { // that tells nothing of the log: a proxy does so before a broker that is away
+		return ""
+	}
 	if at.failing.IsZero() {
 		at.failing = time.Now()
 	}

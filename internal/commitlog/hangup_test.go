@@ -2,7 +2,6 @@ package commitlog_test
 
 import (
 	"context"
-	"flag"
 	"io"
 	"net"
 	"sync"
@@ -13,14 +12,9 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 )
 
-var openBugs = flag.Bool("open-bugs", false, "run the tests of bugs that are not mended yet")
-
 // A proxy accepts and closes connections while the broker behind it is away. That is no damage of
 // the log, also if that broker has just become the leader.
 func TestNewLeaderHangsUp(t *testing.T) {
-	if !*openBugs {
-		t.Skip("an open bug, see tests/README.md; -open-bugs shows it")
-	}
 	w := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)

@@ -139,7 +139,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 			r.trust = append(r.trust, string(b.Node))
 			nodes = append(nodes, &reported{source: blank{}, Node: rescue.Node{ID: b.Node}, Report: rescue.Report{Configs: b.Configs, Places: places}})
 		}
-		if places, _, err := r.commonStates(t.Context(), nodes); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
+		if places, _, err := r.commonStates(t.Context(), nodes, false); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
 			t.Errorf("%s: the state is %v, %v", name, places, err)
 		}
 	}

@@ -47,7 +47,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		if err := r.allBackups(have); err != nil && !newest {
 			return nil, nil, false, err
 		}
-		places, from, err = r.commonStates(ctx, have)
+		places, from, err = r.commonStates(ctx, have, newest)
 		return places, from, true, err
 	}
 	if 2*len(own) <= len(have) { // else a node that lies could outvote the backups
@@ -116,7 +116,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	switch many := len(word.rivals) >= r.t.Quorum.K; {
 	case ok && (many || givenUp || len(word.shardless) > 0):
 		return c, nil
-	case many:
+	case many || !ok && furthest.Generation < now.Generation:
 		return c, r.errUnproven(nodes, p)
 	}
 	return word, nil
@@ -236,7 +236,7 @@ func owners(nodes []*reported, now meta.Config, p int) int {
 }
 
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k owners have shards of.
-func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []meta.Place, from [][]*reported, err error) {
+func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
 	_, now, _ := newestChain(nodes, r.t.Cluster.ID) // rebuild has judged it
 	k := r.t.Quorum.K
 	for p := range r.t.Log.Partitions + 1 {
@@ -247,6 +247,10 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported) (places []
 		if deciding == nil {
 			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, as they do after any write between them, and no other proves the one that has to count. "+
 				"Nothing was done. Name all nodes whose backups you are sure of, with --trust NODE,NODE,NODE: a forged one could destroy any secret", r.partitionName(p)))
+		}
+		if newer := those(nodes, func(n *reported) bool { return n.Places[p].Next >= deciding.Places[p].Next }); p < r.t.Log.Partitions && owners(newer, now, p) < k && !newest {
+			return nil, nil, conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older: what was written after it would have too few shards, and hide older versions. "+
+				"Nothing was done. Name that node too, or restore with one more backup. With --newest the command goes on all the same", ids(without(nodes, newer)), r.partitionName(p)))
 		}
 		same := those(nodes, func(n *reported) bool { return n.Places[p] == deciding.Places[p] })
 		places, from = append(places, deciding.Places[p]), append(from, same)

@@ -265,7 +265,10 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 				t.Errorf("%s, with --trust n1,n3,n4: %s", name, got)
 			}
 			a.tool.trust = []string{"n3"}
-			if got := a.taken(backups(lie, 2, 3), false); got != "n3" || !strings.Contains(a.said.String(), "WARNING") {
+			if got := a.taken(backups(lie, 2, 3), false); !strings.Contains(got, "too few shards") {
+				t.Errorf("%s, with --trust n3 and without --newest: %s", name, got)
+			}
+			if got := a.taken(backups(lie, 2, 3), true); got != "n3" || !strings.Contains(a.said.String(), "WARNING") {
 				t.Errorf("%s, with --trust n3: %s", name, got)
 			}
 			a.tool.trust = nil
