@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
@@ -28,7 +30,7 @@ type storePart struct {
 }
 
 // checkRunning looks at all processes, ten times a second. One state has one digest (I1), and a store
-// never goes back (I11). Now and then it reads all rows of one.
+// never goes back (I11). Now and then it reads all rows of one, or its shards.
 func (r *run) checkRunning() {
 	if r.seen.looks++; r.seen.digests == nil {
 		r.seen.digests, r.seen.places = map[dsv.Position][32]byte{}, map[storePart]int64{}
@@ -51,6 +53,9 @@ func (r *run) checkRunning() {
 			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
 			if r.seen.looks%50 == 0 && r.seen.looks/50%len(all) == i {
 				r.versions(rep, p)
+			}
+			if r.seen.looks%5 == 0 && r.seen.looks/5%len(all) == i {
+				r.checkHeld(s, rep, p)
 			}
 		}
 	}
@@ -134,6 +139,34 @@ func (r *run) checkEnd() {
 		r.must(r.read(r.nodes[0], history.Request{NS: pathOf(ns, "A").NS}, time.Minute).err)
 	}
 	r.must(r.history.Check())
+}
+
+// checkHeld looks at the shards of one node. Each fits its digest (I12), and a node that has never lost
+// its directory has all that it has acknowledged (I5). The end of a run is too late: they are repaired by then.
+func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
+	var list []meta.Version
+	r.must(rep.View(func(tx store.Txn) (err error) {
+		list, _, err = meta.Versions(tx, p, nil, 1_000_000)
+		return err
+	}))
+	for _, v := range list {
+		// Without the version's number the node does not learn from this question what it has lost.
+		a, err1 := rep.Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true})
+		rank, err2 := rep.Rank(v.Path.NS)
+		switch sum := shard.Digest(a.Shard); {
+		case err1 != nil || err2 != nil || v.Destroyed:
+		case a.State == replica.ShardGood && !bytes.Equal(sum[:], v.Digests[rank]):
+			r.t.Fatalf("I12: the shard that %s has of version %d of %s does not fit its digest", s.id, v.Number, v.Path)
+		case a.State != replica.ShardGood && r.intact[s] && !s.leaving && slices.Contains(v.Holders, uint32(rank)):
+			r.must(rep.View(func(tx store.Txn) error {
+				now, ok, err := meta.LookupVersion(tx, p, v.Path, v.Number) // it may have been destroyed meanwhile
+				if err == nil && ok && !now.Destroyed {
+					err = fmt.Errorf("I5: %s has acknowledged its shard of version %d of %s, and that is %v", s.id, v.Number, v.Path, a.State)
+				}
+				return err
+			}))
+		}
+	}
 }
 
 func (r *run) checkShards(v meta.Version) {

@@ -45,7 +45,12 @@ func (r *run) client(ctx context.Context, id int, wg *sync.WaitGroup) {
 			limit /= 100
 		}
 		at, end := pick(own, *r.asked.Load()), r.history.Begin(q)
-		got := r.ask(at, q, m, limit)
+		var got reply
+		if m.IdempotencyKey != "" && own.IntN(3) == 0 {
+			got = r.askTwo(at, pick(own, *r.asked.Load()), time.Duration(own.IntN(20_000))*time.Microsecond, q, m, limit)
+		} else {
+			got = r.ask(at, q, m, limit)
+		}
 		for _, w := range got.written {
 			last[pathOf(w.Namespace, w.Key)] = w.Version
 		}
@@ -146,6 +151,27 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 		}
 	}
 	return got
+}
+
+// askTwo is an impatient client: after a pause it sends a write to a second node too, under the same
+// idempotency key. That is one write, so two answers must agree. It returns the reply that tells most.
+func (r *run) askTwo(first, second *slot, pause time.Duration, q history.Request, m coordinator.Meta, limit time.Duration) reply {
+	later := make(chan reply, 1)
+	go func() {
+		time.Sleep(pause)
+		later <- r.ask(second, q, m, limit)
+	}()
+	a, b := r.ask(first, q, m, limit), <-later
+	r.done.add("(write sent twice)")
+	switch {
+	case b.answer == history.Nothing:
+		return a
+	case a.answer == history.Nothing, a.answer == history.Maybe:
+		return b
+	case b.answer != history.Maybe && b.answer != a.answer:
+		r.t.Errorf("I8: under one idempotency key %s answers %v with %q, and %s with %q", first.id, q, a.answer, second.id, b.answer)
+	}
+	return a
 }
 
 // read asks one node, and puts the answer into the history.

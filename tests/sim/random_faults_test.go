@@ -97,6 +97,9 @@ func (r *run) cut(from, to string, d time.Duration) {
 
 func (r *run) cutOff(rnd *rand.Rand) string {
 	s, d := pick(rnd, r.nodes), aWhile(rnd)
+	if rnd.IntN(4) == 0 {
+		d = 45 * time.Second // so long that its gossip takes the others for dead
+	}
 	for _, o := range r.nodes {
 		r.cut(s.host, o.host, d)
 		r.cut(o.host, s.host, d)
@@ -200,6 +203,7 @@ func (r *run) mayLose() bool { return len(r.filling) == 0 && !r.calm }
 
 // lost notes that no more may be lost until s has its shards.
 func (r *run) lost(s *slot) {
+	delete(r.intact, s)
 	r.filling = append(r.filling, s)
 	r.when(func() bool { return r.mending || s.whole() || !slices.Contains(r.nodes, s) }, func() {
 		r.filling = slices.DeleteFunc(r.filling, func(o *slot) bool { return o == s })
@@ -236,28 +240,6 @@ func (r *run) oldCopy(rnd *rand.Rand) string {
 	return fmt.Sprint(s.id, " in ", d)
 }
 
-// replaceRunning starts a node on an empty directory while its old process goes on. That one does not read
-// the log any more, and neither does another node for a while, so both still believe in the old store.
-// With a liar beside them a read may be old (docs/THREATS.md).
-func (r *run) replaceRunning(rnd *rand.Rand) string {
-	old := r.running(rnd)
-	if old == nil || !r.mayLose() || r.enemy != nil || old.leaving {
-		return ""
-	}
-	name := fmt.Sprint(rnd.Uint32())
-	s := &slot{id: old.id, host: old.host, logHost: old.host + "-" + name, data: old.data + name}
-	r.nodes[slices.Index(r.nodes, old)] = s
-	late, d := pick(rnd, r.nodes), aWhile(rnd)
-	r.cut(brokerHost, late.logHost, d)
-	r.deafen(old)
-	r.haunt(old, d)
-	r.net.Abandon(s.host)
-	r.wire(s, rnd)
-	r.boot(s, false)
-	r.lost(s)
-	return fmt.Sprint(s.id, ", and ", late.id, " gets no records for ", d)
-}
-
 // deafen keeps all records from a process, for good.
 func (r *run) deafen(s *slot) {
 	r.net.Delay(brokerHost, s.logHost, func() time.Duration { return 24 * time.Hour })
@@ -265,6 +247,7 @@ func (r *run) deafen(s *slot) {
 
 // haunt lets a process that is no member go on for a while. Clients still ask it.
 func (r *run) haunt(s *slot, d time.Duration) {
+	delete(r.intact, s)
 	r.ghosts = append(r.ghosts, s)
 	r.publish()
 	r.after(d, func() {

@@ -193,6 +193,15 @@ func (l *relay) lie(f frame) []frame {
 		_ = proto.Unmarshal(f.body, a)
 		a.Decided, a.Staged, a.Owners = -1, nil, 0
 		f.body = wire.Marshal(a)
+	case how < 18 && kind == 5: // its help with lost shards looks good, and one bit of each part is wrong
+		parts := new(wire.Parts)
+		_ = proto.Unmarshal(f.body, parts)
+		for _, p := range parts.Parts {
+			if len(p.Part) > 0 {
+				p.Part[l.rnd.IntN(len(p.Part))] ^= 1
+			}
+		}
+		f.body = wire.Marshal(parts)
 	default:
 		f.body = changed(l.rnd, answers[kind], f.body)
 	}

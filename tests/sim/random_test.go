@@ -74,6 +74,8 @@ type run struct {
 	calm    bool          // no node may be off
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
+
+	intact map[*slot]bool // the first members, while they have their first directory
 }
 
 // The seed's remainder by 4 chooses the cluster. With 2 of 4, a read and a write may have only one
@@ -99,7 +101,9 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 func (r *run) random(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) }
 
 func (r *run) play() {
+	r.intact = map[*slot]bool{}
 	for i, s := range r.nodes {
+		r.intact[s] = true
 		r.wire(s, r.random(uint64(10+i)))
 	}
 	load, stop := context.WithCancel(r.ctx)
