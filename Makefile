@@ -67,6 +67,7 @@ damage: ## files of nodes are damaged under load until FLIPS=20 bits are flipped
 .PHONY: repro
 repro: ## the faults of the newest failed run of these two, again; RUN=folder takes another
 	go run ./tests/chaos -runs $(or $(RUNS),1) -repro $(or $(RUN),$(lastword $(sort $(wildcard .chaos/*))),$(error no run has failed)) $(CHAOSFLAGS)
+
 .PHONY: mutants
 mutants: ## variants of the code that are known to be wrong: the tests must catch each; MUTANTS='a b' runs some
 	go run ./tests/mutants $(MUTANTS)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"maps"
+	"net"
 	"sync"
 	"time"
 
@@ -277,10 +277,11 @@ func (at *reading) admit(r *kgo.Record) string {
 
 // fail judges an error of a fetch: one that tells of loss stops the partition
 // at once, any other when it persists. That an authorisation was taken away is
-// mended from outside and stops nothing; the partition is merely not read.
+// mended from outside and stops nothing; the partition is merely not read. So it is
+// with errors of the network, and with a proxy that hangs up while its broker is away.
 func (at *reading) fail(err error) string {
 	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
-	if _, network := errors.AsType[net.Error](err); hangsUp || network { // that tells nothing of the log: a proxy does so before a broker that is away
+	if _, network := errors.AsType[net.Error](err); hangsUp || network {
 		return ""
 	}
 	if at.failing.IsZero() {

@@ -1,5 +1,5 @@
 // Package crypt has the steps that all packages take with a key: derive one, make a cipher of it, and wipe
-// it. They fail only for a key of a wrong length, which callers have checked, so they panic then.
+// it. They fail only for arguments that callers have checked, like a key of a wrong length, so they panic then.
 package crypt
 
 import (

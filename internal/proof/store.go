@@ -3,10 +3,9 @@ package proof
 import (
 	"crypto/ecdh"
 	"crypto/ed25519"
-	"crypto/hkdf"
-	"crypto/sha256"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // SeedSize is the length of the random bytes that keys are made of.
@@ -22,18 +21,12 @@ type Store struct {
 // NewStore derives the keys from the store's seed: HKDF-SHA256 without a salt, and as info
 // "dsv store sign" and "dsv store mask".
 func NewStore(seed []byte) (Store, error) {
-	sign, err := hkdf.Key(sha256.New, seed, nil, "dsv store sign", ed25519.SeedSize)
-	if err != nil {
-		return Store{}, err
-	}
+	sign, mask := crypt.Derive(seed, "dsv store sign"), crypt.Derive(seed, "dsv store mask")
 	defer clear(sign)
-	mask, err := hkdf.Key(sha256.New, seed, nil, "dsv store mask", 32)
-	if err != nil {
-		return Store{}, err
-	}
 	defer clear(mask)
 	s := Store{Sign: ed25519.NewKeyFromSeed(sign)}
 	copy(s.ID[:], s.Sign[ed25519.SeedSize:])
+	var err error
 	s.Mask, err = ecdh.X25519().NewPrivateKey(mask)
 	return s, err
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// maxChanges is of how many secrets the newest change is remembered.
+// maxChanges is the number of secrets whose newest change is remembered.
 const maxChanges = 64
 
 // changes remembers the newest change of the secrets that were changed last here.

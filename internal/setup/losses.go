@@ -68,7 +68,7 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 			l.changes, l.names = append(l.changes, "a change of "+name), append(l.names, name)
 		}
-		if same[0].Places[i].Next > 0 && (len(names) > 0 || err != nil) { // 0: outvoted. It may have acknowledged these, but its state is never taken
+		if !same[0].outvoted(i) && (len(names) > 0 || err != nil) { // an outvoted node may have acknowledged these, but its state is never taken
 			l.rivals = append(l.rivals, same...)
 		}
 	}

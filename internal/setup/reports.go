@@ -34,6 +34,9 @@ type reported struct {
 	spent time.Duration // of readTime
 }
 
+// outvoted reports whether the node has no state of a partition that may be taken, as when k others have contradicted it.
+func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 }
+
 // readTime is how long one node has in all to send what is compared. Writes may wait meanwhile.
 const readTime = 5 * time.Minute
 
@@ -51,7 +54,7 @@ func (n *reported) timed(ctx context.Context, transfer func(context.Context) err
 	return err
 }
 
-// read is state within readTime.
+// read calls each with the pieces of a state, in the time that the node has left.
 func (n *reported) read(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	return n.timed(ctx, func(ctx context.Context) error { return n.state(ctx, p, each) })
 }

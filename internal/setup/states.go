@@ -96,7 +96,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	if same := r.ended(have, now, p); same != nil {
 		return choose(candidate{same, same}, true), nil
 	}
-	nodes := those(have, func(n *reported) bool { return !n.Restored && n.Places[p].Next > 0 }) // 0: outvoted
+	nodes := those(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) })
 	all := r.candidates(ctx, nodes, p)
 	best, ok := r.proven(all, nodes, now, p)
 	var c choice
@@ -110,16 +110,17 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 		return c, r.errUnproven(nodes, p)
 	}
 	furthest := trusted[len(trusted)-1][0]
-	word := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
-	// His word does not drop the changes of k nodes, nor bring back what has no shards, or was given up for an earlier log.
+	wanted := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
+	// --trust drops no changes of k nodes. It brings nothing back that has no shards, or that was given up for a later log.
+	dropsMany := len(wanted.rivals) >= r.t.Quorum.K
 	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })
-	switch many := len(word.rivals) >= r.t.Quorum.K; {
-	case ok && (many || givenUp || len(word.shardless) > 0):
+	switch {
+	case ok && (dropsMany || givenUp || len(wanted.shardless) > 0):
 		return c, nil
-	case many || !ok && furthest.Generation < now.Generation:
+	case !ok && (dropsMany || furthest.Generation < now.Generation):
 		return c, r.errUnproven(nodes, p)
 	}
-	return word, nil
+	return wanted, nil
 }
 
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
@@ -245,7 +246,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 		}
 		deciding := r.decidingBackup(ctx, nodes, now, p)
 		if deciding == nil {
-			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, as they do after any write between them, and no other proves the one that has to count. "+
+			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups differ in %s, as they do after any write between them, and no older backup proves the one that would be restored. "+
 				"Nothing was done. Name all nodes whose backups you are sure of, with --trust NODE,NODE,NODE: a forged one could destroy any secret", r.partitionName(p)))
 		}
 		if newer := those(nodes, func(n *reported) bool { return n.Places[p].Next >= deciding.Places[p].Next }); p < r.t.Log.Partitions && owners(newer, now, p) < k && !newest {
@@ -283,7 +284,8 @@ func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta
 		if p == r.t.Log.Partitions && 2*len(c.same) > len(nodes) { // settings need no shards, and their tokens are revoked
 			return c.same[0]
 		}
-		if w, i := c.witnesses, kth(c.witnesses); i > 0 && (i+1 < len(w) || w[i-1].Places[p] == w[i].Places[p]) {
+		w, i := c.witnesses, kth(c.witnesses)
+		if hasOlder := i+1 < len(w); i > 0 && (hasOlder || w[i-1].Places[p] == w[i].Places[p]) {
 			return w[i]
 		}
 	}

@@ -25,7 +25,7 @@ type candidate struct {
 func byState(nodes []*reported, p int) (groups [][]*reported) {
 	for len(nodes) > 0 {
 		oldest := slices.MinFunc(nodes, func(a, b *reported) int { return cmp.Compare(a.Places[p].Next, b.Places[p].Next) })
-		same := those(nodes, func(n *reported) bool { return n == oldest || n.Places[p] == oldest.Places[p] && n.Places[p].Next > 0 }) // 0: outvoted
+		same := those(nodes, func(n *reported) bool { return n == oldest || n.Places[p] == oldest.Places[p] && !n.outvoted(p) })
 		groups, nodes = append(groups, same), without(nodes, same)
 	}
 	return groups
@@ -122,7 +122,7 @@ func (r *Runner) partitionName(p int) string {
 	return replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
 }
 
-// catchUp mends the states of partitions in which the nodes have not read the first CONFIG of the last log before that was lost.
+// catchUp mends the states of partitions in which the last log was lost before the nodes had read its first CONFIG.
 // It adds the missed CONFIGs to a copy in st, which takes the place of the nodes in places and from.
 func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Place, from [][]*reported) (err error) {
 	for i, same := range from {
