@@ -115,6 +115,11 @@ func (l clientLog) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 	l.log.Log(context.Background(), to, "kafka client: "+msg, keyvals...)
 }
 
+// dialError is why no connection to a broker was made.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
+
 // dialer dials in bounded time, and speaks TLS if cfg says so.
 func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) {
 	dial := cfg.Dial
@@ -125,8 +130,10 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		tcp, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
 		conn, err := dial(tcp, network, addr)
-		if err != nil || cfg.TLS == nil {
-			return conn, err
+		if err != nil {
+			return nil, dialError{err}
+		} else if cfg.TLS == nil {
+			return conn, nil
 		}
 		host, _, _ := net.SplitHostPort(addr) // the client library has joined it
 		hs, cancel := context.WithTimeout(ctx, tlsTimeout)
@@ -135,7 +142,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		secure := tls.Client(conn, tc)
 		if err := secure.HandshakeContext(hs); err != nil {
 			_ = conn.Close()
-			return nil, err
+			return nil, dialError{err}
 		}
 		return checked(secure, tc), nil
 	}

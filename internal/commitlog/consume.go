@@ -276,12 +276,14 @@ func (at *reading) admit(r *kgo.Record) string {
 }
 
 // fail judges an error of a fetch: one that tells of loss stops the partition
-// at once, any other when it persists. That an authorisation was taken away is
-// mended from outside and stops nothing; the partition is merely not read. So it is
-// with errors of the network, and with a proxy that hangs up while its broker is away.
+// at once, any other when it persists. A broker that is away, has a bad certificate or refuses
+// this node tells nothing of the log: that is mended from outside, and the partition is merely not read.
 func (at *reading) fail(err error) string {
 	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
-	if _, network := errors.AsType[net.Error](err); hangsUp || network {
+	_, noDial := errors.AsType[dialError](err)
+	_, network := errors.AsType[net.Error](err)
+	if hangsUp || noDial || network || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
+		at.failing = time.Time{}
 		return ""
 	}
 	if at.failing.IsZero() {
@@ -295,7 +297,7 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("the batch at offset %d is compressed: no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case errors.Is(err, kerr.TopicAuthorizationFailed) || time.Since(at.failing) < maxFailing:
+	case time.Since(at.failing) < maxFailing:
 		return ""
 	}
 	return fmt.Sprintf("offset %d cannot be read: %s", at.next, err)

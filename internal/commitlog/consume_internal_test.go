@@ -47,6 +47,7 @@ func TestFail(t *testing.T) {
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
+			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
 			at := &reading{next: 5}
 			first := at.fail(c.err)
@@ -56,6 +57,21 @@ func TestFail(t *testing.T) {
 			}
 			if (first != "") != c.stopped {
 				t.Errorf("%v after %v: %q", c.err, c.at, first)
+			}
+		}
+	})
+}
+
+// The time in which a broker is away, or refuses this node, does not count as time in which a partition fails.
+func TestFailAfterAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, outage := range []error{new(kgo.ErrFirstReadEOF), kerr.TopicAuthorizationFailed} {
+			at := &reading{next: 5}
+			at.fail(kerr.UnknownServerError)
+			time.Sleep(time.Hour)
+			at.fail(outage)
+			if why := at.fail(kerr.UnknownServerError); why != "" {
+				t.Errorf("after %T: %s", outage, why)
 			}
 		}
 	})

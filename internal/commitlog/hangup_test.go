@@ -2,6 +2,8 @@ package commitlog_test
 
 import (
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"io"
 	"net"
 	"sync"
@@ -14,7 +16,15 @@ import (
 
 // A proxy accepts and closes connections while the broker behind it is away. That is no damage of
 // the log, also if that broker has just become the leader.
-func TestNewLeaderHangsUp(t *testing.T) {
+func TestNewLeaderHangsUp(t *testing.T) { newLeaderFails(t, io.EOF) } // as the handshake of TLS ends then
+
+// Nor is a certificate of that broker that has ended.
+func TestNewLeaderHasABadCertificate(t *testing.T) {
+	newLeaderFails(t, &tls.CertificateVerificationError{Err: x509.CertificateInvalidError{Reason: x509.Expired}})
+}
+
+// newLeaderFails has all connections to a new leader fail with an error for some seconds.
+func newLeaderFails(t *testing.T, fault error) {
 	w := embedded(t, commitlog.BrokerConfig{Memory: true, Brokers: 3})
 	if err := commitlog.Init(ctx(t), w.cfg); err != nil {
 		t.Fatal(err)
@@ -32,7 +42,7 @@ func TestNewLeaderHangsUp(t *testing.T) {
 			defer mu.Unlock()
 			if time.Now().Before(away) {
 				_ = conn.Close()
-				return nil, io.EOF // as the handshake of TLS ends then
+				return nil, fault
 			}
 			conns = append(conns, conn)
 			return conn, nil

@@ -80,8 +80,11 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 // write has its shard only while it is staged: it drops that once its log has gone on without the write.
 // A witness may never have had it, and a node that is silent may never come back.
 func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, p int) (paths []string) {
-	k, lack := r.t.Quorum.K, map[string]int{}
-	if p == r.t.Log.Partitions || owners(c.same, now, p) >= k || len(without(nodes, c.witnesses)) == 0 {
+	k, lack, holed := r.t.Quorum.K, map[string]int{}, 0
+	if owners(c.same, now, p) >= k { // an owner can apply a write whose shard never came
+		holed = owners(those(c.same, func(n *reported) bool { return n.Lacks > 0 }), now, p)
+	}
+	if p == r.t.Log.Partitions || owners(c.same, now, p)-holed >= k || len(without(nodes, c.witnesses)) == 0 {
 		return nil
 	}
 	for _, same := range byState(without(nodes, c.same), p) {
@@ -89,7 +92,7 @@ func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, 
 			lack[path] += owners(those(same, func(n *reported) bool { return !slices.Contains(n.Undecided, path) }), now, p)
 		}
 	}
-	maps.DeleteFunc(lack, func(_ string, n int) bool { return n == 0 || owners(nodes, now, p)-n >= k })
+	maps.DeleteFunc(lack, func(_ string, n int) bool { return n == 0 || owners(nodes, now, p)-holed-n >= k })
 	return slices.Sorted(maps.Keys(lack))
 }
 

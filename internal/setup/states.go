@@ -109,8 +109,17 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	if len(trusted) == 0 {
 		return c, r.errUnproven(nodes, p)
 	}
+	of := func(n *reported) choice {
+		return choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, n) })], false)
+	}
 	furthest := trusted[len(trusted)-1][0]
-	wanted := choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, furthest) })], false)
+	wanted := of(furthest)
+	// After Kafka has lost records, mere ticks can make a node the furthest. Then one counts that has the changes of all trusted nodes.
+	for i := len(trusted) - 2; i >= 0 && slices.ContainsFunc(wanted.rivals, r.trusts); i-- {
+		if w := of(trusted[i][0]); trusted[i][0].Generation == furthest.Generation && len(w.shardless) == 0 && !slices.ContainsFunc(w.rivals, r.trusts) {
+			wanted = w
+		}
+	}
 	// --trust drops no changes of k nodes. It brings nothing back that has no shards, or that was given up for a later log.
 	dropsMany := len(wanted.rivals) >= r.t.Quorum.K
 	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })

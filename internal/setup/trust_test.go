@@ -81,3 +81,44 @@ func TestAFalseLogNumberRevivesNoToken(t *testing.T) {
 		})
 	}
 }
+
+// Kafka loses a write that n1 and n2 have read. n5 reads on through some ticks, and n3 and n4 still have the shards.
+// The operator names all nodes, as he is told to. n5 is the furthest, but has no change that the others lack.
+func TestTrustInAllKeepsAWriteBesideTicks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
+		_, err := a.Nodes[0].Put(k, "old")
+		a.Must(err)
+		time.Sleep(time.Second)
+		for i := 2; i < 5; i++ {
+			a.CutLog(i)
+		}
+		a.CutShort(func() {
+			a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "acknowledged"); return err })
+			time.Sleep(time.Second)
+		})
+		time.Sleep(10 * time.Second)
+		a.ResetLog(4)
+		a.HealLog(4)
+		time.Sleep(time.Minute)
+		before := reportsOf(a.Cluster)
+		for i, n := range a.Nodes {
+			n.Stop()
+			n.Reopen()
+			a.HealLog(i)
+		}
+		nodes := a.reports()
+		for i, n := range nodes {
+			n.Damaged = before[i].Damaged
+		}
+		a.tool.trust = []string{"n1", "n2", "n3", "n4", "n5"}
+		if got := a.taken(nodes, false); got != "n1, n2" {
+			t.Error(got)
+			a.tool.trust = []string{"n1", "n2"}
+		}
+		a.rebuild(nodes)
+		if got := a.read(3, k); got != "acknowledged" {
+			t.Errorf("n4 reads %q; the tool said:\n%s", got, a.said)
+		}
+	})
+}

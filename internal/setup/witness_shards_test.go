@@ -78,3 +78,41 @@ func TestASilentNodeIsNoShard(t *testing.T) {
 		}
 	})
 }
+
+// n1, n2 and n3 have read a write whose shard never came to n3. Kafka loses it, and n4 and n5 go on and drop theirs.
+func TestAHoleIsNoShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
+		_, err := a.Nodes[0].Put(k, "old")
+		a.Must(err)
+		time.Sleep(5 * time.Second)
+		a.Cut(0, 2)
+		a.CutLog(3)
+		a.CutLog(4)
+		a.CutShort(func() {
+			a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "new"); return err })
+			time.Sleep(5 * time.Second)
+			for _, n := range a.Nodes[:3] { // with the broker's machine
+				n.Stop()
+			}
+		})
+		a.Heal(0, 2)
+		for i := 3; i < 5; i++ {
+			a.ResetLog(i)
+			a.HealLog(i)
+		}
+		time.Sleep(time.Minute)
+		for _, n := range a.Nodes {
+			n.Stop()
+			n.Reopen()
+		}
+		nodes := a.reports()
+		for _, n := range nodes[:3] {
+			n.Damaged = []int{0}
+		}
+		a.rebuild(nodes)
+		if got := a.read(3, k); strings.HasPrefix(got, "error") && !strings.Contains(a.said.String(), "app:K") {
+			t.Errorf("n4 reads %q; the tool said:\n%s", got, a.said)
+		}
+	})
+}
