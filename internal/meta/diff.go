@@ -17,6 +17,15 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
 }
 
+// LiveVersion returns the secret and the share set of a row that is a live version, false for any other row.
+func LiveVersion(r *metapb.Row) (path dsv.Path, set []byte, ok bool) {
+	v := new(metapb.VersionRow)
+	if path, _, ok = versionOfKey(r.GetKey()); !ok || r.GetKey()[prefixLen-1] != kindVersion || proto.Unmarshal(r.GetValue(), v) != nil {
+		return path, nil, false
+	}
+	return path, v.GetShareSet(), v.GetInterval().GetToUs() == 0
+}
+
 // Diff finds the secrets with a change that one state of a partition has, and a base state lacks. A state that
 // is merely behind the base has none. Give it all pieces of the base first. The zero Diff is ready.
 type Diff struct {

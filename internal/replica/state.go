@@ -127,6 +127,17 @@ func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
 	return eachPiece(tx, copyPrefixes, each)
 }
 
+// EachOfShards calls each with every piece of a list of this node's shards in a partition, the staged ones too.
+// The key of a row is a share set, and there are no values.
+func EachOfShards(tx store.Txn, p dsv.Partition, each func(*metapb.State) error) error {
+	return eachPiece(tx, [][]byte{partKey('s', p)}, func(piece *metapb.State) error {
+		for _, r := range piece.GetRows() {
+			r.Key, r.Value = r.GetKey()[2:], nil
+		}
+		return each(piece)
+	})
+}
+
 // StateSums returns the sum of each piece of a partition's state. All nodes cut a state alike, so they
 // have the same sums if they have the same rows. each is called after each piece; an error ends it.
 func StateSums(tx store.Txn, p dsv.Partition, each func() error) (sums [][]byte, err error) {

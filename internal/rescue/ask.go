@@ -93,6 +93,11 @@ func (n *Node) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.Stat
 	return n.pieces(ctx, question{Want: wantTail, Partition: p}, each)
 }
 
+// Shards calls each with every piece of the list of a node's shards in a partition, see replica.EachOfShards.
+func (n *Node) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return n.pieces(ctx, question{Want: wantShards, Partition: p}, each)
+}
+
 func (n *Node) pieces(ctx context.Context, q question, each func(*metapb.State) error) error {
 	conn, err := n.ask(ctx, q)
 	if err != nil {
@@ -109,7 +114,7 @@ func (n *Node) pieces(ctx context.Context, q question, each func(*metapb.State) 
 		if err == nil {
 			err = each(piece)
 		}
-		if err != nil || q.Want == wantTail && piece.GetLast() || q.Want == wantState && len(piece.GetRest()) == 0 {
+		if err != nil || q.Want != wantState && piece.GetLast() || q.Want == wantState && len(piece.GetRest()) == 0 {
 			return err
 		}
 	}

@@ -43,8 +43,9 @@ type question struct {
 
 const (
 	wantReport  = "report"
-	wantState   = "state" // of Partition
-	wantTail    = "tail"  // of Partition
+	wantState   = "state"  // of Partition
+	wantTail    = "tail"   // of Partition
+	wantShards  = "shards" // which ones it has in Partition
 	wantBackup  = "backup"
 	wantBrokers = "brokers" // on which the node would look for a new log
 	wantClose   = "close"   // the log, with the CONFIG that follows the question
@@ -151,6 +152,8 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		err = from.State(context.Background(), q.Partition, send)
 	case wantTail:
 		err = from.Tail(context.Background(), q.Partition, send)
+	case wantShards:
+		err = from.Shards(context.Background(), q.Partition, send)
 	case wantBackup:
 		select {
 		case from.Backups <- struct{}{}:
@@ -306,6 +309,11 @@ func (s *Source) State(ctx context.Context, p dsv.Partition, each func(*metapb.S
 // Tail calls each with every piece of a partition's tail.
 func (s *Source) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	return replica.View(ctx, s.Store, func(tx store.Txn) error { return replica.EachOfTail(tx, p, each) })
+}
+
+// Shards calls each with every piece of the list of the node's shards in a partition.
+func (s *Source) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return replica.View(ctx, s.Store, func(tx store.Txn) error { return replica.EachOfShards(tx, p, each) })
 }
 
 // close appends the CONFIG that somebody sends to every partition, if it only closes the log. All nodes stop

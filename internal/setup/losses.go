@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -21,7 +21,6 @@ const maxLosses = 100_000
 type losses struct {
 	rivals  []*reported // they have changes that it lacks, or could not be compared
 	changes []string    // these changes, and what could not be compared
-	names   []string    // of the secrets or tokens with these changes
 }
 
 // fromOne calls read with one node of same after the other, until it succeeds. They have reported the same state.
@@ -65,8 +64,8 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		if err != nil {
 			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v", replica.Name(p), ids(same), base.ID, err))
 		}
-		for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-			l.changes, l.names = append(l.changes, "a change of "+name), append(l.names, name)
+		for _, name := range names {
+			l.changes = append(l.changes, "a change of "+name)
 		}
 		if !same[0].outvoted(i) && (len(names) > 0 || err != nil) { // an outvoted node may have acknowledged these, but its state is never taken
 			l.rivals = append(l.rivals, same...)
@@ -76,24 +75,45 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 	return l
 }
 
-// shardless returns the secrets with a change in c of which too few owners have shards. An owner that has not applied a
-// write has its shard only while it is staged: it drops that once its log has gone on without the write.
-// A witness may never have had it, and a node that is silent may never come back.
-func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, p int) (paths []string) {
-	k, lack, holed := r.t.Quorum.K, map[string]int{}, 0
-	if owners(c.same, now, p) >= k { // an owner can apply a write whose shard never came
-		holed = owners(those(c.same, func(n *reported) bool { return n.Lacks > 0 }), now, p)
-	}
-	if p == r.t.Log.Partitions || owners(c.same, now, p)-holed >= k || len(without(nodes, c.witnesses)) == 0 {
+// shardless returns the secrets that are live in c, and of which fewer than k of nodes have a shard. It asks them only if
+// some have taken another way: a node drops a staged shard once its log has gone on without the write.
+func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, i int) (paths []string) {
+	k, p := r.t.Quorum.K, dsv.Partition(i)
+	whole := those(c.same, func(n *reported) bool { return n.Lacks == 0 })
+	if i == r.t.Log.Partitions || owners(whole, now, i) >= k || owners(nodes, now, i) < k || len(without(nodes, c.witnesses)) == 0 {
 		return nil
 	}
-	for _, same := range byState(without(nodes, c.same), p) {
-		for _, path := range r.compare(ctx, candidate{same, same}, c.same, p).names {
-			lack[path] += owners(those(same, func(n *reported) bool { return !slices.Contains(n.Undecided, path) }), now, p)
+	live, holders := map[string]dsv.Path{}, map[string][]*reported{} // by share set
+	_ = fromOne(c.same, func(n *reported) error {                    // if none sends it, no log is made of it
+		return n.read(ctx, p, func(piece *metapb.State) error {
+			for _, row := range piece.GetRows() {
+				if path, set, ok := meta.LiveVersion(row); ok {
+					live[string(set)] = path
+				}
+			}
+			return nil
+		})
+	})
+	for _, n := range nodes {
+		note := func(piece *metapb.State) error {
+			for _, row := range piece.GetRows() {
+				if set := string(row.GetKey()); live[set] != (dsv.Path{}) && !slices.Contains(holders[set], n) {
+					holders[set] = append(holders[set], n)
+				}
+			}
+			return nil
+		}
+		if err := n.timed(ctx, func(ctx context.Context) error { return n.source.Shards(ctx, p, note) }); err != nil {
+			r.say("%s  has not told its shards of %s: %v", n.ID, replica.Name(p), err)
 		}
 	}
-	maps.DeleteFunc(lack, func(_ string, n int) bool { return n == 0 || owners(nodes, now, p)-holed-n >= k })
-	return slices.Sorted(maps.Keys(lack))
+	for set, path := range live {
+		if owners(holders[set], now, i) < k {
+			paths = append(paths, path.String())
+		}
+	}
+	slices.Sort(paths)
+	return paths
 }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.

@@ -29,6 +29,7 @@ type reported struct {
 	err    error
 	source interface { // of its rows: the node itself, or a copy that this tool has made
 		State(context.Context, dsv.Partition, func(*metapb.State) error) error
+		Shards(context.Context, dsv.Partition, func(*metapb.State) error) error
 		Tail(context.Context, dsv.Partition, func(*metapb.State) error) error
 	}
 	spent time.Duration // of readTime

@@ -116,7 +116,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	wanted := of(furthest)
 	// After Kafka has lost records, mere ticks can make a node the furthest. Then one counts that has the changes of all trusted nodes.
 	for i := len(trusted) - 2; i >= 0 && slices.ContainsFunc(wanted.rivals, r.trusts); i-- {
-		if w := of(trusted[i][0]); trusted[i][0].Generation == furthest.Generation && len(w.shardless) == 0 && !slices.ContainsFunc(w.rivals, r.trusts) {
+		if w := of(trusted[i][0]); trusted[i][0].Generation == furthest.Generation && len(w.shardless) <= len(wanted.shardless) && !slices.ContainsFunc(w.rivals, r.trusts) {
 			wanted = w
 		}
 	}
@@ -124,7 +124,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	dropsMany := len(wanted.rivals) >= r.t.Quorum.K
 	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })
 	switch {
-	case ok && (dropsMany || givenUp || len(wanted.shardless) > 0):
+	case ok && (dropsMany || givenUp || len(wanted.shardless) > len(c.shardless)):
 		return c, nil
 	case !ok && (dropsMany || furthest.Generation < now.Generation):
 		return c, r.errUnproven(nodes, p)
@@ -167,7 +167,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
 		}
 		for _, path := range c.shardless {
-			lost("the newest versions of %s: too few nodes have their shards, so write it anew", path)
+			lost("the value of %s: too few of the nodes that answer have its shards", path)
 		}
 		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && slices.Contains(c.same[0].Damaged, p) {
 			lost("values in %s that Kafka has lost: other nodes may have dropped their shards", name)
@@ -268,6 +268,9 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 		for _, what := range r.compare(ctx, candidate{same, same}, nodes, p).changes {
 			r.say("only in other backups, and so lost: %s", what)
 		}
+		for _, path := range r.shardless(ctx, candidate{same, same}, nodes, now, p) {
+			r.say("lost, since too few of these backups have its shards: the value of %s", path)
+		}
 	}
 	return places, from, nil
 }
@@ -301,7 +304,6 @@ func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta
 	if len(trusted) == 0 {
 		return nil
 	}
-	r.say("WARNING: you trust too few backups of %s. If the others are older or false, some versions cannot be read", r.partitionName(p))
 	return trusted[len(trusted)-1]
 }
 

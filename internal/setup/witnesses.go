@@ -113,7 +113,8 @@ func (r *Runner) errUnproven(nodes []*reported, p int) error {
 		text += fmt.Sprintf("\n  %s has read up to place %d", ids(same), same[0].Places[p].Next-1)
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
-		"\nStart more nodes and run this again. If all run that can, name all that you are sure of: --trust NODE,NODE. The furthest of them counts then")
+		"\nStart more nodes and run this again. If all run that can, name all that you are sure of: --trust NODE,NODE. The furthest of them counts then, "+
+		"unless it is of an earlier log than the others, or k nodes have changes that it lacks")
 }
 
 func (r *Runner) trusts(n *reported) bool { return slices.Contains(r.trust, string(n.ID)) }

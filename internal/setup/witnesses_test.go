@@ -34,6 +34,8 @@ func (blank) State(_ context.Context, _ dsv.Partition, each func(*metapb.State) 
 
 func (blank) Tail(context.Context, dsv.Partition, func(*metapb.State) error) error { return nil }
 
+func (blank) Shards(context.Context, dsv.Partition, func(*metapb.State) error) error { return nil }
+
 // apart is a cluster whose log was lost under writes: each node has applied one write more than the node before it.
 type apart struct {
 	*core.Cluster
@@ -189,14 +191,24 @@ func TestAFalseStateIsNeverTaken(t *testing.T) {
 	})
 }
 
+// withShardsOf tells of the shards in another store.
+type withShardsOf struct {
+	*rescue.Source
+	later store.Store
+}
+
+func (w withShardsOf) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	return (&rescue.Source{Store: w.later}).Shards(ctx, p, each)
+}
+
 // n4 goes on from its true state with records of its own, to be further than n5 and leave out the last write.
 func TestOtherRecordsDropNoWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 4)
 		nodes[3] = a.node(3, a.ticks(50, time.Now()))
-		for _, n := range nodes[:3] { // their rows were copied before they staged the later writes
-			n.Undecided = []string{"app:K2", "app:K3", "app:K4", "app:K5"}
+		for i, n := range nodes { // their rows were copied before they staged the later writes
+			n.source = withShardsOf{n.source.(*rescue.Source), a.Nodes[i].Store}
 		}
 		if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 			t.Errorf("unasked: %s; it says:\n%s", got, a.said)
@@ -268,7 +280,7 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 			if got := a.taken(backups(lie, 2, 3), false); !strings.Contains(got, "too few shards") {
 				t.Errorf("%s, with --trust n3 and without --newest: %s", name, got)
 			}
-			if got := a.taken(backups(lie, 2, 3), true); got != "n3" || !strings.Contains(a.said.String(), "WARNING") {
+			if got := a.taken(backups(lie, 2, 3), true); got != "n3" || !strings.Contains(a.said.String(), "have its shards: the value of app:K3") {
 				t.Errorf("%s, with --trust n3: %s", name, got)
 			}
 			a.tool.trust = nil
