@@ -17,13 +17,28 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 	return slices.ContainsFunc(piece.GetRows(), func(r *metapb.Row) bool { return bytes.Equal(r.GetKey(), configKey(p)) })
 }
 
-// LiveVersion returns the secret and the share set of a row that is a live version, false for any other row.
-func LiveVersion(r *metapb.Row) (path dsv.Path, set []byte, ok bool) {
-	v := new(metapb.VersionRow)
-	if path, _, ok = versionOfKey(r.GetKey()); !ok || r.GetKey()[prefixLen-1] != kindVersion || proto.Unmarshal(r.GetValue(), v) != nil {
-		return path, nil, false
+// Kept finds the versions of a state that are not destroyed. Give it the pieces in order.
+type Kept struct {
+	Sets      map[string]dsv.Path // the secret of each, by its share set
+	destroyed map[dsv.Path]uint64 // Secret.DestroyedTo
+}
+
+// Add takes the next piece.
+func (k *Kept) Add(piece *metapb.State) error {
+	if k.Sets == nil {
+		k.Sets, k.destroyed = map[string]dsv.Path{}, map[dsv.Path]uint64{}
 	}
-	return path, v.GetShareSet(), v.GetInterval().GetToUs() == 0
+	for _, r := range piece.GetRows() {
+		key, v := r.GetKey(), new(metapb.VersionRow)
+		if path, n, ok := versionOfKey(key); ok && key[prefixLen-1] == kindVersion {
+			if proto.Unmarshal(r.GetValue(), v) == nil && !v.GetDestroyed() && n > k.destroyed[path] {
+				k.Sets[string(v.GetShareSet())] = path
+			}
+		} else if path, to, _ := facts(r); to > 0 {
+			k.destroyed[path] = to
+		}
+	}
+	return nil
 }
 
 // Diff finds the secrets with a change that one state of a partition has, and a base state lacks. A state that

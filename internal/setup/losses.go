@@ -75,29 +75,22 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 	return l
 }
 
-// shardless returns the secrets that are live in c, and of which fewer than k of nodes have a shard. It asks them only if
-// some have taken another way: a node drops a staged shard once its log has gone on without the write.
+// shardless returns the secrets with a version in c of which fewer than k of nodes have a shard. It asks them only if they come from
+// backups, or if some have taken another way: a node drops a staged shard once its log has gone on without the write.
 func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, i int) (paths []string) {
 	k, p := r.t.Quorum.K, dsv.Partition(i)
 	whole := those(c.same, func(n *reported) bool { return n.Lacks == 0 })
-	if i == r.t.Log.Partitions || owners(whole, now, i) >= k || owners(nodes, now, i) < k || len(without(nodes, c.witnesses)) == 0 {
+	safe := owners(whole, now, i) >= k || len(without(nodes, c.witnesses)) == 0
+	if i == r.t.Log.Partitions || owners(nodes, now, i) < k || safe && !c.same[0].Restored {
 		return nil
 	}
-	live, holders := map[string]dsv.Path{}, map[string][]*reported{} // by share set
-	_ = fromOne(c.same, func(n *reported) error {                    // if none sends it, no log is made of it
-		return n.read(ctx, p, func(piece *metapb.State) error {
-			for _, row := range piece.GetRows() {
-				if path, set, ok := meta.LiveVersion(row); ok {
-					live[string(set)] = path
-				}
-			}
-			return nil
-		})
-	})
+	var kept meta.Kept
+	_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, p, kept.Add) }) // if none sends it, no log is made of it
+	holders := map[string][]*reported{}                                              // by share set
 	for _, n := range nodes {
 		note := func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
-				if set := string(row.GetKey()); live[set] != (dsv.Path{}) && !slices.Contains(holders[set], n) {
+				if set := string(row.GetKey()); kept.Sets[set] != (dsv.Path{}) && !slices.Contains(holders[set], n) {
 					holders[set] = append(holders[set], n)
 				}
 			}
@@ -107,13 +100,12 @@ func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, 
 			r.say("%s  has not told its shards of %s: %v", n.ID, replica.Name(p), err)
 		}
 	}
-	for set, path := range live {
+	for set, path := range kept.Sets {
 		if owners(holders[set], now, i) < k {
 			paths = append(paths, path.String())
 		}
 	}
-	slices.Sort(paths)
-	return paths
+	return slices.Compact(slices.Sorted(slices.Values(paths)))
 }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.

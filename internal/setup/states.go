@@ -120,13 +120,14 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 			wanted = w
 		}
 	}
-	// --trust drops no changes of k nodes. It brings nothing back that has no shards, or that was given up for a later log.
+	// --trust drops no changes of k nodes, unless every state does. It brings nothing back that has no shards, or that was given up for a later log.
 	dropsMany := len(wanted.rivals) >= r.t.Quorum.K
+	dropsFewer := func(o candidate) bool { return len(r.compare(ctx, o, have, p).rivals) < r.t.Quorum.K }
 	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })
 	switch {
 	case ok && (dropsMany || givenUp || len(wanted.shardless) > len(c.shardless)):
 		return c, nil
-	case !ok && (dropsMany || furthest.Generation < now.Generation):
+	case !ok && (dropsMany && slices.ContainsFunc(all, dropsFewer) || furthest.Generation < now.Generation):
 		return c, r.errUnproven(nodes, p)
 	}
 	return wanted, nil
@@ -167,7 +168,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
 		}
 		for _, path := range c.shardless {
-			lost("the value of %s: too few of the nodes that answer have its shards", path)
+			lost("a version of %s: too few of the nodes that answer have its shards", path)
 		}
 		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && slices.Contains(c.same[0].Damaged, p) {
 			lost("values in %s that Kafka has lost: other nodes may have dropped their shards", name)
@@ -269,7 +270,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 			r.say("only in other backups, and so lost: %s", what)
 		}
 		for _, path := range r.shardless(ctx, candidate{same, same}, nodes, now, p) {
-			r.say("lost, since too few of these backups have its shards: the value of %s", path)
+			r.say("lost, since too few of these backups have its shards: a version of %s", path)
 		}
 	}
 	return places, from, nil

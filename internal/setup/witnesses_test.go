@@ -280,7 +280,7 @@ func TestAFalseBackupDoesNotDecide(t *testing.T) {
 			if got := a.taken(backups(lie, 2, 3), false); !strings.Contains(got, "too few shards") {
 				t.Errorf("%s, with --trust n3 and without --newest: %s", name, got)
 			}
-			if got := a.taken(backups(lie, 2, 3), true); got != "n3" || !strings.Contains(a.said.String(), "have its shards: the value of app:K3") {
+			if got := a.taken(backups(lie, 2, 3), true); got != "n3" || !strings.Contains(a.said.String(), "have its shards: a version of app:K3") {
 				t.Errorf("%s, with --trust n3: %s", name, got)
 			}
 			a.tool.trust = nil
