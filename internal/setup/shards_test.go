@@ -33,17 +33,7 @@ func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
 			a.HealLog(i)
 		}
 		time.Sleep(time.Minute)
-		before := damagedNow(a)
-		for _, n := range a.Nodes {
-			n.Stop()
-			n.Reopen()
-		}
-		nodes := a.reports()
-		for i, n := range nodes {
-			if before[i] {
-				n.Damaged = []int{0}
-			}
-		}
+		nodes := afterRestart(a, -1)
 		got := a.taken(nodes, false)
 		said := a.said.String()
 		a.rebuild(nodes)
@@ -54,13 +44,6 @@ func TestAHoleAtANodeThatWentNoFurther(t *testing.T) {
 			t.Errorf("without flags it takes %s and says %q; then: %s; version 1: %v", got, said, v, err)
 		}
 	})
-}
-
-func damagedNow(a *apart) (out []bool) {
-	for _, n := range a.Nodes {
-		out = append(out, n.Rep.Damaged(0))
-	}
-	return out
 }
 
 // A rotation (write, destroy version 1) that only n1 and n5 read before Kafka loses it. n5 never got the new shard.
@@ -90,18 +73,7 @@ func TestTrustDoesNotDestroyTheLastValue(t *testing.T) {
 				a.HealLog(i)
 			}
 			time.Sleep(time.Minute)
-			before := damagedNow(a)
-			for _, n := range a.Nodes {
-				n.Stop()
-				n.Reopen()
-			}
-			a.HealLog(1)
-			nodes := a.reports()
-			for i, n := range nodes {
-				if before[i] {
-					n.Damaged = []int{0}
-				}
-			}
+			nodes := afterRestart(a, -1)
 			t.Log("unasked:", a.taken(nodes, false))
 			a.tool.trust = []string{trust}
 			got := a.taken(nodes, false)
@@ -145,19 +117,8 @@ func TestAStagedDestroyIsNoShard(t *testing.T) {
 			a.HealLog(i)
 		}
 		time.Sleep(time.Minute)
-		before := damagedNow(a)
-		for _, n := range a.Nodes {
-			n.Stop()
-			n.Reopen()
-		}
-		a.HealLog(2)
+		nodes := afterRestart(a, -1)
 		a.Heal(0, 2)
-		nodes := a.reports()
-		for i, n := range nodes {
-			if before[i] {
-				n.Damaged = []int{0}
-			}
-		}
 		a.tool.trust = []string{"n1", "n2"}
 		got := a.taken(nodes, false)
 		said := a.said.String()

@@ -51,15 +51,7 @@ func trustAfterCut(t *testing.T, closed, stopped bool) {
 	if closed {
 		closeCore(a.Cluster)
 	}
-	before := reportsOf(a.Cluster)
-	for _, n := range a.Nodes {
-		n.Stop()
-		n.Reopen()
-	}
-	nodes := a.reports()
-	for i, n := range nodes {
-		n.Damaged = before[i].Damaged
-	}
+	nodes := afterRestart(a, -1)
 	a.tool.trust = []string{"n1"}
 	if got := a.taken(nodes, true); !strings.HasPrefix(got, "refused") || !strings.Contains(got, "shards") {
 		t.Errorf("with --trust n1: %s; it says:\n%s", got, a.said)

@@ -36,17 +36,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 			a.HealLog(i)
 		}
 		time.Sleep(time.Minute)
-		damaged := []bool{n1.Rep.Damaged(0), a.Nodes[1].Rep.Damaged(0), false, a.Nodes[3].Rep.Damaged(0), a.Nodes[4].Rep.Damaged(0)}
-		for _, n := range a.Nodes {
-			n.Stop()
-			n.Reopen()
-		}
-		nodes := a.reports()
-		for i, n := range nodes {
-			if damaged[i] {
-				n.Damaged = []int{0}
-			}
-		}
+		nodes := afterRestart(a, 2)
 		a.tool.trust = []string{"n1", "n2"}
 		if got := a.taken(nodes, false); strings.HasPrefix(got, "refused") && strings.Contains(got, "shards") {
 			a.tool.trust = []string{"n4"}
