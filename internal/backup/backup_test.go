@@ -177,6 +177,8 @@ func TestVerifyFindsDamageInEitherFile(t *testing.T) {
 				s.replace(file, slices.Concat(good[:at], []byte{good[at] ^ 1}, good[at+1:]))
 				found("altered", file)
 			}
+			s.replace(file, append(slices.Clone(good), 0))
+			found("longer", file)
 			s.must(s.remove(file))
 			found("missing", file)
 			s.replace(file, good)

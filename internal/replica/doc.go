@@ -29,6 +29,7 @@
 //	'r' 'w' partition(2)                      this node got a rank there, and has not looked yet which shards it lacks
 //	'r' 't' partition(2)                      place of the newest whole checkpoint(8), when this store first saw it(8)
 //	'r' 'y' partition(2) ring(1) slot(2)      one of the newest records: place(8) append time(8) body (tail.go)
+//	'r' 'z' partition(2) number(4)            a piece of a state that is about to be taken (spool.go)
 //	'r' 'p'                                   position and revision of the settings
 //
 // A row 'x' exists as long as its transaction is undecided here. Its shards have rows of

@@ -35,8 +35,10 @@ func statePrefixes(p dsv.Partition) [][]byte {
 }
 
 // InState reports whether a row with this key belongs to a partition's state.
-func InState(p dsv.Partition, key []byte) bool {
-	return slices.ContainsFunc(statePrefixes(p), func(prefix []byte) bool { return bytes.HasPrefix(key, prefix) })
+func InState(p dsv.Partition, key []byte) bool { return under(statePrefixes(p), key) }
+
+func under(prefixes [][]byte, key []byte) bool {
+	return slices.ContainsFunc(prefixes, func(prefix []byte) bool { return bytes.HasPrefix(key, prefix) })
 }
 
 // configsPrefix is the key prefix of the CONFIGs that have counted, by epoch (8 bytes): with them
@@ -128,14 +130,21 @@ func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
 }
 
 // EachOfShards calls each with every piece of a list of this node's shards in a partition, the staged ones too.
-// The key of a row is a share set, and there are no values.
+// The key of a row is a share set, and there are no values. It leaves out shards that are known to be damaged.
 func EachOfShards(tx store.Txn, p dsv.Partition, each func(*metapb.State) error) error {
-	return eachPiece(tx, [][]byte{partKey('s', p)}, func(piece *metapb.State) error {
+	damaged := map[string]bool{}
+	err := meta.Scan(tx, holePrefix(p), func(row store.Row) error {
+		h, err := decodeHole(row.Key, row.Value)
+		damaged[string(shardKey(h.Set))] = true
+		return err
+	})
+	return errors.Join(err, eachPiece(tx, [][]byte{partKey('s', p)}, func(piece *metapb.State) error {
+		piece.Rows = slices.DeleteFunc(piece.Rows, func(r *metapb.Row) bool { return damaged[string(r.GetKey())] })
 		for _, r := range piece.GetRows() {
 			r.Key, r.Value = r.GetKey()[2:], nil
 		}
 		return each(piece)
-	})
+	}))
 }
 
 // StateSums returns the sum of each piece of a partition's state. All nodes cut a state alike, so they
@@ -272,19 +281,22 @@ func TokenOfRow(r *metapb.Row) (string, bool) {
 
 // AddState writes one piece of a state, without rows that are not of this partition's state.
 func AddState(ctx context.Context, st store.Store, p dsv.Partition, piece *metapb.State) error {
-	rows := slices.DeleteFunc(slices.Clone(piece.GetRows()), func(r *metapb.Row) bool { return !InState(p, r.GetKey()) })
-	return AddRows(ctx, st, &metapb.State{Rows: rows})
+	return addRows(ctx, st, piece, statePrefixes(p))
 }
 
-// AddRows writes the rows of a piece, whatever they are.
+// AddRows writes one piece of a copy of a store, without rows that no copy has.
 func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
-	return Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+	return addRows(ctx, st, piece, copyPrefixes)
+}
+
+func addRows(ctx context.Context, st store.Store, piece *metapb.State, prefixes [][]byte) error {
+	return Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) (err error) {
 		for _, r := range piece.GetRows() {
-			if err := tx.Put(r.GetKey(), r.GetValue()); err != nil {
-				return err
+			if err == nil && under(prefixes, r.GetKey()) {
+				err = tx.Put(r.GetKey(), r.GetValue())
 			}
 		}
-		return nil
+		return err
 	})
 }
 

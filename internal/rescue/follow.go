@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"strconv"
 	"time"
 
@@ -182,6 +181,11 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	}); err != nil {
 		return *now, err
 	}
+	if !now.Whole && !now.Restored { // it has stopped while it took a state
+		if done, err := replica.Unspool(ctx, st, now.Number); done || err != nil {
+			return replica.Generation{Number: now.Number, Whole: done}, err
+		}
+	}
 	cfg.Generation = now.Number
 	newest, err := Newer(ctx, cfg, *own)
 	if err != nil {
@@ -201,28 +205,20 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if err := t.plan(cfg); err != nil {
 		return *now, err
 	}
-	if now.Whole && own.Epoch > 0 {
-		// It drops no state before it has the whole new one in memory. All nodes may be here at once, and
-		// if the log were lost then, none would have a state to make the next one from.
-		if err := t.pieces(cfg, func(p dsv.Partition, piece *metapb.State) error {
-			t.read = append(t.read, func() error { return replica.AddState(ctx, st, p, piece) })
-			return nil
-		}); err != nil {
-			return *now, err
-		}
-		t.want = nil
-	}
+	next := replica.Generation{Number: newest, Whole: true}
 	if len(t.drop) > 0 {
 		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
-		if err := t.take(cfg); err != nil {
-			return t.next, err
+		if err := t.spool(cfg); err != nil {
+			return *now, err
 		}
+		next.Whole, err = replica.Unspool(ctx, st, newest)
+	} else {
+		err = replica.SetGeneration(ctx, st, next, false)
 	}
-	t.next.Whole = true
-	if newest > now.Number {
+	if err == nil && newest > now.Number {
 		log.Warn("the log was made anew; this node follows it", "generation", newest)
 	}
-	return t.next, replica.SetGeneration(ctx, st, t.next, len(t.drop) > 0)
+	return next, err
 }
 
 // taking is a change to another generation under way, or to a state that stands in the log.
@@ -233,11 +229,9 @@ type taking struct {
 	own      meta.Config // in force in the store, the zero Config if it is new
 	settings bool        // the store lacks only the settings of the log that it follows
 
-	next replica.Generation
 	drop []dsv.Partition          // whose rows are replaced
 	want map[dsv.Partition][]byte // of them: sum of the next piece to take; none if the log has all records
 	ends map[dsv.Partition]int64  // no piece of it comes after this place
-	read []func() error           // each stores a piece that was read already
 }
 
 // plan finds out which partitions need a state, and which one.
@@ -255,7 +249,6 @@ func (t *taking) plan(cfg commitlog.Config) error {
 	}
 	defer func() { _ = l.Close() }()
 	follows := t.now.Whole && t.now.Number == cfg.Generation
-	t.next = replica.Generation{Number: cfg.Generation}
 	lacks := map[dsv.Partition]int64{}
 	for i, p := range l.Partitions() {
 		var place meta.Place
@@ -296,29 +289,14 @@ func (t *taking) plan(cfg commitlog.Config) error {
 	return t.checkpoints(cfg, c.now, lacks)
 }
 
-// take replaces the rows of the partitions that need it.
-func (t *taking) take(cfg commitlog.Config) error {
-	if err := replica.SetGeneration(t.ctx, t.st, t.next, true); err != nil { // not Whole
-		return err
-	}
+// spool reads the states that are wanted into the spool of the store.
+func (t *taking) spool(cfg commitlog.Config) error {
+	want, count, err := t.want, uint32(0), replica.DropSpool(t.ctx, t.st)
 	for _, p := range t.drop {
-		if err := replica.DropState(t.ctx, t.st, p); err != nil {
-			return err
-		}
+		err = errors.Join(err, replica.Spool(t.ctx, t.st, p, 0, nil))
 	}
-	for _, add := range t.read {
-		if err := add(); err != nil {
-			return err
-		}
-	}
-	return t.pieces(cfg, func(p dsv.Partition, piece *metapb.State) error { return replica.AddState(t.ctx, t.st, p, piece) })
-}
-
-// pieces calls each with every piece of the states that are wanted.
-func (t *taking) pieces(cfg commitlog.Config, each func(dsv.Partition, *metapb.State) error) error {
-	want := maps.Clone(t.want)
-	if len(want) == 0 {
-		return nil
+	if err != nil || len(want) == 0 {
+		return err
 	}
 	l, err := commitlog.Open(t.ctx, cfg)
 	if err != nil {
@@ -328,7 +306,8 @@ func (t *taking) pieces(cfg commitlog.Config, each func(dsv.Partition, *metapb.S
 	err = Read(t.ctx, l, searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rest, ok := meta.NextPiece(m.GetState(), want[p]); ok {
-			if err := each(p, m.GetState()); err != nil {
+			count++
+			if err := replica.Spool(t.ctx, t.st, p, count, m.GetState()); err != nil {
 				return false, err
 			}
 			if want[p] = rest; len(rest) == 0 {

@@ -63,6 +63,9 @@ func (r *Reader) next() ([]byte, error) {
 		if r.end = b; !proof.Verify(r.member, b[sha256.Size:], proof.Backup, r.ClusterID, b[:sha256.Size]) {
 			return nil, fmt.Errorf("the backup is not signed by %q: it is damaged, or somebody else has made it", r.Node)
 		}
+		if _, err := r.from.Peek(1); err == nil {
+			return nil, errors.New("the backup is damaged: there are bytes behind its end")
+		}
 		return nil, io.EOF
 	case len(b) == numberSize && r.Base == nil:
 		return nil, errors.New("the backup is incremental: give it its name back, lay it beside its whole one, and use dsvctl backup get")

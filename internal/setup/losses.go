@@ -71,22 +71,28 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 			l.rivals = append(l.rivals, same...)
 		}
 	}
-	l.changes = slices.Compact(slices.Sorted(slices.Values(l.changes)))
+	l.changes = sortedSet(l.changes)
 	return l
 }
 
-// shardless returns the secrets with a version in c of which fewer than k of nodes have a shard. It asks them only if they come from
-// backups, or if some have taken another way: a node drops a staged shard once its log has gone on without the write.
-func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, now meta.Config, i int) (paths []string) {
-	k, p := r.t.Quorum.K, dsv.Partition(i)
-	whole := those(c.same, func(n *reported) bool { return n.Lacks == 0 })
-	safe := owners(whole, now, i) >= k || len(without(nodes, c.witnesses)) == 0
-	if i == r.t.Log.Partitions || owners(nodes, now, i) < k || safe && !c.same[0].Restored {
-		return nil
+// shortage is what nodes tell of the shards of one state.
+type shortage struct {
+	shardless []string // secrets with a version of which fewer than k have a shard
+	unsure    []string // what may be lost if one of them lies, or could not be looked at
+}
+
+// countShards asks nodes for their shards of the versions in c. It does so only if they come from backups, or if some
+// have taken another way: a node drops a staged shard once its log has gone on without the write.
+func (r *Runner) countShards(ctx context.Context, c candidate, nodes []*reported, now meta.Config, i int) (s shortage) {
+	k, p, restored := r.t.Quorum.K, dsv.Partition(i), c.same[0].Restored
+	if i == r.t.Log.Partitions || owners(nodes, now, i) < k || len(without(nodes, c.witnesses)) == 0 && !restored {
+		return s
 	}
 	var kept meta.Kept
-	_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, p, kept.Add) }) // if none sends it, no log is made of it
-	holders := map[string][]*reported{}                                              // by share set
+	if err := fromOne(c.same, func(n *reported) error { return n.read(ctx, p, kept.Add) }); err != nil {
+		s.unsure = append(s.unsure, fmt.Sprintf("versions in %s, whose shards could not be counted: %v", replica.Name(p), err))
+	}
+	holders := map[string][]*reported{} // by share set
 	for _, n := range nodes {
 		note := func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
@@ -101,12 +107,17 @@ func (r *Runner) shardless(ctx context.Context, c candidate, nodes []*reported, 
 		}
 	}
 	for set, path := range kept.Sets {
-		if owners(holders[set], now, i) < k {
-			paths = append(paths, path.String())
+		switch have := owners(holders[set], now, i); {
+		case have < k:
+			s.shardless = append(s.shardless, path.String())
+		case have == k && owners(nodes, now, i) > k && owners(those(holders[set], r.trusts), now, i) < k && !restored: // a restore can be repeated
+			s.unsure = append(s.unsure, fmt.Sprintf("a version of %s, if one of %s lies: no other node has a shard of it", path, ids(holders[set])))
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(paths)))
+	return shortage{sortedSet(s.shardless), sortedSet(s.unsure)}
 }
+
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.
 type tokenDiff map[string]bool

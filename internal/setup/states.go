@@ -84,14 +84,14 @@ func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 type choice struct {
 	candidate
 	losses
-	closed    bool     // it is what k nodes have at the end of the closed log
-	shardless []string // see Runner.shardless
+	shortage
+	closed bool // it is what k nodes have at the end of the closed log
 }
 
 // stateOf finds the newest state of a partition that is proven, or that the operator trusts, and what others have beyond it.
 func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config, p int) (choice, error) {
 	choose := func(c candidate, closed bool) choice {
-		return choice{c, r.compare(ctx, c, have, p), closed, r.shardless(ctx, c, have, now, p)}
+		return choice{c, r.compare(ctx, c, have, p), r.countShards(ctx, c, have, now, p), closed}
 	}
 	if same := r.ended(have, now, p); same != nil {
 		return choose(candidate{same, same}, true), nil
@@ -151,7 +151,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			return nil, nil, err
 		}
 		places, from = append(places, c.same[0].Places[p]), append(from, c.same)
-		name := r.partitionName(p)
+		name, damaged := r.partitionName(p), len(damagedIn(c.same, p)) > 0
 		if dropped := those(c.rivals, r.trusts); len(dropped) > 0 {
 			return nil, nil, conflict("--trust", fmt.Sprintf("the changes that only %s has in %s cannot be kept, so no new log was made: %s has other changes or a later log, has dropped their shards, or could not be compared. "+
 				"Run this again. If it says the same, leave %[1]s out of --trust: the command then names what is lost", ids(dropped), name, ids(c.same)))
@@ -170,9 +170,15 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		for _, path := range c.shardless {
 			lost("a version of %s: too few of the nodes that answer have its shards", path)
 		}
-		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && slices.Contains(c.same[0].Damaged, p) {
+		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && damaged {
 			lost("values in %s that Kafka has lost: other nodes may have dropped their shards", name)
 			doubts = append(doubts, fmt.Sprintf("%s has versions in %s whose shards others may have dropped: nobody can read these, and they hide older ones", ids(c.same), name))
+		}
+		for _, what := range c.unsure {
+			lost("%s", what)
+		}
+		if c.unsure != nil {
+			doubts = append(doubts, fmt.Sprintf("nothing proves that all versions in %s have enough shards. Name the nodes that you are sure of, with --trust NODE,NODE, and stop one that may be in foreign hands", name))
 		}
 		if c.rivals != nil && r.trust == nil {
 			first = "First name the nodes that you are sure of, with --trust NODE,NODE: that keeps changes which only they have, if the shards are still there.\n"
@@ -190,7 +196,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		for _, what := range c.changes {
 			lost("%s", what)
 		}
-		if p == r.t.Log.Partitions && slices.Contains(c.same[0].Damaged, p) && len(c.same) < len(have) {
+		if p == r.t.Log.Partitions && damaged && len(c.same) < len(have) {
 			lost("tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
 		}
 		staged := c.same
@@ -238,7 +244,7 @@ func (r *Runner) undecided(nodes []*reported, p int) (paths []string) {
 			}
 		}
 	}
-	return slices.Compact(slices.Sorted(slices.Values(paths)))
+	return sortedSet(paths)
 }
 
 // owners counts the nodes that own a partition. All count for the control topic.
@@ -264,13 +270,21 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 				"Nothing was done. Name that node too, or restore with one more backup. With --newest the command goes on all the same", ids(without(nodes, newer)), r.partitionName(p)))
 		}
 		same := those(nodes, func(n *reported) bool { return n.Places[p] == deciding.Places[p] })
+		l, s := r.compare(ctx, candidate{same, same}, nodes, p), r.countShards(ctx, candidate{same, same}, nodes, now, p)
+		if newer := those(l.rivals, func(n *reported) bool { return n.Places[p].Next > deciding.Places[p].Next }); owners(newer, now, p) >= k && !newest && !r.trusts(deciding) {
+			return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("the backups of %s have changes in %s that nothing proves, so less would come back than dsvctl restore has said. Nothing was done. "+
+				"Name all nodes whose backups you are sure of, with --trust NODE,NODE,NODE. With --newest the older backup of %s counts", ids(newer), r.partitionName(p), ids(same)))
+		}
 		places, from = append(places, deciding.Places[p]), append(from, same)
 		r.say("%s: as in the backup of %s", r.partitionName(p), ids(same))
-		for _, what := range r.compare(ctx, candidate{same, same}, nodes, p).changes {
+		for _, what := range l.changes {
 			r.say("only in other backups, and so lost: %s", what)
 		}
-		for _, path := range r.shardless(ctx, candidate{same, same}, nodes, now, p) {
+		for _, path := range s.shardless {
 			r.say("lost, since too few of these backups have its shards: a version of %s", path)
+		}
+		for _, what := range s.unsure {
+			r.say("may be lost: %s", what)
 		}
 	}
 	return places, from, nil

@@ -1,0 +1,120 @@
+package setup
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// Kafka loses a rotation (write, destroy version 1). n5 is hostile and has no token: it reports the state with the
+// rotation, and lists a shard that it lacks. No run has --newest.
+func TestAClaimedShardIsNamed(t *testing.T) {
+	for _, c := range []struct {
+		name  string
+		read  int // honest nodes that have read the rotation
+		trust []string
+	}{{"no flag", 2, nil}, {"trust the honest", 1, []string{"n1", "n2", "n3", "n4"}}} {
+		for _, who := range []string{"honest", "liar"} {
+			t.Run(c.name+"/"+who, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					a, k := newApartWith(t, core.Options{Disk: true}), core.Path("app", "K")
+					n1 := a.Nodes[0]
+					_, err := n1.Put(k, "old")
+					a.Must(err)
+					time.Sleep(5 * time.Second)
+					for i := c.read; i < 5; i++ {
+						a.CutLog(i)
+					}
+					a.CutShort(func() {
+						a.Eventually(time.Minute, func() error { _, err := n1.Put(k, "new"); return err })
+						a.Must(writeOp(n1, t, k, dsv.OpDestroy, 1))
+						time.Sleep(time.Second)
+					})
+					time.Sleep(10 * time.Second)
+					for i := 2; i < 5; i++ {
+						a.ResetLog(i)
+						a.HealLog(i)
+					}
+					time.Sleep(time.Minute)
+					nodes := afterRestart(a, -1)
+					if who == "liar" { // who reads the log can compute n1's state, and the ids of its share sets
+						nodes[4].Report, nodes[4].source = nodes[0].Report, nodes[0].source
+					}
+					a.tool.trust = c.trust
+					if got := a.taken(nodes, false); !strings.HasPrefix(got, "refused") || who == "liar" && !strings.Contains(a.said.String(), "a version of app:K") {
+						t.Errorf("it takes %s, and says:\n%s", got, a.said)
+					}
+				})
+			})
+		}
+	}
+}
+
+// shy fails the questions for its state while refuse is above 0.
+type shy struct {
+	*rescue.Source
+	refuse *int
+}
+
+func (s shy) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+	if p == 0 && *s.refuse > 0 {
+		*s.refuse--
+		return context.DeadlineExceeded
+	}
+	return s.Source.State(ctx, p, each)
+}
+
+// TestARestoreNamesAHole with three equal backups, whose states cannot be read while countShards asks for them.
+func TestAnUnreadStateHidesNoHole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, k := newApart(t), core.Path("app", "K")
+		for _, i := range []int{0, 1, 3, 4} {
+			a.Cut(i, 2)
+		}
+		a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "new"); return err })
+		time.Sleep(5 * time.Second)
+		for i := range 3 {
+			a.snap(i)
+		}
+		for _, refuse := range []int{0, 9} {
+			nodes, left := a.honest(0, 1, 2)[:3], refuse
+			for _, n := range nodes {
+				n.Restored, n.source = true, shy{n.source.(*rescue.Source), &left}
+			}
+			a.said.Reset()
+			_, _, err := a.tool.commonStates(t.Context(), nodes, false)
+			if err == nil && !strings.Contains(a.said.String(), "shards") {
+				t.Errorf("%d broken connections; it says:\n%s", refuse, a.said)
+			}
+		}
+	})
+}
+
+// Five backups, and no records lead to the newest. The third newest has enough shards, but the fourth is what is proven.
+func TestARestoreIsAsNewAsItHasSaid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := stopApart(t)
+		nodes := a.honest(0, 1, 2, 3)
+		nodes[4], a.tool.restoring = a.node(4, a.dropTail()), true
+		for _, n := range nodes {
+			n.Restored = true
+		}
+		if got := a.taken(nodes, false); !strings.Contains(got, "--trust") {
+			t.Errorf("unasked: %s", got)
+		}
+		if got := a.taken(nodes, true); got != "n2" {
+			t.Errorf("with --newest: %s", got)
+		}
+		a.tool.trust = []string{"n1", "n2", "n3", "n4", "n5"}
+		if got := a.taken(nodes, false); got != "n3" {
+			t.Errorf("with --trust: %s", got)
+		}
+	})
+}
