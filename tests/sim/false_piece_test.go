@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"context"
 	"crypto/tls"
 	"encoding/binary"
 	"encoding/json"
@@ -115,35 +114,8 @@ func unknownField(t *testing.T, dir string) {
 		}
 	}()
 
-	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-	w.must(err)
 	var said strings.Builder
-	rebuild := func(how setup.Rebuilding) {
-		fmt.Fprintf(&said, "$ dsvctl log rebuild %+v\n", how)
-		tool, err := setup.Open(w.lay.Dir, &said)
-		w.must(err)
-		defer tool.Close()
-		tool.Dial = w.net.DialFrom("operator")
-		done := make(chan error, 1)
-		go func() { done <- tool.RebuildLog(context.Background(), key, how) }()
-		for { // as dsvnode does: a node that ends for a new log starts again
-			select {
-			case err := <-done:
-				fmt.Fprintln(&said, "=>", err)
-				return
-			case <-time.After(time.Second):
-			}
-			for _, s := range w.nodes[:4] {
-				select {
-				case <-s.get().Failed():
-					_ = s.take().Close()
-					w.boot(s, true)
-				default:
-				}
-			}
-		}
-	}
-	rebuild(setup.Rebuilding{})
+	_ = w.rebuildLog(&said, setup.Rebuilding{})
 	l.Close() // the operator stops n5 for good
 	time.Sleep(time.Minute)
 	if err := put(); err != nil {

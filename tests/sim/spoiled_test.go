@@ -1,0 +1,101 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// rebuildLog is dsvctl log rebuild. Meanwhile a node that ends for a new log starts again, as dsvnode does.
+func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
+	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+	w.must(err)
+	tool, err := setup.Open(w.lay.Dir, said)
+	w.must(err)
+	defer tool.Close()
+	tool.Dial = w.net.DialFrom("operator")
+	done := make(chan error, 1)
+	go func() { done <- tool.RebuildLog(context.Background(), key, how) }()
+	for {
+		select {
+		case err := <-done:
+			fmt.Fprintln(said, "=>", err)
+			return err
+		case <-time.After(time.Second):
+		}
+		for _, s := range w.nodes {
+			if n := s.get(); n != nil {
+				select {
+				case <-n.Failed():
+					_ = s.take().Close()
+					w.boot(s, true)
+				default:
+				}
+			}
+		}
+	}
+}
+
+// Somebody deletes records of a new log that no node follows yet, or too few. The operator does what OPERATIONS.md says.
+func TestANewLogIsSpoiled(t *testing.T) {
+	for _, follow := range []int{0, 2} {
+		dir := t.TempDir()
+		t.Run(fmt.Sprint(follow, " follow it"), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { spoiled(t, dir, follow) }) })
+	}
+}
+
+func spoiled(t *testing.T, dir string, follow int) {
+	w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 1, tls: true}}
+	w.build(t, dir, io.Discard)
+	defer w.close()
+	var said strings.Builder
+	defer func() { t.Log(&said) }()
+	w.put(0, core.Path("app", "K"), "v")
+	time.Sleep(3 * time.Second)
+	w.must(w.broker.Fake().DeleteTopic("sim.log"))
+	w.must(w.broker.Fake().DeleteTopic("sim.control"))
+	time.Sleep(30 * time.Second)
+	for i := follow; i < 5; i++ {
+		w.net.CutBoth(host(i), brokerHost)
+	}
+	if w.rebuildLog(&said, setup.Rebuilding{}) == nil {
+		t.Fatal("all nodes follow a log that some do not reach")
+	}
+	w.must(w.broker.Fake().DeleteRecords("sim.log.1", 0, -1))
+	w.healLog()
+	time.Sleep(5 * time.Minute)
+	if st := fmt.Sprint(w.status(4)); !strings.Contains(st, "cannot follow it") {
+		t.Errorf("no alarm: %s", st)
+	}
+	for i := range follow {
+		w.stopNode(i)
+	}
+	w.must(w.rebuildLog(&said, setup.Rebuilding{Newest: follow > 0}))
+	for i := range follow {
+		w.must(os.RemoveAll(w.nodes[i].data))
+		w.start(i)
+	}
+	w.eventually(5*time.Minute, func() error {
+		for _, s := range w.nodes {
+			if !s.whole() {
+				return fmt.Errorf("%s is not whole", s.id)
+			}
+		}
+		return nil
+	})
+	w.put(0, core.Path("app", "NEW"), "v")
+	c, s, _ := w.session(0)
+	got, err := c.Get(t.Context(), s, core.Path("app", "K"), dsv.ReadOptions{})
+	if err != nil || string(got.Value.Reveal()) != "v" {
+		t.Errorf("n1 reads %v", err)
+	}
+}
