@@ -290,7 +290,8 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 		return n.damaged(fmt.Errorf("read the store in %s: %w", n.storeDir(), err))
 	}
 	source.LacksKeepers = n.lacksKeepers
-	source.Damaged, source.Outvoted, source.Current, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Current, o.rep.Config
+	source.Damaged, source.Outvoted, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Config
+	source.Current = func(ctx context.Context) bool { n.hear(ctx, o.rep); return o.rep.CaughtUp(ctx) && o.rep.Current() }
 	source.Whole = func() bool { return n.settled() && o.rep.Whole() && o.rep.Current() } // cut off from all, it would not know what it lacks
 	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
 	n.source.Store(&source)

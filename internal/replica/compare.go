@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -196,6 +197,23 @@ func (r *Replica) Current() bool {
 		heard := len(p.others.last)
 		p.mu.Unlock()
 		return heard < r.cfg.Quorum.K-1 || p.doubtful() || p.diverged.Load() != nil && !r.Damaged(p.id)
+	})
+}
+
+// CaughtUp waits until this node has applied all that the log has now, and all that k-1 others had when they were last
+// heard. It reports whether that was so before ctx ended.
+func (r *Replica) CaughtUp(ctx context.Context) bool {
+	return !slices.ContainsFunc(r.all(), func(p *part) bool {
+		var offsets []int64
+		p.mu.Lock()
+		for _, o := range p.others.last {
+			offsets = append(offsets, o.GetOffset())
+		}
+		p.mu.Unlock()
+		asking, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		end, _ := r.cfg.Log.EndOffset(asking, p.id) // 0 if the log does not answer
+		return p.diverged.Load() == nil && !r.Ended(p.id) && r.await(ctx, p, max(end-1, nthLargest(offsets, r.cfg.Quorum.K-1))) != nil
 	})
 }
 

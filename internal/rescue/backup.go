@@ -93,18 +93,21 @@ type Backup struct {
 const holesFor = 10 * time.Second
 
 func (s *Source) sendBackup(w io.Writer) error {
-	for end := time.Now().Add(holesFor); ; time.Sleep(50 * time.Millisecond) {
+	ctx, cancel := context.WithTimeout(context.Background(), holesFor)
+	defer cancel()
+	for began, current := time.Now(), s.Current == nil; ; time.Sleep(50 * time.Millisecond) {
 		done := false
+		current = current || s.Current(ctx) // before the snapshot, which then has all that was written when it began
 		err := replica.View(context.Background(), s.Store, func(tx store.Txn) error {
 			lacks, err := replica.Lacks(tx)
-			current, whole := s.Current == nil || s.Current(), s.Whole == nil || s.Whole()
-			if done = lacks == 0 && current && whole || time.Now().After(end); err != nil || !done {
+			whole := s.Whole == nil || s.Whole()
+			if done = lacks == 0 && current && whole || ctx.Err() != nil; err != nil || !done {
 				return err
 			}
 			if !current {
 				return answer(w, Report{}, errors.New("the other nodes do not confirm that this one has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
 			}
-			return s.sendCopy(w, tx, lacks, whole)
+			return s.sendCopy(w, tx, began, lacks, whole)
 		})
 		if err != nil || done {
 			return err
@@ -112,12 +115,12 @@ func (s *Source) sendBackup(w io.Writer) error {
 	}
 }
 
-func (s *Source) sendCopy(w io.Writer, tx store.Txn, lacks int, whole bool) error {
+func (s *Source) sendCopy(w io.Writer, tx store.Txn, began time.Time, lacks int, whole bool) error {
 	r, err := s.Report()
 	if err != nil {
 		return err
 	}
-	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC(),
+	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: began.UTC(),
 		Generation: r.Generation, Lacks: lacks, Unsure: !whole, Configs: r.Configs}
 	if h.Shares, err = s.Backup.Shares(); err != nil {
 		return fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)

@@ -2,11 +2,13 @@ package rescue_test
 
 import (
 	"bytes"
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -15,6 +17,38 @@ func five(t *testing.T, f func(*core.Cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		f(core.New(t, core.Options{Nodes: 5, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}))
 	})
+}
+
+func current(n *core.Node) func(context.Context) bool {
+	return func(ctx context.Context) bool { return n.Rep.CaughtUp(ctx) && n.Rep.Current() }
+}
+
+// A node is a moment behind: the log is slow for it, or has just gone. Its backup has the last write, or is refused.
+func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
+	for _, slow := range []bool{true, false} {
+		five(t, func(c *core.Cluster) {
+			n, k := c.Nodes[0], core.Path("app", "K")
+			write(c, "K", "v", c.Nodes...)
+			c.Hear(3)
+			if slow {
+				c.DelayLog(0, 200*time.Millisecond)
+			} else {
+				c.CutLog(0)
+			}
+			_, err := c.Nodes[1].Coord.Write(ctx, c.Nodes[1].Session(), k.NS, dsv.Op{Kind: dsv.OpDelete, Key: k.Key}, coordinator.Meta{})
+			if c.Must(err); !slow {
+				c.Hear(1)
+			}
+			s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
+				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+			var b bytes.Buffer
+			c.Must(s.SendBackup(&b))
+			_, err = rescue.NewReader(&b)
+			if _, has := c.Newest(0, k); (err == nil) != slow || slow && has {
+				t.Errorf("slow %v: %v; the secret is there: %v", slow, err, has)
+			}
+		})
+	}
 }
 
 // Only k nodes are left, and one of them lags.
@@ -34,7 +68,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
+		s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
 			ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))
