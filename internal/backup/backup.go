@@ -73,7 +73,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 			return err
 		}
 		if gap := r.Gap(); gap != "" {
-			o.Note("%s %s: back up one more node than it takes, or this one again when dsvctl status says HEALTHY", node, gap)
+			o.Note("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
 		}
 		var base rescue.Index
 		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Shares)

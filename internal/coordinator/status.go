@@ -61,7 +61,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		self.Position += p.Head.Offset + 1
 		st.Log.Void += p.Head.Void
 		st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
-		st.Partitions = append(st.Partitions, ps)
+		st.Partitions, self.Stopped = append(st.Partitions, ps), self.Stopped || c.rep.Damaged(p.Partition)
 	}
 	if wrong > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
@@ -142,9 +142,12 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 			st.Warnings = append(st.Warnings, fmt.Sprintf("%s is to take over from another member, and counts for no read and no backup until then: if dsvctl member replace or remove was interrupted, run it again", m.Node))
 		}
 	}
-	// A positive margin counts only members that are known to have all their shards. It turns negative
-	// only for members that do not answer or lack most of their shards.
-	good := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !mostlyEmpty(m) })
+	// A positive margin counts only members that are known to have all their shards. It turns negative only for
+	// what is known to be missing: a hole alone says little while it is being filled, and with k holders it cannot be.
+	spare := c.fewest(st, c.answers) > st.K
+	good := c.fewest(st, func(m dsv.MemberStatus) bool {
+		return c.answers(m) && !mostlyEmpty(m) && !m.Stopped && m.Unreadable <= 0 && (spare || m.Holes <= 0)
+	})
 	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
 	st.Margin = max(whole-st.K, min(0, good-st.K))
 }

@@ -108,8 +108,8 @@ func unreadable(st *dsv.Status) (alarm, state string) {
 	case len(list) == 1 && st.Members[0].Unreadable <= 0: // the first is this node
 		alarm, state = "one node says that "+alarm, dsv.Degraded
 	}
-	return fmt.Sprintf("%s: too few holders have good shards to make the lost ones again (%s). The log of such a node names them, after \"cannot be made again\", and dsvctl shards shows what is left of each. "+
-		"Keep all disks and backups. If one comes back, restart these nodes: they try again then", alarm, strings.Join(list, ", ")), state
+	return fmt.Sprintf("%s: too few holders that answer have good shards to make the lost ones again (%s). Start the nodes that are off, and keep all disks and backups. "+
+		"If all answer, the log of such a node names the versions, after \"cannot be made again\", and dsvctl shards shows what is left of each. If a disk comes back then, restart these nodes", alarm, strings.Join(list, ", ")), state
 }
 
 // groups returns a text like "n1 n2: x" for each value x that members have told.
@@ -177,7 +177,7 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 				}
 			}
 			if len(m.MustRun) == 0 {
-				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders", st.W, st.N))
+				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders: see docs/SMALL.md", st.W, st.N))
 			}
 		}
 		m.MustRun = append(m.MustRun, own...)

@@ -162,6 +162,10 @@ func (n *Node) gauges() []api.Gauge {
 			o := n.opened.Load()
 			return o != nil && !o.log.Down()
 		})},
+		{Name: "dsv_log_damaged", Help: "1 if a part of the log is damaged, and this node refuses what lies there.", Value: is(func() bool {
+			o := n.opened.Load()
+			return o != nil && o.rep.Sound() != nil
+		})},
 		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
 		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
 			s := o.repair.Stats()

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -155,6 +156,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
+	m.Stopped = slices.ContainsFunc(i.Positions[:max(len(i.Positions)-1, 0)], (*wire.Position).GetLost) // the last is the control topic
 	if i.Stopping {
 		m.State = "stopping"
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
@@ -25,21 +26,23 @@ type job struct {
 	lacks []int   // ranks that are not asked again now: most have lost theirs, too
 	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
 	later bool    // a helper could not tell, or refused: it is worth another try soon
+
+	unreadable bool // all that answer were asked, and too few have a shard
 }
 
-// remake makes shards of this node again, and returns how many.
-func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) {
+// remake makes shards of this node again. It returns how many, and of how many too few holders that answer have one.
+func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unreadable int) {
 	ctx, cancel := context.WithTimeout(ctx, remakeFor)
 	defer cancel()
 	jobs, err := r.jobs(holes)
 	if err != nil {
 		r.cfg.Logger.Error("lost shards could not be looked up", "err", err)
-		return 0
+		return 0, 0
 	}
 	for len(jobs) > 0 {
 		of, err := r.rep.Holders(jobs[0].v.Path.NS)
 		if err != nil {
-			return made
+			break
 		}
 		n, size := 0, 0 // how many go into one question: they have the same holders
 		for _, j := range jobs {
@@ -50,9 +53,10 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made int) 
 			n, size = n+1, size+shard.EncodedSize(j.v.PaddedSize, r.rep.Quorum().K)
 		}
 		made += r.remakeGroup(ctx, of, jobs[:n])
+		unreadable += crowd.Count(jobs[:n], func(j *job) bool { return j.unreadable })
 		jobs = jobs[n:]
 	}
-	return made
+	return made, unreadable
 }
 
 // jobs looks up the versions of holes in one partition. A hole without a version belongs to a
@@ -92,12 +96,14 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	all := len(others) == len(holders)-1 && holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
+	owner := holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
+	all := len(others) == len(holders)-1 && owner
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, r.rep.Quorum().K)
 		if choice == nil || tries == maxChoices {
 			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // its turn did not come
+			jobs[0].unreadable = owner && !jobs[0].later && len(jobs[0].lacks) > 0
 			failed, jobs = append(failed, jobs[0]), jobs[1:]
 			continue
 		}

@@ -36,8 +36,8 @@ type Repairer struct {
 
 	slow atomic.Int32 // how often the size of a question is halved: see pace
 
-	stats  struct{ done, failed atomic.Int64 }
-	putOff []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
+	stats      struct{ done, failed atomic.Int64 }
+	unreadable []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
 }
 
 const (
@@ -52,7 +52,7 @@ const (
 func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
-	r.putOff = make([]atomic.Int64, r.rep.Partitions())
+	r.unreadable = make([]atomic.Int64, r.rep.Partitions())
 	cfg.Peers.Remake = r.remakeFirst
 	return r
 }
@@ -71,10 +71,10 @@ func (r *Repairer) Stats() Stats {
 	return Stats{Done: r.stats.done.Load(), Failed: r.stats.failed.Load()}
 }
 
-// Unreadable counts the holes that all other holders together could not fill: nobody can read these versions.
+// Unreadable counts the holes that all holders which answer could not fill together: nobody can read these versions now.
 func (r *Repairer) Unreadable() (n int64) {
-	for p := range r.putOff {
-		n += r.putOff[p].Load()
+	for p := range r.unreadable {
+		n += r.unreadable[p].Load()
 	}
 	return n
 }
@@ -160,7 +160,7 @@ func (r *Repairer) remakeFirst(ctx context.Context, l replica.Lost) error {
 	if err != nil || !ok {
 		return err
 	}
-	if r.remake(ctx, []replica.Hole{h}) == 0 {
+	if made, _ := r.remake(ctx, []replica.Hole{h}); made == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few other holders have a good shard of this version")
 	}
 	return nil

@@ -70,7 +70,7 @@ func (r *Repairer) scanAll() (found, made int) {
 // scan fills the due holes of one partition. It returns how many it found and how many it made.
 func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 	var after []byte
-	var putOff int64
+	var unreadable int64
 	for {
 		began := time.Now()
 		holes, next, err := r.rep.Holes(p, after, pageSize)
@@ -84,15 +84,16 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 			if wait := h.Due.Sub(began); earlier || wait <= 0 || wait > unfixable {             // more: the clock was set back
 				due = append(due, h)
 			} else if wait > time.Minute {
-				putOff++
+				unreadable++
 			}
 		}
 		found += len(due)
 		if len(due) > 0 {
-			made += r.remake(r.tasks.Ctx, due)
+			m, u := r.remake(r.tasks.Ctx, due)
+			made, unreadable = made+m, unreadable+int64(u)
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
-			r.putOff[p].Store(putOff)
+			r.unreadable[p].Store(unreadable)
 			return found, made
 		}
 		after = next
