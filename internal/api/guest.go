@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/dsvault/dsv/internal/crowd"
 )
 
@@ -17,6 +19,9 @@ const maxGuests = 2048
 // maxUnused is how many bytes may come before they give the head of a request, or the next piece of its body: the
 // longest head, and a record of TLS.
 const maxUnused = maxHeaderBytes + 24<<10
+
+// maxUnsent is how many bytes of answers wait in the kernel for a caller who reads nothing. Else it would be megabytes.
+const maxUnsent = 64 << 10
 
 // guest is a connection. It counts among the unauthenticated connections (the crowd), except while a
 // request of an authenticated caller runs on it.
@@ -40,6 +45,10 @@ func (d door) Accept() (net.Conn, error) {
 	conn, err := d.Listener.Accept()
 	if err != nil {
 		return nil, err
+	}
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		raw, _ := tcp.SyscallConn() // it fails for a nil connection only
+		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
 	}
 	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
 	d.crowd.Enter(conn, from, maxGuests)

@@ -39,6 +39,9 @@ func (c *Crowd) Enter(conn net.Conn, from string, most int) {
 			loudest = i
 		}
 	}
+	if tcp, ok := c.list[loudest].(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // else the kernel keeps what he has not read
+	}
 	_ = c.remove(loudest).Close()
 }
 

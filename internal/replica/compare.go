@@ -200,8 +200,8 @@ func (r *Replica) Current() bool {
 	})
 }
 
-// CaughtUp waits until this node has applied all that the log has now, and all that k-1 others had when they were last
-// heard. It reports whether that was so before ctx ended.
+// CaughtUp waits until this node has applied all that the log has now, and all that k others had when they were last
+// heard, or all others if fewer were. It reports whether that was so before ctx ended.
 func (r *Replica) CaughtUp(ctx context.Context) bool {
 	return !slices.ContainsFunc(r.all(), func(p *part) bool {
 		var offsets []int64
@@ -213,7 +213,8 @@ func (r *Replica) CaughtUp(ctx context.Context) bool {
 		asking, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		end, _ := r.cfg.Log.EndOffset(asking, p.id) // 0 if the log does not answer
-		return p.diverged.Load() == nil && !r.Ended(p.id) && r.await(ctx, p, max(end-1, nthLargest(offsets, r.cfg.Quorum.K-1))) != nil
+		heard := nthLargest(offsets, max(min(len(offsets), r.cfg.Quorum.K), 1))
+		return p.diverged.Load() == nil && !r.Ended(p.id) && r.await(ctx, p, max(end-1, heard)) != nil
 	})
 }
 

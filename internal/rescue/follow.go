@@ -209,7 +209,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if len(t.drop) > 0 {
 		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
 		if err := t.spool(cfg); err != nil {
-			return *now, err
+			return *now, errors.Join(err, replica.DropSpool(ctx, st))
 		}
 		next.Whole, err = replica.Unspool(ctx, st, newest)
 	} else {

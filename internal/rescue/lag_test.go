@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -23,11 +22,11 @@ func current(n *core.Node) func(context.Context) bool {
 	return func(ctx context.Context) bool { return n.Rep.CaughtUp(ctx) && n.Rep.Current() }
 }
 
-// A node is a moment behind: the log is slow for it, or has just gone. Its backup has the last write, or is refused.
+// A node is a moment behind: the log is slow for it, or has just gone. Its backup has the last record, or is refused.
 func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 	for _, slow := range []bool{true, false} {
 		five(t, func(c *core.Cluster) {
-			n, k := c.Nodes[0], core.Path("app", "K")
+			n := c.Nodes[0]
 			write(c, "K", "v", c.Nodes...)
 			c.Hear(3)
 			if slow {
@@ -35,17 +34,17 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 			} else {
 				c.CutLog(0)
 			}
-			_, err := c.Nodes[1].Coord.Write(ctx, c.Nodes[1].Session(), k.NS, dsv.Op{Kind: dsv.OpDelete, Key: k.Key}, coordinator.Meta{})
-			if c.Must(err); !slow {
-				c.Hear(1)
+			last := c.Tick(0)
+			if !slow {
+				c.Hear(2)
 			}
 			s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
 				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
-			_, err = rescue.NewReader(&b)
-			if _, has := c.Newest(0, k); (err == nil) != slow || slow && has {
-				t.Errorf("slow %v: %v; the secret is there: %v", slow, err, has)
+			_, err := rescue.NewReader(&b)
+			if has := n.Rep.Applied(0) >= last; (err == nil) != slow || has != slow {
+				t.Errorf("slow %v: %v; the record is there: %v", slow, err, has)
 			}
 		})
 	}
