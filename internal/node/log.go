@@ -51,6 +51,9 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 		return err
 	})
 	if err != nil || has && g.Whole && !n.world.NewLog {
+		if err == nil {
+			_ = replica.DropSpool(ctx, st) // a crash can leave one; the next start tries again
+		}
 		return g, err
 	}
 	n.noLog.Store(true)

@@ -200,21 +200,11 @@ func (r *Replica) Current() bool {
 	})
 }
 
-// CaughtUp waits until this node has applied all that the log has now, and all that k others had when they were last
-// heard, or all others if fewer were. It reports whether that was so before ctx ended.
+// CaughtUp waits until this node has applied all that the log has now. It returns false if ctx ends first, or if the log cannot tell.
 func (r *Replica) CaughtUp(ctx context.Context) bool {
 	return !slices.ContainsFunc(r.all(), func(p *part) bool {
-		var offsets []int64
-		p.mu.Lock()
-		for _, o := range p.others.last {
-			offsets = append(offsets, o.GetOffset())
-		}
-		p.mu.Unlock()
-		asking, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		end, _ := r.cfg.Log.EndOffset(asking, p.id) // 0 if the log does not answer
-		heard := nthLargest(offsets, max(min(len(offsets), r.cfg.Quorum.K), 1))
-		return p.diverged.Load() == nil && !r.Ended(p.id) && r.await(ctx, p, max(end-1, heard)) != nil
+		end, err := r.cfg.Log.EndOffset(ctx, p.id)
+		return !r.Ended(p.id) && (err != nil || r.cfg.Log.Gone() != "" || p.diverged.Load() != nil || r.await(ctx, p, end-1) != nil)
 	})
 }
 

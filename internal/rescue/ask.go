@@ -32,6 +32,9 @@ type Node struct {
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer
 }
 
+// ErrSilent means that no process has proven to be the node.
+var ErrSilent = errors.New("does not answer")
+
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
 const reportTime = 3 * time.Minute
 
@@ -129,12 +132,12 @@ func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 	}
 	c, err := dial(dialing, "tcp", n.API)
 	if err != nil {
-		return nil, fmt.Errorf("%s does not answer: %w", n.ID, err)
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
 	}
 	conn := tls.Client(c, n.TLS)
 	if err := conn.HandshakeContext(dialing); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("%s does not answer: %w", n.ID, err)
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
 	}
 	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	q.Author = n.Author

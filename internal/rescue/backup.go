@@ -58,15 +58,18 @@ type Header struct {
 	Generation int        `json:"generation"`       // of the log that the store followed
 	Lacks      int        `json:"lacks"`            // how many of its shards the node did not have
 	Unsure     bool       `json:"unsure,omitempty"` // it may have lacked more: it had not ended its check, or could not trust the log
+	Behind     bool       `json:"behind,omitempty"` // it could not read the log to its end
 	Configs    [][]byte   `json:"configs"`          // each CONFIG that has counted
 	Shares     []byte     `json:"shares"`           // of the node's root key, sealed to the people who can open it
 }
 
-// Gap tells which shards a backup may lack, in words that follow the node's name; "" if it has all.
+// Gap tells what a backup may lack, in words that follow the node's name; "" if it has all.
 func (h Header) Gap() string {
 	switch {
 	case h.Lacks > 0:
 		return fmt.Sprintf("lacked %d shards or more", h.Lacks)
+	case h.Behind:
+		return "could not read the log to its end, and so may have missed the last writes"
 	case h.Unsure:
 		return "could not tell yet which shards it lacked"
 	}
@@ -95,19 +98,20 @@ const holesFor = 10 * time.Second
 func (s *Source) sendBackup(w io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), holesFor)
 	defer cancel()
-	for began, current := time.Now(), s.Current == nil; ; time.Sleep(50 * time.Millisecond) {
+	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC()}
+	for h.Behind = s.CaughtUp != nil && !s.CaughtUp(ctx); ; time.Sleep(50 * time.Millisecond) {
 		done := false
-		current = current || s.Current(ctx) // before the snapshot, which then has all that was written when it began
-		err := replica.View(context.Background(), s.Store, func(tx store.Txn) error {
-			lacks, err := replica.Lacks(tx)
-			whole := s.Whole == nil || s.Whole()
-			if done = lacks == 0 && current && whole || ctx.Err() != nil; err != nil || !done {
+		err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+			h.Lacks, err = replica.Lacks(tx)
+			h.Unsure = s.Whole != nil && !s.Whole()
+			current := s.Current == nil || s.Current()
+			if done = h.Lacks == 0 && current && !h.Unsure || ctx.Err() != nil; err != nil || !done {
 				return err
 			}
 			if !current {
 				return answer(w, Report{}, errors.New("the other nodes do not confirm that this one has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
 			}
-			return s.sendCopy(w, tx, began, lacks, whole)
+			return s.sendCopy(w, tx, h)
 		})
 		if err != nil || done {
 			return err
@@ -115,13 +119,12 @@ func (s *Source) sendBackup(w io.Writer) error {
 	}
 }
 
-func (s *Source) sendCopy(w io.Writer, tx store.Txn, began time.Time, lacks int, whole bool) error {
+func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	r, err := s.Report()
 	if err != nil {
 		return err
 	}
-	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: began.UTC(),
-		Generation: r.Generation, Lacks: lacks, Unsure: !whole, Configs: r.Configs}
+	h.Generation, h.Configs = r.Generation, r.Configs
 	if h.Shares, err = s.Backup.Shares(); err != nil {
 		return fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
 	}

@@ -2,7 +2,6 @@ package rescue_test
 
 import (
 	"bytes"
-	"context"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,11 +17,7 @@ func five(t *testing.T, f func(*core.Cluster)) {
 	})
 }
 
-func current(n *core.Node) func(context.Context) bool {
-	return func(ctx context.Context) bool { return n.Rep.CaughtUp(ctx) && n.Rep.Current() }
-}
-
-// A node is a moment behind: the log is slow for it, or has just gone. Its backup has the last record, or is refused.
+// A node is a moment behind: the log is slow for it, or has just gone. Its backup has the last record, or a warning.
 func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 	for _, slow := range []bool{true, false} {
 		five(t, func(c *core.Cluster) {
@@ -35,15 +30,12 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 				c.CutLog(0)
 			}
 			last := c.Tick(0)
-			if !slow {
-				c.Hear(2)
-			}
-			s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
+			s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, CaughtUp: n.Rep.CaughtUp, Follows: func() bool { return true },
 				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
-			_, err := rescue.NewReader(&b)
-			if has := n.Rep.Applied(0) >= last; (err == nil) != slow || has != slow {
+			r, err := rescue.NewReader(&b)
+			if has := n.Rep.Applied(0) >= last; has != slow || err == nil && (r.Gap() == "") != has || err != nil && slow {
 				t.Errorf("slow %v: %v; the record is there: %v", slow, err, has)
 			}
 		})
@@ -67,7 +59,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
+		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, CaughtUp: n.Rep.CaughtUp, Follows: func() bool { return true },
 			ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))

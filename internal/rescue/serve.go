@@ -69,12 +69,13 @@ type Source struct {
 	Backup     Backup
 	Backups    chan struct{} // has room for as many as may be sent at a time: each holds on to a snapshot of the store
 
-	Damaged      func(dsv.Partition) bool   // see Report; nil before the node reads the log
-	Outvoted     func(dsv.Partition) bool   // see replica; this and Config: nil before the node reads the log
-	Config       func() meta.Config         // the newest of any partition
-	Current      func(context.Context) bool // it has all that others have now; nil before the node reads the log
-	NextBrokers  func() ([]string, error)   // see Node.NextBrokers
-	LacksKeepers func() int                 // see Report; nil if the node waits for a log, and need not restart for it
+	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
+	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
+	Config       func() meta.Config       // the newest of any partition
+	Current      func() bool              // see replica; this and CaughtUp: nil before the node reads the log
+	CaughtUp     func(context.Context) bool
+	NextBrokers  func() ([]string, error) // see Node.NextBrokers
+	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
 
 // Report is what a node has applied.

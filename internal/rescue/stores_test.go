@@ -173,7 +173,7 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 func TestNoStaleBackup(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		backup := func(n *core.Node) error {
-			s := rescue.Source{Store: n.Store, Partitions: 1, Current: current(n), Follows: func() bool { return true },
+			s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
 				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

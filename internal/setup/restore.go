@@ -112,7 +112,7 @@ func (r *Runner) sameShape(path string, h rescue.Header) error {
 func (r *Runner) tellRestore() error {
 	r.tellMachines()
 	if r.asOf.IsZero() {
-		r.say("\nWARNING: too few backups have all their shards, so versions of any age may be lost. Add backups of other nodes if there are some.")
+		r.say("\nWARNING: too few backups are known to be complete. Where they lack shards, versions of any age may be lost; else the last writes. Add backups of other nodes if there are some.")
 	} else {
 		r.say("\nEnough backups have what was written until %s: count the rest as lost.", r.asOf.Format("2006-01-02 15:04:05 MST"))
 	}

@@ -7,7 +7,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -48,15 +47,12 @@ func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
 // Somebody deletes records of a new log that no node follows yet, or too few. The operator does what OPERATIONS.md says.
 func TestANewLogIsSpoiled(t *testing.T) {
 	for _, follow := range []int{0, 2} {
-		dir := t.TempDir()
-		t.Run(fmt.Sprint(follow, " follow it"), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { spoiled(t, dir, follow) }) })
+		t.Run(fmt.Sprint(follow, " follow it"), func(t *testing.T) { withTLS(t, func(w *world) { spoiled(w, follow) }) })
 	}
 }
 
-func spoiled(t *testing.T, dir string, follow int) {
-	w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: 1, tls: true}}
-	w.build(t, dir, io.Discard)
-	defer w.close()
+func spoiled(w *world, follow int) {
+	t := w.t
 	var said strings.Builder
 	defer func() { t.Log(&said) }()
 	w.put(0, core.Path("app", "K"), "v")
