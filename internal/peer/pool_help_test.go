@@ -55,8 +55,7 @@ func testHandler(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([
 		return []byte(from), nil
 	case kindFail:
 		return nil, &dsv.Error{
-			Kind: dsv.KindUnavailable, Code: dsv.CodeWriteQuorum, Op: "stage", Detail: "no room", Phase: dsv.PhaseWriting,
-			RetryAfter: time.Second, Have: 2, Need: 4, Silent: []string{"n9"}, Err: context.Canceled,
+			Kind: dsv.KindUnavailable, Code: dsv.CodeWriteQuorum, Field: "stage", Detail: "no room", RetryAfter: time.Second, Err: context.Canceled,
 		}
 	case kindPlain:
 		return nil, net.ErrClosed

@@ -1251,23 +1251,14 @@ func (x *Owners) GetKnown() int64 {
 	return 0
 }
 
-// Error is a dsv.Error without its cause.
+// Error has those fields of a dsv.Error that a holder sets.
 type Error struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Kind          uint32                 `protobuf:"varint,1,opt,name=kind,proto3" json:"kind,omitempty"`
 	Code          string                 `protobuf:"bytes,2,opt,name=code,proto3" json:"code,omitempty"`
-	Op            string                 `protobuf:"bytes,3,opt,name=op,proto3" json:"op,omitempty"`
-	Path          string                 `protobuf:"bytes,4,opt,name=path,proto3" json:"path,omitempty"`
 	Field         string                 `protobuf:"bytes,5,opt,name=field,proto3" json:"field,omitempty"`
 	Detail        string                 `protobuf:"bytes,6,opt,name=detail,proto3" json:"detail,omitempty"`
-	Phase         string                 `protobuf:"bytes,7,opt,name=phase,proto3" json:"phase,omitempty"`
 	RetryMs       int64                  `protobuf:"varint,8,opt,name=retry_ms,json=retryMs,proto3" json:"retry_ms,omitempty"`
-	Operation     string                 `protobuf:"bytes,9,opt,name=operation,proto3" json:"operation,omitempty"`
-	Index         int32                  `protobuf:"varint,10,opt,name=index,proto3" json:"index,omitempty"`
-	Have          int32                  `protobuf:"varint,11,opt,name=have,proto3" json:"have,omitempty"`
-	Need          int32                  `protobuf:"varint,12,opt,name=need,proto3" json:"need,omitempty"`
-	Silent        []string               `protobuf:"bytes,13,rep,name=silent,proto3" json:"silent,omitempty"`
-	Faults        []*Fault               `protobuf:"bytes,14,rep,name=faults,proto3" json:"faults,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1316,20 +1307,6 @@ func (x *Error) GetCode() string {
 	return ""
 }
 
-func (x *Error) GetOp() string {
-	if x != nil {
-		return x.Op
-	}
-	return ""
-}
-
-func (x *Error) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
 func (x *Error) GetField() string {
 	if x != nil {
 		return x.Field
@@ -1344,128 +1321,11 @@ func (x *Error) GetDetail() string {
 	return ""
 }
 
-func (x *Error) GetPhase() string {
-	if x != nil {
-		return x.Phase
-	}
-	return ""
-}
-
 func (x *Error) GetRetryMs() int64 {
 	if x != nil {
 		return x.RetryMs
 	}
 	return 0
-}
-
-func (x *Error) GetOperation() string {
-	if x != nil {
-		return x.Operation
-	}
-	return ""
-}
-
-func (x *Error) GetIndex() int32 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
-func (x *Error) GetHave() int32 {
-	if x != nil {
-		return x.Have
-	}
-	return 0
-}
-
-func (x *Error) GetNeed() int32 {
-	if x != nil {
-		return x.Need
-	}
-	return 0
-}
-
-func (x *Error) GetSilent() []string {
-	if x != nil {
-		return x.Silent
-	}
-	return nil
-}
-
-func (x *Error) GetFaults() []*Fault {
-	if x != nil {
-		return x.Faults
-	}
-	return nil
-}
-
-type Fault struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Line          int32                  `protobuf:"varint,1,opt,name=line,proto3" json:"line,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Code          string                 `protobuf:"bytes,3,opt,name=code,proto3" json:"code,omitempty"`
-	Detail        string                 `protobuf:"bytes,4,opt,name=detail,proto3" json:"detail,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Fault) Reset() {
-	*x = Fault{}
-	mi := &file_wire_proto_msgTypes[17]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Fault) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Fault) ProtoMessage() {}
-
-func (x *Fault) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[17]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Fault.ProtoReflect.Descriptor instead.
-func (*Fault) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{17}
-}
-
-func (x *Fault) GetLine() int32 {
-	if x != nil {
-		return x.Line
-	}
-	return 0
-}
-
-func (x *Fault) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Fault) GetCode() string {
-	if x != nil {
-		return x.Code
-	}
-	return ""
-}
-
-func (x *Fault) GetDetail() string {
-	if x != nil {
-		return x.Detail
-	}
-	return ""
 }
 
 // State is what a node says about itself.
@@ -1485,7 +1345,7 @@ type State struct {
 
 func (x *State) Reset() {
 	*x = State{}
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1497,7 +1357,7 @@ func (x *State) String() string {
 func (*State) ProtoMessage() {}
 
 func (x *State) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[18]
+	mi := &file_wire_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1510,7 +1370,7 @@ func (x *State) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use State.ProtoReflect.Descriptor instead.
 func (*State) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{18}
+	return file_wire_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *State) GetNode() string {
@@ -1584,7 +1444,7 @@ type StagedRow struct {
 
 func (x *StagedRow) Reset() {
 	*x = StagedRow{}
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1596,7 +1456,7 @@ func (x *StagedRow) String() string {
 func (*StagedRow) ProtoMessage() {}
 
 func (x *StagedRow) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[19]
+	mi := &file_wire_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1609,7 +1469,7 @@ func (x *StagedRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedRow.ProtoReflect.Descriptor instead.
 func (*StagedRow) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{19}
+	return file_wire_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *StagedRow) GetCoordinator() string {
@@ -1664,7 +1524,7 @@ type StagedOp struct {
 
 func (x *StagedOp) Reset() {
 	*x = StagedOp{}
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1536,7 @@ func (x *StagedOp) String() string {
 func (*StagedOp) ProtoMessage() {}
 
 func (x *StagedOp) ProtoReflect() protoreflect.Message {
-	mi := &file_wire_proto_msgTypes[20]
+	mi := &file_wire_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1549,7 @@ func (x *StagedOp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StagedOp.ProtoReflect.Descriptor instead.
 func (*StagedOp) Descriptor() ([]byte, []int) {
-	return file_wire_proto_rawDescGZIP(), []int{20}
+	return file_wire_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *StagedOp) GetKey() string {
@@ -1812,28 +1672,13 @@ const file_wire_proto_rawDesc = "" +
 	"\x06Owners\x12\x18\n" +
 	"\aapplied\x18\x01 \x01(\x03R\aapplied\x12\x14\n" +
 	"\x05since\x18\x02 \x01(\x03R\x05since\x12\x14\n" +
-	"\x05known\x18\x03 \x01(\x03R\x05known\"\xd2\x02\n" +
+	"\x05known\x18\x03 \x01(\x03R\x05known\"\x90\x01\n" +
 	"\x05Error\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\rR\x04kind\x12\x12\n" +
-	"\x04code\x18\x02 \x01(\tR\x04code\x12\x0e\n" +
-	"\x02op\x18\x03 \x01(\tR\x02op\x12\x12\n" +
-	"\x04path\x18\x04 \x01(\tR\x04path\x12\x14\n" +
+	"\x04code\x18\x02 \x01(\tR\x04code\x12\x14\n" +
 	"\x05field\x18\x05 \x01(\tR\x05field\x12\x16\n" +
-	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x14\n" +
-	"\x05phase\x18\a \x01(\tR\x05phase\x12\x19\n" +
-	"\bretry_ms\x18\b \x01(\x03R\aretryMs\x12\x1c\n" +
-	"\toperation\x18\t \x01(\tR\toperation\x12\x14\n" +
-	"\x05index\x18\n" +
-	" \x01(\x05R\x05index\x12\x12\n" +
-	"\x04have\x18\v \x01(\x05R\x04have\x12\x12\n" +
-	"\x04need\x18\f \x01(\x05R\x04need\x12\x16\n" +
-	"\x06silent\x18\r \x03(\tR\x06silent\x12*\n" +
-	"\x06faults\x18\x0e \x03(\v2\x12.dsv.wire.v1.FaultR\x06faults\"[\n" +
-	"\x05Fault\x12\x12\n" +
-	"\x04line\x18\x01 \x01(\x05R\x04line\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04code\x18\x03 \x01(\tR\x04code\x12\x16\n" +
-	"\x06detail\x18\x04 \x01(\tR\x06detail\"\xcb\x01\n" +
+	"\x06detail\x18\x06 \x01(\tR\x06detail\x12\x19\n" +
+	"\bretry_ms\x18\b \x01(\x03R\aretryMsJ\x04\b\x03\x10\x04J\x04\b\x04\x10\x05J\x04\b\a\x10\bJ\x04\b\t\x10\x0f\"\xcb\x01\n" +
 	"\x05State\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12 \n" +
 	"\vincarnation\x18\x02 \x01(\fR\vincarnation\x12\x18\n" +
@@ -1866,7 +1711,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),      // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil), // 1: dsv.wire.v1.StoreProof
@@ -1885,10 +1730,9 @@ var file_wire_proto_goTypes = []any{
 	(*Change)(nil),     // 14: dsv.wire.v1.Change
 	(*Owners)(nil),     // 15: dsv.wire.v1.Owners
 	(*Error)(nil),      // 16: dsv.wire.v1.Error
-	(*Fault)(nil),      // 17: dsv.wire.v1.Fault
-	(*State)(nil),      // 18: dsv.wire.v1.State
-	(*StagedRow)(nil),  // 19: dsv.wire.v1.StagedRow
-	(*StagedOp)(nil),   // 20: dsv.wire.v1.StagedOp
+	(*State)(nil),      // 17: dsv.wire.v1.State
+	(*StagedRow)(nil),  // 18: dsv.wire.v1.StagedRow
+	(*StagedOp)(nil),   // 19: dsv.wire.v1.StagedOp
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -1900,13 +1744,12 @@ var file_wire_proto_depIdxs = []int32{
 	15, // 6: dsv.wire.v1.Info.owners:type_name -> dsv.wire.v1.Owners
 	13, // 7: dsv.wire.v1.Info.positions:type_name -> dsv.wire.v1.Position
 	14, // 8: dsv.wire.v1.Info.changes:type_name -> dsv.wire.v1.Change
-	17, // 9: dsv.wire.v1.Error.faults:type_name -> dsv.wire.v1.Fault
-	20, // 10: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
-	11, // [11:11] is the sub-list for method output_type
-	11, // [11:11] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	19, // 9: dsv.wire.v1.StagedRow.ops:type_name -> dsv.wire.v1.StagedOp
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_wire_proto_init() }
@@ -1920,7 +1763,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
