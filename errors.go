@@ -32,53 +32,42 @@ const (
 	KindDiskFull
 )
 
-// kinds holds the HTTP status of each kind, and the code of an error that came
-// without one.
-var kinds = [...]struct {
-	status int
-	code   Code
-}{
-	KindInternal:         {http.StatusInternalServerError, CodeInternal},
-	KindInvalid:          {http.StatusBadRequest, CodeInvalid},
-	KindUnauthenticated:  {http.StatusUnauthorized, CodeUnauthenticated},
-	KindDenied:           {http.StatusForbidden, CodeDenied},
-	KindNotFound:         {http.StatusNotFound, CodeNotFound},
-	KindMethodNotAllowed: {http.StatusMethodNotAllowed, CodeMethodNotAllowed},
-	KindConflict:         {http.StatusConflict, CodeInternal},
-	KindGone:             {http.StatusGone, CodeInternal},
-	KindPrecondition:     {http.StatusPreconditionFailed, CodeInternal},
-	KindTooLarge:         {http.StatusRequestEntityTooLarge, CodeTooLarge},
-	KindUnsupportedMedia: {http.StatusUnsupportedMediaType, CodeUnsupportedMedia},
-	KindUnprocessable:    {http.StatusUnprocessableEntity, CodeInternal},
-	KindTooMany:          {http.StatusTooManyRequests, CodeTooMany},
-	KindUnavailable:      {http.StatusServiceUnavailable, CodeNotReady},
-	KindUnknownOutcome:   {http.StatusGatewayTimeout, CodeOutcomeUnknown},
-	KindDiskFull:         {http.StatusInsufficientStorage, CodeInternal},
+// statuses holds the HTTP status of each kind.
+var statuses = [...]int{
+	KindInternal:         http.StatusInternalServerError,
+	KindInvalid:          http.StatusBadRequest,
+	KindUnauthenticated:  http.StatusUnauthorized,
+	KindDenied:           http.StatusForbidden,
+	KindNotFound:         http.StatusNotFound,
+	KindMethodNotAllowed: http.StatusMethodNotAllowed,
+	KindConflict:         http.StatusConflict,
+	KindGone:             http.StatusGone,
+	KindPrecondition:     http.StatusPreconditionFailed,
+	KindTooLarge:         http.StatusRequestEntityTooLarge,
+	KindUnsupportedMedia: http.StatusUnsupportedMediaType,
+	KindUnprocessable:    http.StatusUnprocessableEntity,
+	KindTooMany:          http.StatusTooManyRequests,
+	KindUnavailable:      http.StatusServiceUnavailable,
+	KindUnknownOutcome:   http.StatusGatewayTimeout,
+	KindDiskFull:         http.StatusInsufficientStorage,
 }
 
 // Status is the HTTP status of the kind.
 func (k Kind) Status() int {
-	if int(k) < len(kinds) {
-		return kinds[k].status
+	if int(k) < len(statuses) {
+		return statuses[k]
 	}
 	return http.StatusInternalServerError
 }
 
 // KindOfStatus is the inverse of Status; an unknown status is KindInternal.
 func KindOfStatus(status int) Kind {
-	for k, x := range kinds {
-		if x.status == status {
+	for k, s := range statuses {
+		if s == status {
 			return Kind(k)
 		}
 	}
 	return KindInternal
-}
-
-// ErrorOfStatus is the error of an answer that has a status and nothing else,
-// such as a proxy's.
-func ErrorOfStatus(status int) *Error {
-	k := KindOfStatus(status)
-	return E(k, kinds[k].code, http.StatusText(status))
 }
 
 // Code is the stable word of an error, `code` in a problem document.

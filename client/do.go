@@ -120,8 +120,8 @@ func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Erro
 // a login page or another server. Whatever its status, it tells nothing about a secret.
 func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Error {
 	h := resp.Header
-	e := dsv.ErrorOfStatus(resp.StatusCode)
 	code := dsv.Code(h.Get("DSV-Code"))
+	e := dsv.E(dsv.KindOfStatus(resp.StatusCode), code, http.StatusText(resp.StatusCode))
 	if code == "" {
 		e = dsv.E(dsv.KindInternal, dsv.CodeInternal, endpoint+" does not answer as a DSV node does: check the address, and what stands in front of it")
 		if !q.read && resp.StatusCode >= 500 { // a proxy does not know what the node did
