@@ -52,14 +52,6 @@ func LoadConfig(path string, env Env) (Config, error) {
 	return c, f.Err("config", path)
 }
 
-// ParseConfig is LoadConfig of a text, without looking at the files it names.
-// Relative paths count from dir.
-func ParseConfig(text []byte, dir string, env Env) (Config, error) {
-	f := &Faults{}
-	c := f.node(text, dir, env)
-	return c, f.Err("config", "")
-}
-
 func (f *Faults) node(text []byte, dir string, env Env) Config {
 	c := DefaultConfig()
 	f.DecodeYAML(text, &c)

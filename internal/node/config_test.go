@@ -379,3 +379,11 @@ func issue(t *testing.T, ca *identity.CA, dir string, role identity.Role, name s
 	}
 	return f
 }
+
+// ParseConfig is LoadConfig of a text, without looking at the files it names.
+// Relative paths count from dir.
+func ParseConfig(text []byte, dir string, env Env) (Config, error) {
+	f := &Faults{}
+	c := f.node(text, dir, env)
+	return c, f.Err("config", "")
+}

@@ -148,9 +148,6 @@ func (r *Runner) node(n Node) error {
 	if err != nil {
 		return err
 	}
-	if _, err := node.ParseConfig(text, dir, nil); err != nil {
-		return err
-	}
 	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/OPERATIONS.md.\n"
 	return r.write(path, append([]byte(head), text...), 0o600)
 }
