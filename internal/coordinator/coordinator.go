@@ -25,18 +25,15 @@ type Config struct {
 	Peers   *peer.Peers
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
-	Hints   Hints                                      // may be nil
 	Probe   Probe                                      // what Status asks of the rest of the node; may be nil
 	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
 	Rotate  func(mustRun func() []string) error        // gives this node a new root key
 	Timeout time.Duration                              // of one request; 0 = 4 s
 	Logger  *slog.Logger
-}
 
-// Hints are what other nodes say of a key's newest decided version. They are used for local
-// existence queries, never for anything else.
-type Hints interface {
-	Newest(dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool)
+	// Hint returns a key's live version as other nodes tell of it, and the offset of its newest change; -1 if
+	// they tell of none. It is used for local existence queries, never for anything else. It may be nil.
+	Hint func(dsv.Path) (f dsv.Found, offset int64)
 }
 
 // Coordinator serves the requests that reach one node.

@@ -138,14 +138,14 @@ func stateOf(v meta.Version) string {
 // hinted answers a local existence query from hints where that is newer than
 // what this node has applied; the answer says so.
 func (c *Coordinator) hinted(path dsv.Path, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
-	if c.cfg.Hints == nil || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+	if c.cfg.Hint == nil || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return dsv.Found{}, false
 	}
-	version, live, from, to, offset, ok := c.cfg.Hints.Newest(path)
+	f, offset := c.cfg.Hint(path)
 	p := c.rep.PartitionOf(path.NS)
-	if !ok || !live || offset <= c.rep.Applied(p) || err == nil && r.version.Number >= version {
+	if offset <= c.rep.Applied(p) || err == nil && r.version.Number >= f.Version {
 		return dsv.Found{}, false
 	}
-	return dsv.Found{Namespace: path.NS.String(), Key: path.Key.String(), Version: version, State: dsv.VersionCurrent,
-		ValidFrom: dsv.Time{Time: from}, ValidTo: dsv.Time{Time: to}, FromHint: true, Position: r.position, Lag: c.rep.Lag(p)}, true
+	f.Position, f.Lag = r.position, c.rep.Lag(p)
+	return f, true
 }

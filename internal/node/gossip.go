@@ -117,28 +117,23 @@ func (n *Node) said(id dsv.NodeID) *wire.Info {
 	return info
 }
 
-// hints gives the coordinator what the other nodes know.
-type hints struct{ n *Node }
-
 // maxTime is in µs since 1970. Later years have more than four digits, which JSON has no form for.
 const maxTime = 1 << 57
 
-func (h hints) Newest(path dsv.Path) (version uint64, live bool, from, to time.Time, offset int64, ok bool) {
+// hint is coordinator.Config.Hint.
+func (n *Node) hint(path dsv.Path) (f dsv.Found, offset int64) {
 	var x *wire.Change
-	for _, m := range h.n.members() {
-		for _, c := range h.n.said(m.ID).GetChanges() {
+	for _, m := range n.members() {
+		for _, c := range n.said(m.ID).GetChanges() {
 			if c.Namespace == path.NS.String() && c.Key == path.Key.String() && c.Offset > x.GetOffset() && max(c.ValidFromUs, c.ValidToUs) < maxTime {
 				x = c
 			}
 		}
 	}
-	if x == nil {
-		return
+	if !x.GetLive() {
+		return f, -1
 	}
-	if x.ValidToUs > 0 {
-		to = time.UnixMicro(x.ValidToUs).UTC()
-	}
-	return x.Version, x.Live, time.UnixMicro(x.ValidFromUs).UTC(), to, x.Offset, true
+	return dsv.Found{Namespace: x.Namespace, Key: x.Key, Version: x.Version, State: dsv.VersionCurrent, ValidFrom: dsv.TimeOf(x.ValidFromUs), FromHint: true}, x.Offset
 }
 
 // probe gives the coordinator what Status shows of the rest of the node.

@@ -17,16 +17,16 @@ func TestHints(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, _, _, _, ok := (hints{n}).Newest(path); ok {
+	if _, offset := n.hint(path); offset != -1 {
 		t.Error("a hint of nobody")
 	}
 	tell("n2", 3, 5_000_000, 30)
 	tell("n3", 2, 1, 20)
-	if v, live, from, to, offset, ok := (hints{n}).Newest(path); !ok || v != 3 || !live || from.Unix() != 5 || !to.IsZero() || offset != 30 {
-		t.Errorf("version %d, live %v, from %v to %v, offset %d, %v", v, live, from, to, offset, ok)
+	if f, offset := n.hint(path); f.Version != 3 || f.ValidFrom.Unix() != 5 || !f.ValidTo.IsZero() || !f.FromHint || offset != 30 {
+		t.Errorf("%+v at offset %d", f, offset)
 	}
 	tell("n2", 9, 1<<62, 90)
-	if v, _, _, _, _, _ := (hints{n}).Newest(path); v != 2 {
-		t.Errorf("version %d of a lie", v)
+	if f, _ := n.hint(path); f.Version != 2 {
+		t.Errorf("version %d of a lie", f.Version)
 	}
 }

@@ -298,7 +298,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	n.peers.Connect(o.rep)
 	o.runner = txn.New(o.rep, n.peers)
 	o.repair = repair.New(repair.Config{Replica: o.rep, Peers: n.peers, TriggerBuffer: n.cfg.Repair.TriggerBuffer, Logger: n.log})
-	o.coord = coordinator.New(coordinator.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, Repair: o.repair, Hints: hints{n},
+	o.coord = coordinator.New(coordinator.Config{Replica: o.rep, Peers: n.peers, Runner: o.runner, Repair: o.repair, Hint: n.hint,
 		Probe: probe{n}, Reshare: n.reshare, Rotate: n.rotate, Timeout: n.cfg.API.RequestTimeout, Logger: n.log})
 	n.opened.Store(o)
 	n.wg.Go(func() {
