@@ -8,24 +8,12 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// Source says where the plaintext of an enc() comes from.
-type Source uint8
-
-// The sources, in the order in which they are asked; a literal is asked for
-// nothing else.
-const (
-	FromValues     Source = iota + 1 // the values that were handed in
-	FromAssignment                   // NAME=... in the same file
-	FromLiteral                      // enc("literal")
-)
-
-// Store is one secret to store. The value is in memory of its own if it comes
-// from the file, else it is the one handed in.
+// Store is one secret to store.
 type Store struct {
 	Key   dsv.Key
 	Line  int // of the first enc() that asks for it
 	Value dsv.Secret
-	From  Source
+	given bool // Value is the one that was handed in; else it comes from the file, and is in memory of its own
 }
 
 // Plan is what the enc()s of a file ask for.
@@ -39,7 +27,7 @@ type Plan struct {
 // Wipe clears the plaintexts that were taken from the file.
 func (p Plan) Wipe() {
 	for _, s := range p.Stores {
-		if s.From != FromValues {
+		if !s.given {
 			s.Value.Wipe()
 		}
 	}
@@ -114,7 +102,7 @@ func (t *templater) literals() {
 			t.fault(it.line, it.name, "has a literal here, and a value was given for it too")
 		}
 		if !twice {
-			t.store(it.name, Store{r.Key, it.line, dsv.SecretOf(value), FromLiteral})
+			t.store(it.name, Store{r.Key, it.line, dsv.SecretOf(value), false})
 		} else if !bytes.Equal(t.plan.Stores[n].Value.Reveal(), value) {
 			t.fault(it.line, it.name, "has another literal before")
 		}
@@ -128,11 +116,11 @@ func (t *templater) enc(r Ref) {
 		return
 	}
 	if v, ok := t.values[name]; ok {
-		t.store(name, Store{r.Key, r.Line, v, FromValues})
+		t.store(name, Store{r.Key, r.Line, v, true})
 		return
 	}
 	if value, ok := t.assignment(name); ok {
-		t.store(name, Store{r.Key, r.Line, dsv.SecretOf(value), FromAssignment})
+		t.store(name, Store{r.Key, r.Line, dsv.SecretOf(value), false})
 		return
 	}
 	t.stores[name] = -1

@@ -17,7 +17,7 @@ func TestTemplate(t *testing.T) {
 	type store struct {
 		Key, Value string
 		Line       int
-		From       Source
+		Given      bool
 	}
 	for name, c := range map[string]struct {
 		in     string
@@ -27,39 +27,39 @@ func TestTemplate(t *testing.T) {
 	}{
 		"given": {
 			"A=\"x enc(N) y\" # c\n", secrets("N", "v"),
-			[]store{{"N", "v", 1, FromValues}}, "A=\"x secret(N) y\" # c\n",
+			[]store{{"N", "v", 1, true}}, "A=\"x secret(N) y\" # c\n",
 		},
 		"assignment supplies": {
 			"URL=db:enc(PW)@h\nexport PW = \"p@ss\" # c\n", nil,
-			[]store{{"PW", "p@ss", 1, FromAssignment}}, "URL=db:secret(PW)@h\nexport PW = \"secret(PW)\" # c\n",
+			[]store{{"PW", "p@ss", 1, false}}, "URL=db:secret(PW)@h\nexport PW = \"secret(PW)\" # c\n",
 		},
 		"values go before the assignment, which stays": {
 			"URL=enc(PW)\nPW=old\n", secrets("PW", "new"),
-			[]store{{"PW", "new", 1, FromValues}}, "URL=secret(PW)\nPW=old\n",
+			[]store{{"PW", "new", 1, true}}, "URL=secret(PW)\nPW=old\n",
 		},
 		"literal": {
 			"A=enc(\"a \\\"b\\\" # c\") # d\nB=enc('x')\nC=enc(A)", nil,
-			[]store{{"A", `a "b" # c`, 1, FromLiteral}, {"B", "x", 2, FromLiteral}},
+			[]store{{"A", `a "b" # c`, 1, false}, {"B", "x", 2, false}},
 			"A=secret(A) # d\nB=secret(B)\nC=secret(A)",
 		},
 		"a comment at once": {
 			"A=enc(\"x\")#c\nB=enc(C)\nC='a\\'#c\n", nil,
-			[]store{{"A", "x", 1, FromLiteral}, {"C", `a\`, 2, FromAssignment}}, "A=\"secret(A)\"#c\nB=secret(C)\nC=\"secret(C)\"#c\n",
+			[]store{{"A", "x", 1, false}, {"C", `a\`, 2, false}}, "A=\"secret(A)\"#c\nB=secret(C)\nC=\"secret(C)\"#c\n",
 		},
 		"literal below its use": {
 			"C=enc(A)\nA=enc('x')\n", nil,
-			[]store{{"A", "x", 2, FromLiteral}}, "C=secret(A)\nA=secret(A)\n",
+			[]store{{"A", "x", 2, false}}, "C=secret(A)\nA=secret(A)\n",
 		},
 		"own name": {
-			"A=enc(A)\n", secrets("A", "v"), []store{{"A", "v", 1, FromValues}}, "A=secret(A)\n",
+			"A=enc(A)\n", secrets("A", "v"), []store{{"A", "v", 1, true}}, "A=secret(A)\n",
 		},
 		"twice the same": {
 			"X=enc(A)enc(A)\nA='v'\nA=v\n", nil,
-			[]store{{"A", "v", 1, FromAssignment}}, "X=secret(A)secret(A)\nA='secret(A)'\nA=secret(A)\n",
+			[]store{{"A", "v", 1, false}}, "X=secret(A)secret(A)\nA='secret(A)'\nA=secret(A)\n",
 		},
 		"secrets stay": {
 			"A=secret(o:B@3)\r\nB=enc(C)\r\nC=''\r\n", nil,
-			[]store{{"C", "", 2, FromAssignment}}, "A=secret(o:B@3)\r\nB=secret(C)\r\nC='secret(C)'\r\n",
+			[]store{{"C", "", 2, false}}, "A=secret(o:B@3)\r\nB=secret(C)\r\nC='secret(C)'\r\n",
 		},
 		"nothing to do": {"A=1\n", nil, nil, "A=1\n"},
 	} {
@@ -70,7 +70,7 @@ func TestTemplate(t *testing.T) {
 		}
 		var got []store
 		for _, s := range plan.Stores {
-			got = append(got, store{s.Key.String(), string(s.Value.Reveal()), s.Line, s.From})
+			got = append(got, store{s.Key.String(), string(s.Value.Reveal()), s.Line, s.given})
 		}
 		if diff := cmp.Diff(c.stores, got); diff != "" {
 			t.Errorf("%s: %s", name, diff)
