@@ -76,10 +76,7 @@ func TestFolderWithoutStore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	own, err := proof.NewStore(make([]byte, proof.SeedSize))
-	if err != nil {
-		t.Fatal(err)
-	}
+	own := proof.NewStore(make([]byte, proof.SeedSize))
 	key := ed25519.NewKeyFromSeed(member.Reveal())
 	for name, sign := range map[string]ed25519.PrivateKey{"a store of its own": own.Sign, "the member's key": key} {
 		err := ask(thief{func(binding []byte) []*wire.StoreProof {

@@ -59,10 +59,7 @@ func storeKeys(n int) proof.Store {
 	if s, ok := keyring.Load(n); ok {
 		return s.(proof.Store)
 	}
-	s, err := proof.NewStore(binary.BigEndian.AppendUint64(make([]byte, 24), uint64(n)))
-	if err != nil {
-		panic(err)
-	}
+	s := proof.NewStore(binary.BigEndian.AppendUint64(make([]byte, 24), uint64(n)))
 	keyring.Store(n, s)
 	keysOf.Store(s.ID, s)
 	return s

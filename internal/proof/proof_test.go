@@ -73,9 +73,9 @@ func TestVectors(t *testing.T) {
 		}
 	}
 	for i, want := range v.Stores {
-		s, err := NewStore(want.Seed)
-		if err != nil || !bytes.Equal(s.ID[:], want.ID) || !bytes.Equal(s.Mask.PublicKey().Bytes(), want.Mask) || fmt.Sprintf("%+v", s) != s.ID.String() {
-			t.Errorf("store %d: %+v, %v", i, s, err)
+		s := NewStore(want.Seed)
+		if !bytes.Equal(s.ID[:], want.ID) || !bytes.Equal(s.Mask.PublicKey().Bytes(), want.Mask) || fmt.Sprintf("%+v", s) != s.ID.String() {
+			t.Errorf("store %d: %+v", i, s)
 		}
 	}
 }

@@ -20,15 +20,14 @@ type Store struct {
 
 // NewStore derives the keys from the store's seed: HKDF-SHA256 without a salt, and as info
 // "dsv store sign" and "dsv store mask".
-func NewStore(seed []byte) (Store, error) {
+func NewStore(seed []byte) Store {
 	sign, mask := crypt.Derive(seed, "dsv store sign"), crypt.Derive(seed, "dsv store mask")
 	defer clear(sign)
 	defer clear(mask)
 	s := Store{Sign: ed25519.NewKeyFromSeed(sign)}
 	copy(s.ID[:], s.Sign[ed25519.SeedSize:])
-	var err error
-	s.Mask, err = ecdh.X25519().NewPrivateKey(mask)
-	return s, err
+	s.Mask = crypt.Must(ecdh.X25519().NewPrivateKey(mask)) // it takes any 32 bytes
+	return s
 }
 
 // String keeps the keys out of logs.

@@ -64,10 +64,7 @@ func newReader(t testing.TB) *reader {
 }
 
 func storeOf(t testing.TB, i int) proof.Store {
-	s, err := proof.NewStore(binary.BigEndian.AppendUint64(nil, uint64(i)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := proof.NewStore(binary.BigEndian.AppendUint64(nil, uint64(i)))
 	return s
 }
 

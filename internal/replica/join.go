@@ -52,10 +52,7 @@ func (r *Replica) openStoreKeys() error {
 			}
 		}
 		for seed := range slices.Chunk(seeds, proof.SeedSize) {
-			s, err := proof.NewStore(seed)
-			if err != nil {
-				return err
-			}
+			s := proof.NewStore(seed)
 			r.former = append(r.former, s)
 			if !bytes.Contains(elsewhere, seed) {
 				r.exclusive = append(r.exclusive, s)
@@ -92,10 +89,7 @@ func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	_, _ = rand.Read(fresh)
 	var inForce, others []byte
 	for seed := range slices.Chunk(old, proof.SeedSize) {
-		s, err := proof.NewStore(seed)
-		if err != nil {
-			return nil, err
-		}
+		s := proof.NewStore(seed)
 		if current[s.ID] {
 			inForce = append(inForce, seed...)
 		} else {

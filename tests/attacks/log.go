@@ -154,9 +154,7 @@ func destroy(ctx context.Context, t *thief) (string, error) {
 	for rank, id := range conf.Holders(victim.NS) {
 		store, taken := signers[id]
 		if !taken {
-			if store, err = proof.NewStore(identity.NewKey().Reveal()); err != nil {
-				return "", err
-			}
+			store = proof.NewStore(identity.NewKey().Reveal())
 		}
 		ack := meta.Acknowledge(t.top.Cluster.ID, store, meta.ReadPrepare(prepare).Digest)[0]
 		ack.Holder = uint32(rank)
@@ -186,10 +184,7 @@ func depose(ctx context.Context, t *thief) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	mine, err := proof.NewStore(identity.NewKey().Reveal())
-	if err != nil {
-		return "", err
-	}
+	mine := proof.NewStore(identity.NewKey().Reveal())
 	n := t.top.Nodes[target]
 	join := meta.NewJoin(t.top.Cluster.ID, 0, n.ID, 2, mine, ed25519.NewKeyFromSeed(seed.Reveal()))
 	if err := t.put(ctx, 0, &metapb.Record{Body: &metapb.Record_Join{Join: join}}); err != nil {

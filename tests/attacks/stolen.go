@@ -37,8 +37,7 @@ type stolen struct {
 
 func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
 	if !slices.Contains(t.disks(), id) {
-		keys, err := proof.NewStore(identity.NewKey().Reveal())
-		return &stolen{thief: t, id: id, keys: keys}, err
+		return &stolen{thief: t, id: id, keys: proof.NewStore(identity.NewKey().Reveal())}, nil
 	}
 	root, err := t.root(ctx, id)
 	if err != nil {
@@ -51,7 +50,7 @@ func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
 	err = n.view(func(tx store.Txn) error {
 		seeds, err := tx.Get([]byte("ri"))
 		if err == nil {
-			n.keys, err = proof.NewStore(seeds[:proof.SeedSize])
+			n.keys = proof.NewStore(seeds[:proof.SeedSize])
 		}
 		return err
 	})

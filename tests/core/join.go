@@ -14,10 +14,7 @@ import (
 func NewStore() proof.Store {
 	seed := make([]byte, proof.SeedSize)
 	_, _ = rand.Read(seed)
-	s, err := proof.NewStore(seed)
-	if err != nil {
-		panic(err)
-	}
+	s := proof.NewStore(seed)
 	return s
 }
 
@@ -26,7 +23,7 @@ func (n *Node) Keys() (s proof.Store) {
 	n.View(func(tx store.Txn) error {
 		seeds, err := tx.Get([]byte("ri"))
 		if err == nil {
-			s, err = proof.NewStore(seeds[:proof.SeedSize])
+			s = proof.NewStore(seeds[:proof.SeedSize])
 		}
 		return err
 	})

@@ -27,7 +27,7 @@ func (a *author) signer(node dsv.NodeID) ed25519.PrivateKey {
 }
 
 func (a *author) join(node dsv.NodeID) {
-	s, _ := proof.NewStore(a.random())
+	s := proof.NewStore(a.random())
 	p, number, before := a.m.partition, a.m.stores[string(node)].GetNumber()+1, a.stores[string(node)]
 	a.sometimes(8, func() { number-- }, func() { number++ }, func() { p++ }, func() { node = "stranger" })
 	j := meta.NewJoin(a.config.ClusterID, p, node, number, s, a.signer(node))

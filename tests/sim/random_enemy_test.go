@@ -146,9 +146,9 @@ func (e *enemy) forge(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns dsv
 	case kind < 14:
 		rec.Body = &metapb.Record_State{State: &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(p), noise(rnd, 3)...), Value: noise(rnd, 9)}}}}
 	case kind < 16:
-		stores, err1 := meta.Stores(tx, p)
-		s, err2 := proof.NewStore(noise(rnd, proof.SeedSize))
-		if err1 == nil && err2 == nil {
+		stores, err := meta.Stores(tx, p)
+		s := proof.NewStore(noise(rnd, proof.SeedSize))
+		if err == nil {
 			rec.Body = &metapb.Record_Join{Join: meta.NewJoin(cluster, p, who, stores[who].Number+1, s, e.member)}
 		}
 	case kind < 19:
@@ -185,10 +185,7 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 	}
 	claim := rnd.IntN(2) == 0
 	for rank, holder := range rep.Config().Holders(ns) {
-		s, err := proof.NewStore(seeds[rnd.IntN(len(seeds)/proof.SeedSize)*proof.SeedSize:][:proof.SeedSize])
-		if err != nil {
-			return err
-		}
+		s := proof.NewStore(seeds[rnd.IntN(len(seeds)/proof.SeedSize)*proof.SeedSize:][:proof.SeedSize])
 		ack := meta.Acknowledge(rep.ClusterID(), s, meta.ReadPrepare(c.Prepare).Digest)[0]
 		if id := rep.StoreOf(p, holder); claim {
 			ack.StoreId = id[:]
