@@ -106,14 +106,8 @@ type counters struct {
 // New reads the state from the store. After an unclean close it checks all metadata, and
 // returns ErrDamaged if some are lost.
 func New(cfg Config) (*Replica, error) {
-	if err := cfg.Quorum.Validate(); err != nil {
-		return nil, err
-	}
 	if cfg.RowKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
 		return nil, errors.New("replica: the row key and the member key must have 32 bytes")
-	}
-	if cfg.Partitions < 1 || cfg.Partitions >= int(commitlog.Control) {
-		return nil, dsv.Invalid("log.partitions", "must be 1 to 65534")
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
