@@ -12,7 +12,7 @@ import (
 )
 
 // Book is an immutable snapshot of all grants at one revision of the
-// settings. It is safe for concurrent use; a zero or nil Book knows nobody.
+// settings. It is safe for concurrent use; a zero Book knows nobody.
 type Book struct {
 	revision uint64
 	grants   [256]map[string]*entry // by partOf, so that a change copies only a part
@@ -65,9 +65,6 @@ func (b *Book) With(revision uint64, granted []Grant, revoked []string) *Book {
 
 // Revision is the revision of the settings the book was made of.
 func (b *Book) Revision() uint64 {
-	if b == nil {
-		return 0
-	}
 	return b.revision
 }
 
@@ -130,9 +127,6 @@ func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bo
 }
 
 func (b *Book) inForce(id string, nowMicros int64) (*entry, error) {
-	if b == nil {
-		return nil, refused()
-	}
 	g := b.grants[partOf(id)][id]
 	if g == nil || g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
 		return nil, refused()

@@ -81,7 +81,6 @@ func TestAuthenticateGivesOneAnswerToAllWhoFail(t *testing.T) {
 		"zero token":   func() (*Caller, error) { return b.Authenticate(signer(Token{}), 1) },
 		"no secret":    func() (*Caller, error) { return b.Authenticate(signer(Token{ID: tok.ID}), 1) },
 		"zero book":    func() (*Caller, error) { return new(Book).Authenticate(signer(tok), 1) },
-		"nil book":     func() (*Caller, error) { return (*Book)(nil).Authenticate(signer(tok), 1) },
 		"malformed":    func() (*Caller, error) { _, err := ParseToken([]byte("x")); return nil, err },
 	} {
 		c, err := try()
@@ -191,9 +190,6 @@ func TestZeroValuesDeny(t *testing.T) {
 				t.Errorf("%+v: %v", c, err)
 			}
 		}
-	}
-	if (*Book)(nil).Revision() != 0 {
-		t.Error("nil book")
 	}
 }
 
