@@ -46,7 +46,7 @@ func (a *app) readEnv(ctx context.Context, name string) (*envFile, error) {
 func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 	file, faults := dotenv.Parse(text)
 	if len(faults) > 0 {
-		return nil, faulty(name, faults)
+		return nil, dotenv.Refusal(name, faults)
 	}
 	if err := file.CheckLimits(); err != nil {
 		return nil, err
@@ -65,9 +65,6 @@ func (a *app) parseEnv(name string, text []byte) (*envFile, error) {
 func (e *envFile) stores() bool {
 	return slices.ContainsFunc(e.file.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret })
 }
-
-// faulty returns one error for all faults of a file.
-func faulty(name string, faults []dsv.Fault) error { return dotenv.Refusal(name, faults) }
 
 // targets are where the commands of env write.
 type targets struct {

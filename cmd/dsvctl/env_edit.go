@@ -127,7 +127,7 @@ func (ed *edit) plan(ctx context.Context, text []byte) (e *envFile, plan dotenv.
 		}
 	}
 	if faults = append(faults, m.Left...); len(faults) > 0 {
-		return nil, plan, faulty(e.name, faults)
+		return nil, plan, dotenv.Refusal(e.name, faults)
 	}
 	if e, err = ed.a.parseEnv(e.name, m.Text); err == nil {
 		plan, err = ed.a.plan(ctx, e, &sources{literal: ed.literal}, m.Values)
@@ -137,7 +137,7 @@ func (ed *edit) plan(ctx context.Context, text []byte) (e *envFile, plan dotenv.
 	}
 	e.was = text
 	if faults = append(e.unfit(plan.Template, false), ed.leaks(plan.Template, ed.old.known, e.known)...); len(faults) > 0 {
-		err = faulty(e.name, faults)
+		err = dotenv.Refusal(e.name, faults)
 	}
 	return e, plan, err
 }
@@ -195,7 +195,7 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 		ops = append(ops, op)
 	}
 	if len(faults) > 0 {
-		return faulty(e.name, faults)
+		return dotenv.Refusal(e.name, faults)
 	}
 	t := targets{inPlace: !ed.old.made}
 	file, err := t.prepare(ctx, ed.old, plan.Template)

@@ -75,7 +75,7 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 	found, faults := e.named("--names", names)
 	except, more := e.named("--except", except)
 	if faults = append(faults, more...); len(faults) > 0 {
-		return nil, nil, faulty(name, faults)
+		return nil, nil, dotenv.Refusal(name, faults)
 	}
 	found = slices.DeleteFunc(found, func(n string) bool { return slices.Contains(except, n) })
 	var pick func(string) bool
@@ -89,7 +89,7 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 		faults = e.notStored(names, found, m.Left)
 	}
 	if len(faults) > 0 {
-		return nil, nil, faulty(name, faults)
+		return nil, nil, dotenv.Refusal(name, faults)
 	}
 	for _, f := range m.Left {
 		a.note("left as it is: line %d: %s %s", f.Line, f.Name, f.Detail)
@@ -231,7 +231,7 @@ func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *sourc
 		a.note("nothing is stored: %s has no enc(), and plain values are stored only with --all or --names", e.name)
 	}
 	if faults := e.unfit(plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
-		return faulty(e.name, faults)
+		return dotenv.Refusal(e.name, faults)
 	}
 	file, err := t.prepare(cmd.Context(), e, plan.Template)
 	if err != nil {

@@ -36,7 +36,7 @@ func (a *app) plan(ctx context.Context, e *envFile, s *sources, values map[strin
 		plan, faults = e.file.Template(values, s.literal)
 	}
 	if len(faults) > 0 {
-		return dotenv.Plan{}, faulty(e.name, faults)
+		return dotenv.Plan{}, dotenv.Refusal(e.name, faults)
 	}
 	for _, st := range plan.Stores {
 		e.known[dotenv.Ref{NS: e.ns, Key: st.Key}.ID()] = st.Value
@@ -66,7 +66,7 @@ func (a *app) fits(e *envFile, plan dotenv.Plan) error {
 		}
 	}
 	if len(faults) > 0 {
-		return faulty(e.name, faults)
+		return dotenv.Refusal(e.name, faults)
 	}
 	if total > dsv.MaxBatchBytes {
 		return dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, e.name+" stores more than 4 MiB: split it")

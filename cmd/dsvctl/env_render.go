@@ -87,7 +87,7 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *source
 	}
 	rendered, faults := dotenv.RenderTemplate(plan.Template, e.lookup, to)
 	if len(faults) > 0 {
-		return faulty(e.name, faults)
+		return dotenv.Refusal(e.name, faults)
 	}
 	defer clear(rendered)
 	if err := t.losesNothing(out.name, rendered, plan.Template); err != nil {

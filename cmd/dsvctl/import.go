@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 func secretImport(a *app) *cobra.Command {
@@ -61,7 +62,7 @@ off can be repeated: what is there with the same value is done. The token needs 
 		case err != nil:
 			return err
 		case len(in.faults) > 0:
-			return faulty(from, in.faults)
+			return dotenv.Refusal(from, in.faults)
 		case len(in.all) == 0:
 			return dsv.E(dsv.KindNotFound, dsv.CodeNotFound, from+" has no secret to import; a path in Vault is written as for vault kv get, without data/")
 		}

@@ -20,6 +20,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/dotenv"
 )
 
 // secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
@@ -150,7 +151,7 @@ func (a *app) storeAll(ctx context.Context, c *client.Client, from, ns string, a
 		count(len(q.Values))
 	}
 	if len(faults) > 0 {
-		return faulty(from, faults)
+		return dotenv.Refusal(from, faults)
 	}
 	if dry {
 		return a.print(map[string]any{"secrets": rows}, func(w io.Writer) {

@@ -157,7 +157,7 @@ func (a *app) runFile(ctx context.Context, c *client.Client, name string, only [
 			}
 		}
 		if len(faults) > 0 {
-			return nil, faulty(name, faults)
+			return nil, dotenv.Refusal(name, faults)
 		}
 		e.file, e.only = e.file.Only(e.file.Needs(only)), only
 	}
@@ -212,7 +212,7 @@ func (e *envFile) refuse(faults []dsv.Fault) error {
 			faults[i].Line = 0 // nobody has seen that file
 		}
 	}
-	return faulty(e.name, faults)
+	return dotenv.Refusal(e.name, faults)
 }
 
 // environment returns the program's environment: ours without DSV_*, and the variables of e.
