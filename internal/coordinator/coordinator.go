@@ -51,9 +51,7 @@ type Coordinator struct {
 // New makes a coordinator.
 func New(cfg Config) *Coordinator {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if cfg.Timeout <= 0 {
-		cfg.Timeout = 4 * time.Second
-	}
+	cfg.Timeout = cmp.Or(cfg.Timeout, 4*time.Second)
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
 	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
 }

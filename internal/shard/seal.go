@@ -135,12 +135,9 @@ func codeOf(q dsv.Quorum) reedsolomon.Encoder {
 	if c, ok := codes.Load(id); ok {
 		return c.(reedsolomon.Encoder)
 	}
-	c, err := reedsolomon.New(q.K, q.N-q.K,
+	c := crypt.Must(reedsolomon.New(q.K, q.N-q.K, // 2 <= k < n <= 255 is always accepted
 		reedsolomon.WithMaxGoroutines(1), // fragments are small, and the node has other work for its cores
-		reedsolomon.WithInversionCache(q.N <= maxCachedInversions))
-	if err != nil {
-		panic(fmt.Sprintf("shard: code %d of %d: %v", q.K, q.N, err)) // 2 <= k < n <= 255 is always accepted
-	}
+		reedsolomon.WithInversionCache(q.N <= maxCachedInversions)))
 	codes.Store(id, c)
 	return c
 }
