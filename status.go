@@ -61,7 +61,7 @@ type MemberStatus struct {
 	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
 	KeeperAlarm  bool   `json:"-"`             // Why tells
 	Unreadable   int64  `json:"-"`             // holes that all holders which answer could not fill; Alarms tell
-	Stopped      bool   `json:"-"`             // the log has lost records of some partition, so it gives no shards there; Alarms tell
+	Stopped      bool   `json:"-"`             // it has stopped to read some partition, and gives no shards there; Why tells
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 

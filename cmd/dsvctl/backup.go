@@ -15,14 +15,14 @@ import (
 func backupCommand(a *app) *cobra.Command {
 	var cluster string
 	var warned error
-	o := backup.Options{Note: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
+	o := backup.Options{Note: a.note, Warn: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
 	c := &cobra.Command{
 		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Copy what one node has into a file", Args: args(1, 1),
 		Long: "Copy the store of a node into a new file. It is encrypted under the node's root key, which the people can open;\n" +
 			"as many backups as it takes nodes to read a secret, and their keys, are every secret. So keep them in different\n" +
 			"places. dsvctl restore makes the cluster again from them.\n\n" +
 			"It needs an administrator's token, and people/cluster.yaml of dsvctl init, in which nothing is secret.\n" +
-			"For S3 set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Exit code 6: the file is written, with a warning.",
+			"For S3 set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Exit code 6: the file is written, but may lack something.",
 		Example: "  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --admin-token-file admin.token",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if o.Out == "" || cluster == "" {

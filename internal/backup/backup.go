@@ -37,7 +37,7 @@ type Options struct {
 	Out         string               // a directory, or s3://BUCKET[/PREFIX]
 	Together    bool                 // backups of k nodes may lie there
 	Incremental bool                 // leave out what the newest whole backup there has
-	Note        func(string, ...any) // gets warnings
+	Note, Warn  func(string, ...any) // Warn is told if the backup may lack something
 }
 
 // Make copies the store of a node into a new file, and returns its name. author signs for it with key.
@@ -73,7 +73,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 			return err
 		}
 		if gap := r.Gap(); gap != "" {
-			o.Note("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
+			o.Warn("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
 		}
 		var base rescue.Index
 		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Shares)

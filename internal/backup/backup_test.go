@@ -47,7 +47,7 @@ func (s *site) must(err error) {
 func everywhere(t *testing.T, test func(*site)) {
 	for _, kind := range []string{"directory", "s3"} {
 		t.Run(kind, func(t *testing.T) {
-			s := &site{T: t, Options: Options{Out: t.TempDir() + "/new", Note: t.Logf}, place: directory{}, remove: os.Remove}
+			s := &site{T: t, Options: Options{Out: t.TempDir() + "/new", Note: t.Logf, Warn: t.Logf}, place: directory{}, remove: os.Remove}
 			var err error
 			if kind == "s3" {
 				if os.Getenv("DSV_TEST_S3") == "" {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -64,5 +65,78 @@ func TestALogCutShortIsUnavailable(t *testing.T) {
 		if s := stateOfFirst(c); s.State != dsv.Unavailable || !strings.Contains(fmt.Sprint(s.Alarms), "log rebuild") {
 			t.Errorf("%s, margin %d, %q", s.State, s.Margin, s.Why)
 		}
+	})
+}
+
+func unavailableIfUnreadable(t *testing.T, c *core.Cluster, k dsv.Path, at int) {
+	readable := false
+	for _, n := range c.Nodes {
+		if n.Rep != nil {
+			_, err := n.Coord.Get(ctx, n.Session(), k, dsv.ReadOptions{})
+			readable = readable || err == nil
+		}
+	}
+	n, others := c.Nodes[at], memberList{}
+	for _, o := range c.Nodes {
+		if o != n {
+			others = append(others, dsv.MemberStatus{Node: o.ID})
+		}
+	}
+	s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: others}).Status(ctx, n.Session())
+	c.Must(err)
+	if readable == (s.State == dsv.Unavailable) {
+		t.Errorf("readable %v; status says %s, margin %d, %q, alarms %q", readable, s.State, s.Margin, s.Why, s.Alarms)
+	}
+}
+
+// n3 missed a write. Kafka then loses a record that only n4 and n5 have read: they help no more.
+func TestStatusOfStoppedNodesAndAHole(t *testing.T) {
+	bubble(t, core.Options{Disk: true, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		k := core.Path("app", "K")
+		for _, key := range []string{"A", "B", "C"} {
+			_, err := c.Nodes[0].Put(core.Path("app", key), "v")
+			c.Must(err)
+		}
+		time.Sleep(time.Second)
+		c.Nodes[2].Stop()
+		c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(k, "v"); return err })
+		time.Sleep(5 * time.Second)
+		c.CutLog(0)
+		c.CutLog(1)
+		c.CutShort(func() { c.Tick(0); c.Tick(0); time.Sleep(time.Second) })
+		time.Sleep(10 * time.Second)
+		for i := range 2 {
+			c.ResetLog(i)
+			c.HealLog(i)
+		}
+		c.Nodes[2].Start()
+		c.Hear(120)
+		unavailableIfUnreadable(t, c, k, 0)
+	})
+}
+
+// n1 is outvoted, and gives no shards. Then two others are off.
+func TestStatusOfAnOutvotedNode(t *testing.T) {
+	bubble(t, core.Options{Disk: true, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		k := core.Path("app", "K")
+		_, err := c.Nodes[0].Put(k, "v")
+		c.Must(err)
+		time.Sleep(time.Second)
+		for i := 1; i < 5; i++ {
+			c.CutLog(i)
+			c.ResetLog(i)
+		}
+		w, err := c.Nodes[0].Put(core.Path("app", "OTHER"), "v")
+		c.Must(err)
+		c.Spoil("test.log", w.Position.Offset)
+		for i := 1; i < 5; i++ {
+			c.HealLog(i)
+		}
+		time.Sleep(40 * time.Second)
+		c.Hear(3)
+		c.Nodes[3].Stop()
+		c.Nodes[4].Stop()
+		c.Hear(20)
+		unavailableIfUnreadable(t, c, k, 1)
 	})
 }

@@ -61,7 +61,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		self.Position += p.Head.Offset + 1
 		st.Log.Void += p.Head.Void
 		st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
-		st.Partitions, self.Stopped = append(st.Partitions, ps), self.Stopped || c.rep.Damaged(p.Partition)
+		st.Partitions, self.Stopped = append(st.Partitions, ps), self.Stopped || p.Diverged != ""
 	}
 	if wrong > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
@@ -144,9 +144,10 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	// A positive margin counts only members that are known to have all their shards. It turns negative only for
 	// what is known to be missing: a hole alone says little while it is being filled, and with k holders it cannot be.
-	spare := c.fewest(st, c.answers) > st.K
+	serves := func(m dsv.MemberStatus) bool { return c.answers(m) && !m.Stopped }
+	spare := c.fewest(st, serves) > st.K
 	good := c.fewest(st, func(m dsv.MemberStatus) bool {
-		return c.answers(m) && !mostlyEmpty(m) && !m.Stopped && m.Unreadable <= 0 && (spare || m.Holes <= 0)
+		return serves(m) && !mostlyEmpty(m) && m.Unreadable <= 0 && (spare || m.Holes <= 0)
 	})
 	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
 	st.Margin = max(whole-st.K, min(0, good-st.K))

@@ -59,7 +59,8 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	n.noLog.Store(true)
 	defer n.noLog.Store(false)
 	for told := ""; ; {
-		if g, err = rescue.Follow(ctx, st, n.logClient, n.log); err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
+		err = n.withRoom(ctx, func() (err error) { g, err = rescue.Follow(ctx, st, n.logClient, n.log); return err })
+		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
 			return g, err
 		}
 		if has && g.Whole && errors.Is(err, rescue.ErrNoState) { // it serves what it has, and looks again later

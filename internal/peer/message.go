@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -156,7 +157,9 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
-	m.Stopped = slices.ContainsFunc(i.Positions[:max(len(i.Positions)-1, 0)], (*wire.Position).GetLost) // the last is the control topic
+	m.Stopped = slices.ContainsFunc(i.Positions[:max(len(i.Positions)-1, 0)], func(p *wire.Position) bool { // the last is the control topic
+		return p.Lost || p.Offset >= 0 && bytes.Equal(p.HeadDigest, make([]byte, 32)) // see replica.Positions
+	})
 	if i.Stopping {
 		m.State = "stopping"
 	}

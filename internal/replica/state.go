@@ -126,25 +126,34 @@ var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, settingsKey, settingsDi
 
 // EachOfCopy calls each with every piece of all rows that a copy of the store has.
 func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
-	return eachPiece(tx, copyPrefixes, each)
+	return eachUndamaged(tx, copyPrefixes, each)
+}
+
+// eachUndamaged is eachPiece without the shards that are known to be damaged.
+func eachUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
+	damaged := map[string]bool{}
+	err := meta.Scan(tx, []byte("rh"), func(row store.Row) error {
+		h, err := decodeHole(row.Key, row.Value)
+		if h.State == ShardDamaged {
+			damaged[string(shardKey(h.Set))] = true
+		}
+		return err
+	})
+	return errors.Join(err, eachPiece(tx, prefixes, func(piece *metapb.State) error {
+		piece.Rows = slices.DeleteFunc(piece.Rows, func(r *metapb.Row) bool { return damaged[string(r.GetKey())] })
+		return each(piece)
+	}))
 }
 
 // EachOfShards calls each with every piece of a list of this node's shards in a partition, the staged ones too.
-// The key of a row is a share set, and there are no values. It leaves out shards that are known to be damaged.
+// The key of a row is a share set, and there are no values.
 func EachOfShards(tx store.Txn, p dsv.Partition, each func(*metapb.State) error) error {
-	damaged := map[string]bool{}
-	err := meta.Scan(tx, holePrefix(p), func(row store.Row) error {
-		h, err := decodeHole(row.Key, row.Value)
-		damaged[string(shardKey(h.Set))] = true
-		return err
-	})
-	return errors.Join(err, eachPiece(tx, [][]byte{partKey('s', p)}, func(piece *metapb.State) error {
-		piece.Rows = slices.DeleteFunc(piece.Rows, func(r *metapb.Row) bool { return damaged[string(r.GetKey())] })
+	return eachUndamaged(tx, [][]byte{partKey('s', p)}, func(piece *metapb.State) error {
 		for _, r := range piece.GetRows() {
 			r.Key, r.Value = r.GetKey()[2:], nil
 		}
 		return each(piece)
-	}))
+	})
 }
 
 // StateSums returns the sum of each piece of a partition's state. All nodes cut a state alike, so they

@@ -9,7 +9,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -115,6 +117,39 @@ func TestARestoreIsAsNewAsItHasSaid(t *testing.T) {
 		a.tool.trust = []string{"n1", "n2", "n3", "n4", "n5"}
 		if got := a.taken(nodes, false); got != "n3" {
 			t.Errorf("with --trust: %s", got)
+		}
+	})
+}
+
+// n3 knows that its shard is damaged when it is backed up. The restore from n1, n2 and n3 must name the version.
+func TestARestoreCountsNoDamagedShard(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, k := newApart(t), core.Path("app", "K")
+		_, err := a.Nodes[0].Put(k, "v")
+		a.Must(err)
+		time.Sleep(5 * time.Second)
+		n := a.Nodes[2]
+		a.edit(func(tx store.Txn) error {
+			rows, _, err := tx.Scan([]byte("rs"), store.Page{})
+			a.Must(err)
+			v := append([]byte(nil), rows[0].Value...)
+			v[len(v)-1] ^= 1
+			return tx.Put(rows[0].Key, v)
+		})(n.Store)
+		a.Must(n.Rep.NoteHoles(t.Context(), replica.Lost{Path: k, Version: 1}))
+		if n.Rep.Stats().Holes != 1 {
+			t.Fatal("no hole")
+		}
+		for i := range 3 {
+			a.snap(i)
+		}
+		nodes := a.honest(0, 1, 2)[:3]
+		for _, n := range nodes {
+			n.Restored = true
+		}
+		_, _, err = a.tool.commonStates(t.Context(), nodes, false)
+		if a.Must(err); !strings.Contains(a.said.String(), "a version of app:K") {
+			t.Errorf("it says:\n%s", a.said)
 		}
 	})
 }
