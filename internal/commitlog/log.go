@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,6 +26,7 @@ type Log struct {
 	end  context.CancelFunc
 	work sync.WaitGroup // goroutines of this Log
 
+	wrong    atomic.Value // see Wrong
 	health   health
 	producer producer
 	consumer consumer

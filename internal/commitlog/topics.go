@@ -161,7 +161,8 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 		st.wrong = append(st.wrong, Setting{t.Topic, "the number of partitions", strconv.Itoa(n), strconv.Itoa(want)})
 	}
 	if n := replication(t); len(st.brokers) > 1 && n < replicas {
-		st.wrong = append(st.wrong, Setting{t.Topic, "the replication factor", strconv.Itoa(n), "at least " + strconv.Itoa(replicas)})
+		st.wrong = append(st.wrong, Setting{t.Topic, "the replication factor", strconv.Itoa(n), "at least " + strconv.Itoa(replicas) +
+			" (no setting changes that: reassign the partitions with Kafka's tools, or run dsvctl log rebuild --close)"})
 	}
 }
 
@@ -199,7 +200,20 @@ func (l *Log) Inspect(ctx context.Context) error {
 	if err == nil {
 		err = st.err()
 	}
+	if wrong, ok := errors.AsType[*SettingsError](err); ok && wrong.Missing() == "" {
+		l.wrong.Store(err.Error() + "; dsvctl init with the directory of the cluster corrects settings")
+	} else if errors.Is(err, ErrRefused) {
+		l.wrong.Store(err.Error())
+	} else if err == nil || ok {
+		l.wrong.Store("")
+	}
 	return err
+}
+
+// Wrong tells why Connect would refuse topics that are there, as of the last answer to Inspect; "" if it would not.
+func (l *Log) Wrong() string {
+	why, _ := l.wrong.Load().(string)
+	return why
 }
 
 // inspectUntil repeats inspect until the brokers answer and done is true of the

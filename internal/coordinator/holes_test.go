@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 func stateOfFirst(c *core.Cluster) dsv.Status {
@@ -138,5 +139,18 @@ func TestStatusOfAnOutvotedNode(t *testing.T) {
 		c.Nodes[4].Stop()
 		c.Hear(20)
 		unavailableIfUnreadable(t, c, k, 1)
+	})
+}
+
+// A node that starts refuses topics with a wrong setting. So none may stop, from the moment of the change until it is undone.
+func TestNoNodeMayStopBesideWrongTopics(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		for _, retention := range []string{"1000000000", "-1"} {
+			c.Must(faults.Alter(t.Context(), c.LogConfig("10.0.2.1", dsv.Incarnation{1}), "test.log", "retention.ms", retention))
+			s := stateOfFirst(c)
+			if why := fmt.Sprint(s.Members[3].MustRun); strings.Contains(why, "retention.ms") != (retention != "-1") || len(s.Alarms) != len(s.Members[3].MustRun) {
+				t.Errorf("with retention.ms=%s: %s, %q", retention, why, s.Alarms)
+			}
+		}
 	})
 }

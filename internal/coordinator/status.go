@@ -67,6 +67,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
 			"what is written until then gets a later time too", wrong.Round(time.Second)))
 	}
+	if why := c.inspect(ctx); why != "" {
+		st.Alarms = append(st.Alarms, why)
+	}
 	if c.rep.Cut() {
 		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
 	}
@@ -96,6 +99,16 @@ const cut = "the log has lost its first records, so a node with an empty disk co
 
 // statusTimeout bounds each question that Status asks the log or a node.
 const statusTimeout = 300 * time.Millisecond
+
+// inspect returns what is wrong with the topics now, or when Kafka last answered in time.
+func (c *Coordinator) inspect(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	if !c.rep.Log().Down() {
+		_ = c.rep.Log().Inspect(ctx)
+	}
+	return c.rep.Log().Wrong()
+}
 
 // logEnds asks the log for the end of each partition. A partition without an
 // answer in time is left out.

@@ -189,6 +189,9 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		if c.rep.Cut() {
 			m.MustRun = append(m.MustRun, cut)
 		}
+		if why := c.rep.Log().Wrong(); why != "" {
+			m.MustRun = append(m.MustRun, "a node that starts now would not follow the log: "+why)
+		}
 		if !st.Log.Available {
 			m.MustRun = append(m.MustRun, "the log does not answer: a node that starts now cannot read what it missed")
 		}

@@ -68,9 +68,9 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 		}
 		if err.Error() != told {
 			told = err.Error()
-			n.log.Warn("this node waits for a log that it can follow (dsvctl log rebuild makes one)", "err", err)
+			n.log.Warn("this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one)", "err", err)
 		}
-		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (dsvctl log rebuild makes one): %w", err))
+		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one): %w", err))
 		sleep.For(ctx, time.Second)
 	}
 }
@@ -146,13 +146,8 @@ func (n *Node) watchTopics(ctx context.Context, l *commitlog.Log) {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		err := l.Inspect(attempt)
 		cancel()
-		wrong, ok := errors.AsType[*commitlog.SettingsError](err)
-		switch {
-		case err == nil:
-			n.alarms.set("topics", "")
-		case ok && wrong.Missing() == "": // else see logGone
-			n.log.Error("somebody has changed the topics of the log, which can lose it", "err", err)
-			n.alarms.set("topics", err.Error()+"; dsvctl init with the directory of the cluster corrects them")
+		if why := l.Wrong(); err != nil && why != "" {
+			n.log.Error("somebody has changed the topics of the log, which can lose it", "err", why)
 		}
 	}
 }

@@ -19,12 +19,13 @@ func TestChangedTopicIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
 		n, cfg := &Node{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
-		go n.watchTopics(t.Context(), c.OpenLog("10.0.2.1", dsv.Incarnation{1}))
+		l := c.OpenLog("10.0.2.1", dsv.Incarnation{1})
+		go n.watchTopics(t.Context(), l)
 		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {
 			time.Sleep(time.Second)
 			c.Must(faults.Alter(t.Context(), cfg, "test.log", "retention.ms", step.retention))
 			time.Sleep(inspectEvery)
-			if got := strings.Join(n.alarms.all(), "\n"); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
+			if got := l.Wrong(); !strings.Contains(got, step.alarm) || (got == "") != (step.alarm == "") {
 				t.Errorf("with retention.ms=%s: %q", step.retention, got)
 			}
 		}

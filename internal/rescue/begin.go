@@ -72,7 +72,9 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 	for unused == 0 && slices.Contains(later, next.Generation) {
 		next.Generation++
 	}
-	if err := commitlog.Init(ctx, next); err != nil {
+	making, cancel := context.WithTimeout(ctx, time.Minute) // it would wait for brokers that are off
+	defer cancel()
+	if err := commitlog.Init(making, next); err != nil {
 		return nil, 0, err
 	}
 	l, err := commitlog.Open(ctx, next)
