@@ -23,6 +23,9 @@ const (
 	maxAuthor    = 32   // bytes of a caller who is kept as the author of a delete or destroy; a token has 22
 	maxShards    = 4096 // operations times n
 	digestSize   = 32
+
+	// MaxElements bounds all lists of a PREPARE together, as wire.Few counts them: a version has up to 10 bytes.
+	MaxElements = 2*dsv.MaxBatchOps + MaxChecks + maxShards + 10*MaxDestroyed
 )
 
 // Prepare is a PREPARE: what a transaction changes if it commits. The coordinator, the

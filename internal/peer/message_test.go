@@ -77,7 +77,7 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 
 // A caller gets what there is of a malformed stage, to wipe it.
 func TestMalformedStage(t *testing.T) {
-	b := append(encodeStage(testStage(t)), 1<<3|2, 1, 0xff)
+	b := append(encodeStage(testStage(t)), 1<<3|2, 3, 1<<3|2, 1, 0xff) // a token that is no UTF-8
 	m, err := decodeStage(b)
 	if err == nil || string(m.Shards[0]) != "shard" {
 		t.Errorf("%v, %v", m, err)

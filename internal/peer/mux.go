@@ -73,7 +73,7 @@ type mux struct {
 	wake     chan struct{} // tells the writer to write out
 	done     chan struct{} // closed by fail
 	handling atomic.Int32
-	held     atomic.Int64 // bytes of the requests that are handled
+	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
 	progress atomic.Int64 // ns since born: when a part of a large frame last moved
 	pingID   atomic.Uint64
 	pingAt   atomic.Int64 // ns since born

@@ -137,9 +137,9 @@ func (m *mux) read(h header) error {
 	return nil
 }
 
-// framesHeld bounds the bytes of the requests of one peer that are handled, in largest frames: a
+// framesHeld bounds the bytes of the requests of one peer that are handled, and of their answers, in largest frames: a
 // request may have to wait for what never comes.
-const framesHeld = 16
+const framesHeld = 8
 
 func (m *mux) readRequest(h header) error {
 	held := m.held.Add(int64(h.size))
@@ -266,9 +266,14 @@ func (m *mux) serve(id uint64, req []byte) {
 
 // finish answers a request that m.handling and m.held count, and wipes it.
 func (m *mux) finish(id uint64, req, resp []byte, err error) {
+	size := int64(len(resp))
+	if m.held.Add(size) > framesHeld*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers
+		clear(resp)
+		resp, err = nil, errTooMany
+	}
 	m.answer(id, resp, err)
 	clear(resp)
-	m.held.Add(-int64(len(req)))
+	m.held.Add(-size - int64(len(req)))
 	clear(req)
 }
 

@@ -25,6 +25,7 @@ type Peers struct {
 	self    dsv.NodeID
 	pool    *Pool
 	rep     atomic.Pointer[replica.Replica]
+	reading sync.Map                        // dsv.NodeID -> *sync.Mutex, held while a PREPARE of it is read: a false one takes much time and memory
 	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
 	stores  atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 }

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -70,11 +71,17 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.NodeID, req []byte) ([]byte, error) {
 	m, err := decodeStage(req)
 	defer crypt.Wipe(m.Shards)
+	if err == nil {
+		err = awaitBook(ctx, rep, m.Proof) // first: a PREPARE takes more memory once it is read
+	}
 	if err != nil {
 		return nil, err
 	}
 	q := replica.StageRequest{From: from, Shards: m.Shards}
-	if q.Prepare, err = rep.ReadPrepare(m.Prepare); err != nil {
+	turn, _ := p.reading.LoadOrStore(from, new(sync.Mutex))
+	turn.(*sync.Mutex).Lock()
+	q.Prepare, err = rep.ReadPrepare(m.Prepare)
+	if turn.(*sync.Mutex).Unlock(); err != nil {
 		return nil, err
 	}
 	if q.Msg.GetCaller() != "token:"+m.Proof.GetToken() {
@@ -121,22 +128,27 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 	return encodeAnswer(a), nil
 }
 
+// awaitBook waits until this node knows the tokens that the coordinator has judged by.
+func awaitBook(ctx context.Context, rep *replica.Replica, proof *wire.Proof) error {
+	if err := rep.Judging(); err != nil || rep.Book().Revision() >= proof.GetRevision() {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
+	defer cancel()
+	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(proof.GetRevision()) - 1}); err != nil {
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node does not know the newest tokens yet; try again", Err: err}
+	}
+	return nil
+}
+
 // judge decides whether a request may be served, by the caller's own proof, at
 // the revision the coordinator judged by or a newer one.
 func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path) error {
 	if verbs == 0 {
 		return auth.ErrDenied
 	}
-	if err := rep.Judging(); err != nil {
+	if err := awaitBook(ctx, rep, proof); err != nil {
 		return err
-	}
-	if rep.Book().Revision() < proof.GetRevision() {
-		pos := dsv.Position{Partition: commitlog.Control, Offset: int64(proof.GetRevision()) - 1}
-		ctx, cancel := context.WithTimeout(ctx, serveTimeout)
-		defer cancel()
-		if err := rep.WaitApplied(ctx, pos); err != nil {
-			return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node does not know the newest tokens yet; try again", Err: err}
-		}
 	}
 	caller, err := rep.Book().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), rep.OwnStores(rep.PartitionOf(path.NS))...)
 	if err != nil {

@@ -24,7 +24,7 @@ type StageRequest struct {
 // ReadPrepare reads a PREPARE and refuses one that the log would never take.
 func (r *Replica) ReadPrepare(b []byte) (*meta.Prepare, error) {
 	p, void := (*meta.Prepare)(nil), meta.VoidOps
-	if len(b) <= meta.MaxRecord && wire.Few(b, dsv.MaxBatchOps+meta.MaxChecks) {
+	if len(b) <= meta.MaxRecord && wire.Few(b, (*metapb.Prepare)(nil), meta.MaxElements) {
 		p = meta.ReadPrepare(b)
 		void = p.Void(meta.Config{Q: r.cfg.Quorum, Partitions: r.cfg.Partitions, Level: meta.Level})
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
 // ErrMalformed is the cause of every error of Unmarshal.
@@ -22,7 +23,7 @@ func Marshal(m proto.Message) []byte {
 }
 
 // once are the fields of a message that are not repeated, at most.
-const once = 16
+const once = 64
 
 // Unmarshal decodes a message that may be hostile into an empty one. If repeated
 // is not 0, it is how many elements the repeated fields may have together; more
@@ -30,7 +31,7 @@ const once = 16
 // b: a secret is in both. Fields that it does not know are dropped, so that nobody
 // keeps them.
 func Unmarshal(b []byte, m proto.Message, repeated int) error {
-	if repeated > 0 && !Few(b, repeated) {
+	if repeated > 0 && !Few(b, m, repeated) {
 		return ErrMalformed
 	}
 	if (proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}).Unmarshal(b, m) != nil {
@@ -39,16 +40,33 @@ func Unmarshal(b []byte, m proto.Message, repeated int) error {
 	return nil
 }
 
-// Few reports whether the repeated fields of a message have no more elements than that together.
-// Empty ones take some seventy times their bytes in memory.
-func Few(b []byte, repeated int) bool {
-	left := once + repeated
-	for ; len(b) > 0; left-- {
-		_, _, n := protowire.ConsumeField(b)
-		if n < 0 || left == 0 {
-			return false
+// Few reports whether b, a message of the type of m, has no more elements than that in all its repeated fields, at any
+// depth. Empty ones take some seventy times their bytes in memory. Each byte of packed numbers counts as one.
+func Few(b []byte, m proto.Message, repeated int) bool {
+	return left(b, m.ProtoReflect().Descriptor(), repeated) >= 0
+}
+
+// left returns how many of most elements a message leaves, or a negative number. No message of DSV contains its own type.
+func left(b []byte, of protoreflect.MessageDescriptor, most int) int {
+	for single := 0; len(b) > 0 && most >= 0; {
+		number, kind, n := protowire.ConsumeField(b)
+		if n < 0 || single == once {
+			return -1
+		}
+		f := of.Fields().ByNumber(number)
+		if f != nil && f.IsList() {
+			most--
+		} else {
+			single++
+		}
+		if _, _, tag := protowire.ConsumeTag(b); f != nil && kind == protowire.BytesType {
+			if inner, _ := protowire.ConsumeBytes(b[tag:]); f.Message() != nil {
+				most = left(inner, f.Message(), most)
+			} else if f.IsPacked() {
+				most -= len(inner)
+			}
 		}
 		b = b[n:]
 	}
-	return true
+	return most
 }

@@ -11,7 +11,7 @@ import (
 func TestRepeatedFieldsAreBounded(t *testing.T) {
 	element := []byte{3<<3 | 2, 0} // Stage.shards, empty
 	head := Marshal(&Stage{Proof: &Proof{Verbs: 1}, Prepare: []byte("n")})
-	for n, ok := range map[int]bool{0: true, 100: true, 100 + once + 1: false, 1 << 20: false} {
+	for n, ok := range map[int]bool{0: true, 100: true, 101: false, 1 << 20: false} {
 		m := new(Stage)
 		err := Unmarshal(append(bytes.Clone(head), bytes.Repeat(element, n)...), m, 100)
 		if (err == nil) != ok || err != nil && !errors.Is(err, ErrMalformed) {
