@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"strings"
 	"time"
+
+	"github.com/dsvault/dsv/tests/overlay"
 )
 
 // lab builds variants and runs tests on them, one at a time.
@@ -47,12 +49,12 @@ type catch struct {
 var errSurvived = errors.New("no test failed")
 
 // hunt runs trials until one fails. A fixed schedule is run once.
-func (l *lab) hunt(ctx context.Context, v variant) (c catch, err error) {
-	c.trial = trial{"./tests/sim", "TestRandom", v.seed}
-	if v.fixed != nil {
-		c.trial = trial{pkg: v.fixed.pkg, test: v.fixed.test}
+func (l *lab) hunt(ctx context.Context, v overlay.Variant) (c catch, err error) {
+	c.trial = trial{"./tests/sim", "TestRandom", v.Seed}
+	if v.Fixed != nil {
+		c.trial = trial{pkg: v.Fixed.Pkg, test: v.Fixed.Test}
 	}
-	program, err := l.build(ctx, c.pkg, v.edits)
+	program, err := l.build(ctx, c.pkg, v.Edits)
 	if err != nil {
 		return c, err
 	}
@@ -70,7 +72,7 @@ func (l *lab) hunt(ctx context.Context, v variant) (c catch, err error) {
 			return c, err
 		case c.what != "":
 			return c, l.control(ctx, &c)
-		case v.fixed != nil:
+		case v.Fixed != nil:
 			return c, fmt.Errorf("%w: %v passes", errSurvived, c.trial)
 		}
 	}

@@ -12,9 +12,10 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"slices"
 	"syscall"
 	"time"
+
+	"github.com/dsvault/dsv/tests/overlay"
 )
 
 var (
@@ -33,9 +34,12 @@ func main() {
 }
 
 func run(names []string) (code int, err error) {
-	chosen, err := choose(names)
+	chosen, err := overlay.Choose(names)
 	if err != nil {
 		return 0, err
+	}
+	if len(names) == 0 {
+		chosen = overlay.Variants
 	}
 	l := &lab{limit: *limit, unchanged: map[string]string{}, passes: map[trial]bool{}}
 	if l.root, err = os.Getwd(); err != nil {
@@ -55,10 +59,10 @@ func run(names []string) (code int, err error) {
 			return 0, errors.New("interrupted")
 		case errors.Is(err, errSurvived):
 			survived, code = survived+1, max(code, 1)
-			fmt.Printf("SURVIVED %s: %v\n", v.name, err)
+			fmt.Printf("SURVIVED %s: %v\n", v.Name, err)
 		case err != nil:
 			code = 2
-			fmt.Printf("ERROR    %s: %v\n%s", v.name, err, c.output)
+			fmt.Printf("ERROR    %s: %v\n%s", v.Name, err, c.output)
 		default:
 			caught++
 			report(v, c)
@@ -68,28 +72,13 @@ func run(names []string) (code int, err error) {
 	return code, nil
 }
 
-func report(v variant, c catch) {
+func report(v overlay.Variant, c catch) {
 	how := fmt.Sprint("random simulation, run ", c.runs)
-	if v.fixed != nil {
-		how = "fixed schedule on tests/core, since " + v.fixed.why
+	if v.Fixed != nil {
+		how = "fixed schedule on tests/core, since " + v.Fixed.Why
 	}
-	fmt.Printf("caught   %s: after %.1f s by %v (%s)\n         %.200s\n", v.name, c.took.Seconds(), c.trial, how, c.what)
+	fmt.Printf("caught   %s: after %.1f s by %v (%s)\n         %.200s\n", v.Name, c.took.Seconds(), c.trial, how, c.what)
 	if *verbose {
 		fmt.Print(c.output)
 	}
-}
-
-// choose returns the variants with these names, or all.
-func choose(names []string) (chosen []variant, err error) {
-	if len(names) == 0 {
-		return variants, nil
-	}
-	for _, name := range names {
-		i := slices.IndexFunc(variants, func(v variant) bool { return v.name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("tests/mutants/variants.go has no variant %q", name)
-		}
-		chosen = append(chosen, variants[i])
-	}
-	return chosen, nil
 }

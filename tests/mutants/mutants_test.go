@@ -5,28 +5,30 @@ import (
 	"go/token"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/overlay"
 )
 
 // Who changes a line that a variant replaces learns it here, without a run of `make mutants`.
 func TestEveryVariantApplies(t *testing.T) {
 	seen := map[string]bool{}
-	for _, v := range variants {
-		if seen[v.name] || len(v.edits) == 0 || (v.seed == 0) == (v.fixed == nil) {
-			t.Errorf("%s needs a name of its own, an edit, and either a seed or a schedule", v.name)
+	for _, v := range overlay.Variants {
+		if seen[v.Name] || len(v.Edits) == 0 || (v.Seed == 0) == (v.Fixed == nil) {
+			t.Errorf("%s needs a name of its own, an edit, and either a seed or a schedule", v.Name)
 		}
-		seen[v.name] = true
-		for _, e := range v.edits {
-			if !strings.HasPrefix(e.file, "internal/") || strings.HasSuffix(e.file, "_test.go") || e.old == e.new {
-				t.Errorf("%s does not change the product in %s", v.name, e.file)
+		seen[v.Name] = true
+		for _, e := range v.Edits {
+			if !strings.HasPrefix(e.File, "internal/") || strings.HasSuffix(e.File, "_test.go") || e.Old == e.New {
+				t.Errorf("%s does not change the product in %s", v.Name, e.File)
 			}
 		}
-		files, err := apply("../..", v.edits)
+		files, err := overlay.Apply("../..", v.Edits)
 		if err != nil {
-			t.Errorf("%s: %v", v.name, err)
+			t.Errorf("%s: %v", v.Name, err)
 		}
 		for path, text := range files {
 			if _, err := parser.ParseFile(token.NewFileSet(), path, text, 0); err != nil {
-				t.Errorf("%s: %v", v.name, err)
+				t.Errorf("%s: %v", v.Name, err)
 			}
 		}
 	}
@@ -34,7 +36,7 @@ func TestEveryVariantApplies(t *testing.T) {
 
 func TestTextMustStandOnce(t *testing.T) {
 	for _, old := range []string{"no such text", "err"} {
-		if _, err := apply(".", []edit{{"build.go", old, ""}}); err == nil {
+		if _, err := overlay.Apply(".", []overlay.Edit{{File: "build.go", Old: old}}); err == nil {
 			t.Errorf("%q was replaced", old)
 		}
 	}
