@@ -7,16 +7,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
-// Build compiles dsvnode and dsvctl into a folder.
-func Build(ctx context.Context, dir string) error {
+// Build compiles dsvnode and dsvctl into a folder. The flags are for `go build`.
+func Build(ctx context.Context, dir string, flags ...string) error {
 	mod, err := exec.Command("go", "env", "GOMOD").Output()
 	if err != nil {
 		return err
 	}
-	cmd := exec.CommandContext(ctx, "go", "build", "-o", dir+string(filepath.Separator), "./cmd/...")
+	cmd := exec.CommandContext(ctx, "go", slices.Concat([]string{"build"}, flags, []string{"-o", dir + string(filepath.Separator), "./cmd/..."})...)
 	cmd.Dir = filepath.Dir(string(bytes.TrimSpace(mod)))
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("go build: %w\n%s", err, out)
