@@ -72,6 +72,10 @@ repro: ## the faults of the newest failed run of these two, again; RUN=folder ta
 mutants: ## variants of the code that are known to be wrong: the tests must catch each; MUTANTS='a b' runs some
 	go run ./tests/mutants $(MUTANTS)
 
+.PHONY: failpoints
+failpoints: ## real nodes exit, panic, sleep or drop at each step between two durable actions; FAILFLAGS=-short
+	go run ./tests/failpoints $(FAILFLAGS)
+
 .PHONY: model
 model: ## every order of steps of a write and a read, with SPIN (root on Debian installs it); MODEL=small
 	tests/model/run.sh $(MODEL)

@@ -1,0 +1,95 @@
+package main
+
+import (
+	"path"
+	"strings"
+
+	"github.com/dsvault/dsv/tests/overlay"
+)
+
+// point is a place between two durable actions.
+type point struct {
+	name  string
+	roles []string
+	story story // that leads there
+	// The anchor stands once in the file, and code takes its place. In code, @ is the anchor, and HIT
+	// is the call of the point: it is true for "drop".
+	file, anchor, code string
+}
+
+// The gateway, n1, takes the request and is a holder as well. The holder is n2.
+var gateway, holder, both = []string{"gateway"}, []string{"holder"}, []string{"gateway", "holder"}
+
+// story is what has to happen so that a point is reached.
+type story int
+
+const (
+	written   story = iota // a write
+	refused                // a write that two other holders fail to store
+	orphaned               // a write whose COMMIT is lost
+	missed                 // a write that this holder fails to store
+	destroyed              // all versions of a secret are destroyed
+	restarted              // the node is killed and started
+)
+
+const hangUp = "if conn, _, err := c.w.(http.Hijacker).Hijack(); err == nil { _ = conn.Close() }"
+
+// coordinator has the points in the goroutine of a request. A panic there must not end the node.
+var coordinator = []point{
+	{"before-stage", gateway, written, "txn/attempt.go", "a.stageAll()", "if !HIT { @ }"},
+	{"amid-stage", gateway, written, "txn/attempt.go", "a.stage(h, rank, func(ack ", "if rank == 3 && HIT { break }; @"},
+	{"after-stage", gateway, written, "txn/attempt.go", "watch := time.NewTicker(", "if HIT { return a.giveUp(a.noQuorum(true)) }; @"},
+	{"before-acks", gateway, written, "txn/attempt.go", "a.onAck(m)", "if !HIT { @ }"},
+	{"after-acks", gateway, written, "txn/attempt.go", "if !a.answers && !a.r.rep.Log().Good() {", "if HIT { return a.noQuorum(true) }; @"},
+	{"before-commit", gateway, written, "txn/attempt.go", "commit := &metapb.Commit{", "if HIT { a.handed, a.waiting = true, true; return nil }; @"},
+	{"after-commit", gateway, written, "txn/attempt.go", "a.handed, a.waiting = true, err == nil", "@; if HIT { return replica.ErrLogSilent }"},
+	{"before-decision", gateway, written, "txn/attempt.go", "return a.settle(e)", "if HIT { continue }; @"},
+	{"after-decision", gateway, written, "coordinator/write.go", "res, err := c.cfg.Runner.Run(ctx, todo)", "@; if err == nil && HIT { err = fail.Err }"},
+	{"before-answer", gateway, written, "api/write.go", "return c.written(success, w)", "if HIT { " + hangUp + "; return nil }; @"},
+	{"after-answer", gateway, written, "api/write.go", "return c.json(status, w)", "defer func() { c.w.(http.Flusher).Flush(); if HIT { " + hangUp + " } }(); @"},
+	{"before-revoke", gateway, refused, "txn/outcome.go", "a.revoke()", "if !HIT { @ }"},
+	{"after-revoke", gateway, refused, "txn/outcome.go", "return Result{Tx: a.tx}, cause", "if HIT { cause = fail.Err }; @"},
+}
+
+// others has the points where a panic ends the node.
+var others = []point{
+	{"before-store", both, written, "replica/stage.go", "for _, row := range rows {", "if HIT { return fail.Err }; @"},
+	{"before-sync", both, written, "store/txn.go", "return t.s.sync(at)", "if fail.Stages(t.wrote) && HIT { return t.s.fail(fail.Err) }; @"},
+	{"before-signature", both, written, "replica/stage.go", "if err != nil || !durable {", "if durable && HIT { err = fail.Err }; @"},
+	{"after-signature", both, written, "replica/stage.go", "return r.signer.acknowledge(q.Digest), nil", "ack := r.signer.acknowledge(q.Digest); if HIT { return nil, fail.Err }; return ack, nil"},
+	{"before-unstage", both, refused, "replica/stage.go", "unlock := r.latch.lock(t)", "if HIT { return nil }; @"},
+	{"before-apply", both, written, "replica/apply.go", "if err := commit(); err != nil {", "if len(out.events) > 0 && HIT { return nil, store.ErrExpired }; @"},
+	{"after-apply", both, written, "replica/apply.go", "r.publish(out)", "if len(out.events) > 0 && HIT { return fail.Err }; @"},
+	{"before-sweep", holder, orphaned, "replica/decide.go", "out.unstaged = late", "if HIT { return fail.Err }; @"},
+	{"after-sweep", holder, orphaned, "replica/decide.go", "return r.sweepSome(tx, late, out) })", "@; if err == nil && HIT { err = fail.Err }"},
+	{"before-clear", holder, destroyed, "replica/decide.go", "out.clearing = more", "if HIT { return fail.Err }; @"},
+	{"amid-clear", holder, destroyed, "replica/decide.go", "if err != nil {\n\t\t\tr.clearing.Store(true)", "if err == nil && r.clearing.Load() && HIT { err = fail.Err }; @"},
+	{"before-refill", holder, missed, "repair/remake.go", "if err := r.rep.Refill(", "if HIT { return left }; @"},
+	{"after-refill", holder, missed, "repair/remake.go", "return jobs\n\t}\n\treturn left", "return jobs\n\t}\n\tif HIT { return jobs }; return left"},
+	{"before-join", holder, restarted, "replica/join.go", "p.joinAt.Store(math.MaxInt64)", "if HIT { return }; @"},
+	{"after-join", holder, restarted, "replica/join.go", "p.joinAt.Store(at)", "if at > 0 && HIT { at = 0 }; @"},
+}
+
+// stops has the points where "drop" is a store that fails. The node must end by itself then.
+var stops = map[string]bool{"before-sync": true, "after-apply": true}
+
+// edits puts in the points. All lines keep their numbers.
+func edits(points []point) []overlay.Edit {
+	list := []overlay.Edit{
+		// Five versions are cleared in three steps.
+		{File: "internal/replica/decide.go", Old: "const clearAtOnce = 1000", New: "const clearAtOnce = 2"},
+		// A node shows its newest digest, and not that of each 256th record.
+		{File: "internal/coordinator/status.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
+	}
+	imports := map[string]bool{}
+	for _, p := range points {
+		file, clause := "internal/"+p.file, "package "+path.Dir(p.file)
+		if !imports[file] {
+			list = append(list, overlay.Edit{File: file, Old: clause + "\n", New: clause + "; import \"github.com/dsvault/dsv/tests/failpoints/fail\"\n"})
+		}
+		imports[file] = true
+		code := strings.NewReplacer("@", p.anchor, "HIT", `fail.Hit("`+p.name+`")`).Replace(p.code)
+		list = append(list, overlay.Edit{File: file, Old: p.anchor, New: code})
+	}
+	return list
+}
