@@ -127,8 +127,9 @@ func (s *stage) tell(ctx context.Context, t trial, victim int) (err error) {
 	}
 	// A holder whose shard comes after COMMIT stages nothing. Then it takes another write.
 	for try := 0; err == nil && try < 10; try++ {
-		_ = s.write(ctx, 0)
-		if cluster.Within(ctx, 2*time.Second, s.armed[len(s.armed)-1]) == nil {
+		if s.write(ctx, 0) != nil && t.story == missed { // it may have left no hole
+			err = s.arm(t, victim, "before-store", "drop")
+		} else if cluster.Within(ctx, 2*time.Second, s.armed[len(s.armed)-1]) == nil {
 			break
 		}
 	}
