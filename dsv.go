@@ -272,9 +272,9 @@ func (s ShareSet) IsZero() bool { return s == ShareSet{} }
 // Quorum is the arithmetic of a cluster: threshold K, shards N, write quorum W.
 // The zero value is invalid on purpose.
 type Quorum struct {
-	K int `json:"k"`
-	N int `json:"n"`
-	W int `json:"w"`
+	N int `json:"n" yaml:"n"` // Shards per version, one each at the n holders of a namespace. At most the number of members.
+	K int `json:"k" yaml:"k"` // Threshold: k shards rebuild a value, fewer tell nothing. At least 2.
+	W int `json:"w" yaml:"w"` // Write quorum: durable shards before a write counts. k < w <= n and k + w > n.
 }
 
 // Validate refuses K < 2, W <= K, W > N, N > 255 and K+W <= N.

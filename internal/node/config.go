@@ -18,7 +18,7 @@ type Config struct {
 	Peer        PeerConfig      `yaml:"peer,omitempty"`
 	Gossip      GossipConfig    `yaml:"gossip,omitempty"`
 	Members     []Member        `yaml:"members"`
-	Quorum      QuorumConfig    `yaml:"quorum"`
+	Quorum      dsv.Quorum      `yaml:"quorum"`
 	Log         LogConfig       `yaml:"log"`
 	Keepers     dsv.KeeperSet   `yaml:"keepers"`
 	Identity    identity.Files  `yaml:"identity"`
@@ -83,19 +83,6 @@ type Member struct {
 	// host:port of its HTTP API.
 	API string `yaml:"api"`
 }
-
-// QuorumConfig is the arithmetic of the cluster. The zero value refuses to start.
-type QuorumConfig struct {
-	// Shards per version, one each at the n holders of a namespace. At most the number of members.
-	N int `yaml:"n"`
-	// Threshold: k shards rebuild a value, fewer tell nothing. At least 2.
-	K int `yaml:"k"`
-	// Write quorum: durable shards before a write counts. k < w <= n and k + w > n.
-	W int `yaml:"w"`
-}
-
-// Quorum is q in the words of the root package.
-func (q QuorumConfig) Quorum() dsv.Quorum { return dsv.Quorum{K: q.K, N: q.N, W: q.W} }
 
 // LogConfig is the ordered log.
 type LogConfig struct {

@@ -121,7 +121,7 @@ func checkID(f *Faults, path string, id dsv.NodeID, seen map[dsv.NodeID]string) 
 
 // CheckQuorum records under quorum.n, quorum.k and quorum.w what is wrong with
 // q in a cluster of so many members.
-func CheckQuorum(f *Faults, q QuorumConfig, members int) {
+func CheckQuorum(f *Faults, q dsv.Quorum, members int) {
 	paths := []string{"quorum.n", "quorum.k", "quorum.w"}
 	for i, v := range []int{q.N, q.K, q.W} {
 		if v == 0 {

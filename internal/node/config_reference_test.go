@@ -93,7 +93,7 @@ func keysOf(v reflect.Value, path string, visit func(path string, owner reflect.
 // fieldComments are the comments above struct fields, "Type.Field", in one line.
 func fieldComments(t *testing.T) map[string]string {
 	out := map[string]string{}
-	for _, file := range []string{"config.go", "../identity/identity.go", "../../requests.go"} {
+	for _, file := range []string{"config.go", "../identity/identity.go", "../../requests.go", "../../dsv.go"} {
 		f, err := parser.ParseFile(token.NewFileSet(), file, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
@@ -114,7 +114,7 @@ func addComments(out map[string]string, f *ast.File) {
 			return true
 		}
 		for _, field := range s.Fields.List {
-			doc := strings.Join(strings.Fields(field.Doc.Text()), " ")
+			doc := strings.Join(strings.Fields(field.Doc.Text()+field.Comment.Text()), " ")
 			for _, name := range field.Names {
 				out[spec.Name.Name+"."+name.Name] = strings.ReplaceAll(doc, "|", "\\|")
 			}

@@ -51,7 +51,7 @@ func TestGoodConfig(t *testing.T) {
 	files := identity.Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
 	want.Cluster = ClusterConfig{Name: "prod", ID: "6f1d2c3b4a59687786950a1b2c3d4e5f"}
 	want.Node = SelfConfig{ID: "n1", DataDir: "/etc/dsv/data"}
-	want.Quorum = QuorumConfig{N: 5, K: 3, W: 4}
+	want.Quorum = dsv.Quorum{N: 5, K: 3, W: 4}
 	want.Identity, want.APIIdentity = files, files
 	want.Keys = KeyFiles{Log: "/etc/dsv/log.key", Gossip: "/etc/dsv/gossip.key", Member: "/etc/dsv/member.key"}
 	want.Log.Brokers = []string{"kafka1.example.com:9094", "kafka2.example.com:9094"}
@@ -63,7 +63,7 @@ func TestGoodConfig(t *testing.T) {
 	if d := cmp.Diff(want, c); d != "" {
 		t.Error(d)
 	}
-	if q := c.Quorum.Quorum(); q != (dsv.Quorum{K: 3, N: 5, W: 4}) || q.Validate() != nil {
+	if q := c.Quorum; q != (dsv.Quorum{K: 3, N: 5, W: 4}) || q.Validate() != nil {
 		t.Errorf("quorum %+v", q)
 	}
 }

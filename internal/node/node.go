@@ -273,7 +273,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	if o.log, err = commitlog.New(n.logConfig(generation)); err != nil {
 		return err
 	}
-	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum.Quorum(), Partitions: n.cfg.Log.Partitions,
+	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum, Partitions: n.cfg.Log.Partitions,
 		Store: o.store, Log: o.log, RowKey: o.rowKey, MemberKey: n.memberKey, Clean: o.store.Whole(), Checked: o.store.Checked, Home: o.store.Home(), Incarnation: n.inc,
 		StagedBytes: int64(n.cfg.Limits.StagedBytes), KeepLog: n.cfg.Log.Keep, Logger: n.log, Room: n.hasRoom, Filled: n.filled, Changed: n.setMembers}
 	read := func() (err error) {

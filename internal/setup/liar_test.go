@@ -30,7 +30,7 @@ func TestLiarSaysRestored(t *testing.T) {
 	dead := &reported{err: rescue.ErrNotOpen}
 	for _, lie := range []bool{false, true} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		_, from, _, err := r.states(t.Context(), []*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
 		if err == nil {
 			t.Errorf("restored=%v, no --newest: secrets of %s, settings of %s\n%s", lie, ids(from[0]), ids(from[1]), out)
@@ -60,7 +60,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		c.Must(tx.Put([]byte("rq"), a[:]))
 		c.Must(tx.Commit())
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		r.t.Cluster.ID = id
 		var nodes []*reported
 		for _, n := range c.Nodes {

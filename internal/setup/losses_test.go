@@ -94,7 +94,7 @@ func TestRebuildComparesRows(t *testing.T) {
 		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
 	} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		r.t.Cluster.ID = as.Cluster
 		var nodes []*reported
 		for i, rows := range c.rows {

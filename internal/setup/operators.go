@@ -51,7 +51,7 @@ func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.Publ
 // Found makes the first CONFIG, which names the public keys and is signed by the first
 // operator's, and gives the topology the cluster id that follows from it.
 func (t *Topology) Found(k Keys) error {
-	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum.Quorum(), Partitions: t.Log.Partitions, Software: node.Software()}
+	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: node.Software()}
 	for _, m := range c.Members {
 		c.MemberKeys = append(c.MemberKeys, public(k.Members[m]))
 	}
@@ -78,7 +78,7 @@ func (t *Topology) config() (*metapb.Config, error) {
 	if void == meta.VoidTooOld {
 		return nil, c.TooOld()
 	}
-	if err != nil || void != "" || c.ClusterID != t.Cluster.ID || c.Q != t.Quorum.Quorum() || c.Partitions != t.Log.Partitions {
+	if err != nil || void != "" || c.ClusterID != t.Cluster.ID || c.Q != t.Quorum || c.Partitions != t.Log.Partitions {
 		return nil, conflict(topologyFile, "is no longer what the cluster was made with, which its first CONFIG says: bring the file back from a copy")
 	}
 	return pb, nil

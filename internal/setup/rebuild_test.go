@@ -24,7 +24,7 @@ func TestRebuildBesideALiar(t *testing.T) {
 	said := func(settings, sum byte) *reported {
 		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
 	}
-	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 4, K: 2, W: 3}}}
+	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}
 	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
 	if _, _, _, err := r.states(t.Context(), nodes, false); err == nil {
 		t.Error("nobody is told")
@@ -56,7 +56,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 		"two agree":                       {[]*reported{said(5, 0), said(5, 0), dead, dead, dead}, true},
 		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, true},
 	} {
-		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		if _, _, _, err := r.states(t.Context(), c.nodes, false); err == nil {
 			t.Errorf("%s: nobody is told", name)
 		}
@@ -179,7 +179,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		"one says it is from a backup":    {[]*reported{said(9), said(9), said(4, restored), said(9)}, 0, 9},
 	} {
 		// Of four nodes, three have the shards of a secret: two of them can read it.
-		r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+		r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 		r.restoring = strings.HasPrefix(name, "from ")
 		for i, n := range c.nodes {
 			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil || r.restoring && i == 0 {
@@ -201,7 +201,7 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 	}
 
 	// Nobody is told to close a log that is closed.
-	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "--close") {
 		t.Errorf("a closed log that one reads: %v", err)
 	}
@@ -219,7 +219,7 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 		"they will be lost":            {said(9, 4, 0), said(8, 4), said(8, 4), said(8, 4)},
 	} {
 		var out strings.Builder
-		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: node.QuorumConfig{N: 3, K: 2, W: 3}}}
+		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 		_, _, _, err := r.states(t.Context(), nodes, false)
 		if err == nil || !strings.Contains(err.Error(), words) || !strings.Contains(err.Error(), "nothing else is lost") {
 			t.Errorf("%s: before: %v", words, err)

@@ -99,7 +99,7 @@ func (r *Runner) sameShape(path string, h rescue.Header) error {
 	if !slices.Contains(was.Members, h.Node) {
 		return dsv.Invalid("BACKUP", path+" is of no node of its cluster")
 	}
-	if was.Cluster != t.Cluster.Name || !slices.Equal(was.Members, t.members()) || was.Q != t.Quorum.Quorum() || was.Partitions != t.Log.Partitions {
+	if was.Cluster != t.Cluster.Name || !slices.Equal(was.Members, t.members()) || was.Q != t.Quorum || was.Partitions != t.Log.Partitions {
 		return dsv.Invalid("BACKUP", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same", path,
 			was.Cluster, was.Members, was.Q.N, was.Q.K, was.Q.W, was.Partitions))
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
@@ -22,7 +21,7 @@ import (
 func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	shape := func(partitions int) Topology {
 		top := topology("127.0.0.1:1")
-		top.Quorum, top.Log.Partitions = node.QuorumConfig{N: 4, K: 2, W: 3}, partitions // of five nodes
+		top.Quorum, top.Log.Partitions = dsv.Quorum{N: 4, K: 2, W: 3}, partitions // of five nodes
 		if err := top.Check(); err != nil {
 			t.Fatal(err)
 		}

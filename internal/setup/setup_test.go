@@ -37,7 +37,7 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c.Node.ID != id || c.Quorum != (node.QuorumConfig{N: 5, K: 3, W: 4}) || len(c.Members) != 5 || c.Node.DataDir != filepath.Join(l.Node(id), "data") {
+		if c.Node.ID != id || c.Quorum != (dsv.Quorum{N: 5, K: 3, W: 4}) || len(c.Members) != 5 || c.Node.DataDir != filepath.Join(l.Node(id), "data") {
 			t.Errorf("%s: %+v", id, c)
 		}
 		who, err := identity.Load(c.Identity)

@@ -136,7 +136,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
 // It says what may be lost. have are those of nodes whose word counts.
 func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
-	q := r.t.Quorum.Quorum()
+	q := r.t.Quorum
 	have = those(have, func(n *reported) bool { return !n.Follows })
 	_, now, _ := newestChain(have, r.t.Cluster.ID)
 	var doubts, unproven []string // why it takes --newest, and what is said with it

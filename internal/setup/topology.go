@@ -31,7 +31,7 @@ type Topology struct {
 	// The first CONFIG, from which the id follows, signed. Left out at first.
 	Config string `yaml:"config,omitempty"`
 	// By default init takes what suits the number of nodes.
-	Quorum node.QuorumConfig `yaml:"quorum"`
+	Quorum dsv.Quorum `yaml:"quorum"`
 	// The files of log.kafka are here, and each node gets copies.
 	Log node.LogConfig `yaml:"log"`
 	// The nodes.
@@ -135,7 +135,7 @@ func (t *Topology) fill() {
 	d := node.DefaultConfig()
 	t.Log.Partitions, t.Log.Keep = cmp.Or(t.Log.Partitions, d.Log.Partitions), cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
-	if t.Quorum == (node.QuorumConfig{}) {
+	if t.Quorum == (dsv.Quorum{}) {
 		t.Quorum = quorumFor(len(t.Nodes))
 	}
 	for i := range t.Nodes {
@@ -149,16 +149,16 @@ func (t *Topology) fill() {
 
 // quorumFor returns the quorum for a number of nodes, none with fewer than three. k is
 // how many nodes together can read everything; docs/SMALL.md has the table that follows.
-func quorumFor(nodes int) node.QuorumConfig {
+func quorumFor(nodes int) dsv.Quorum {
 	switch {
 	case nodes < 3:
-		return node.QuorumConfig{}
+		return dsv.Quorum{}
 	case nodes < 5:
-		return node.QuorumConfig{N: nodes, K: 2, W: 3}
+		return dsv.Quorum{N: nodes, K: 2, W: 3}
 	case nodes < 7:
-		return node.QuorumConfig{N: 5, K: 3, W: 4}
+		return dsv.Quorum{N: 5, K: 3, W: 4}
 	default:
-		return node.QuorumConfig{N: 7, K: 3, W: 5}
+		return dsv.Quorum{N: 7, K: 3, W: 5}
 	}
 }
 
@@ -223,9 +223,9 @@ func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
 
 // ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. "" is the zero quorum, which
 // Check replaces by the default or refuses.
-func ParseQuorum(s string) (q node.QuorumConfig, err error) {
+func ParseQuorum(s string) (q dsv.Quorum, err error) {
 	if _, err := fmt.Sscanf(cmp.Or(s, "0,0,0"), "%d,%d,%d\n", &q.N, &q.K, &q.W); err != nil {
-		return node.QuorumConfig{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
+		return dsv.Quorum{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
 	}
 	return q, nil
 }

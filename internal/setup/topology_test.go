@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 const goodTopology = `cluster: {name: prod}
@@ -44,7 +43,7 @@ func TestTopologyDefaults(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if top.Quorum != (node.QuorumConfig{N: 5, K: 3, W: 4}) || top.Log.Partitions != 12 || top.Keepers.Threshold != 2 || !top.Log.TLS || top.Cluster.ID != "" {
+	if top.Quorum != (dsv.Quorum{N: 5, K: 3, W: 4}) || top.Log.Partitions != 12 || top.Keepers.Threshold != 2 || !top.Log.TLS || top.Cluster.ID != "" {
 		t.Errorf("%+v", top)
 	}
 	want := []Ports{{8400, 8401, 8402}, {9000, 9001, 9002}, {8400, 8401, 8402}, {1, 7, 9}, {8400, 8401, 8402}}
@@ -123,10 +122,10 @@ func TestParseLists(t *testing.T) {
 	if d := cmp.Diff([]dsv.KeeperAddress{{Keeper: "k1", Addr: "10.0.0.1:99"}, {Keeper: "k2", Addr: "k:8410"}}, keepers); err != nil || d != "" {
 		t.Errorf("%v\n%s", err, d)
 	}
-	if q, err := ParseQuorum("7, 3,5"); err != nil || q != (node.QuorumConfig{N: 7, K: 3, W: 5}) {
+	if q, err := ParseQuorum("7, 3,5"); err != nil || q != (dsv.Quorum{N: 7, K: 3, W: 5}) {
 		t.Errorf("%+v, %v", q, err)
 	}
-	if q, err := ParseQuorum(""); err != nil || q != (node.QuorumConfig{}) {
+	if q, err := ParseQuorum(""); err != nil || q != (dsv.Quorum{}) {
 		t.Errorf("%+v, %v", q, err)
 	}
 	for _, s := range []string{"5", "5,3", "5,3,4,1", "5,3,x", ",,"} {

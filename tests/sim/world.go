@@ -71,7 +71,7 @@ func (w *world) build(t *testing.T, dir string, out io.Writer) {
 	w.t, w.dir, w.lay, w.net = t, dir, setup.Layout{Dir: filepath.Join(dir, "cluster")}, memnet.New()
 	w.log = slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	w.startBroker()
-	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: node.QuorumConfig{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
+	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: dsv.Quorum{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
 		Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: w.partitions, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	for i := range w.quorum.N {
 		s := w.newSlot(i)
