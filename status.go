@@ -61,11 +61,11 @@ type MemberStatus struct {
 	Trusts       string `json:"-"`             // its certificate authorities; Why tells if they differ
 	KeeperAlarm  bool   `json:"-"`             // Why tells
 	Unreadable   int64  `json:"-"`             // holes that all holders which answer could not fill; Alarms tell
-	Stopped      bool   `json:"-"`             // it has stopped to read some partition, and gives no shards there; Why tells
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 
-	MustRun []string `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
+	Stopped []Partition `json:"-"`        // which it reads no more, and gives no shards of; Why tells
+	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 }
 
 // KeeperStatus is one keeper.

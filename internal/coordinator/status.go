@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 )
@@ -61,7 +62,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		self.Position += p.Head.Offset + 1
 		st.Log.Void += p.Head.Void
 		st.Log.Records += max(p.Head.Offset+1-p.Begin, 0)
-		st.Partitions, self.Stopped = append(st.Partitions, ps), self.Stopped || p.Diverged != ""
+		if st.Partitions = append(st.Partitions, ps); p.Diverged != "" {
+			self.Stopped = append(self.Stopped, p.Partition)
+		}
 	}
 	if wrong > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
@@ -102,7 +105,7 @@ const statusTimeout = 300 * time.Millisecond
 
 // inspect returns what is wrong with the topics now, or when Kafka last answered in time.
 func (c *Coordinator) inspect(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 5*statusTimeout) // it asks several questions
 	defer cancel()
 	if !c.rep.Log().Down() {
 		_ = c.rep.Log().Inspect(ctx)
@@ -157,24 +160,24 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	// A positive margin counts only members that are known to have all their shards. It turns negative only for
 	// what is known to be missing: a hole alone says little while it is being filled, and with k holders it cannot be.
-	serves := func(m dsv.MemberStatus) bool { return c.answers(m) && !m.Stopped }
-	spare := c.fewest(st, serves) > st.K
+	spare := c.fewest(st, c.answers) > st.K
 	good := c.fewest(st, func(m dsv.MemberStatus) bool {
-		return serves(m) && !mostlyEmpty(m) && m.Unreadable <= 0 && (spare || m.Holes <= 0)
+		return c.answers(m) && !mostlyEmpty(m) && m.Unreadable <= 0 && (spare || m.Holes <= 0)
 	})
 	whole := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && m.Whole })
 	st.Margin = max(whole-st.K, min(0, good-st.K))
 }
 
-// fewest is how many of a secret's holders pass the test is, for the secret that has the fewest.
+// fewest is how many of a secret's holders read its partition and pass the test is, for the secret that has the fewest.
 func (c *Coordinator) fewest(st *dsv.Status, is func(dsv.MemberStatus) bool) int {
-	var list []dsv.NodeID
-	for _, m := range st.Members {
-		if is(m) {
-			list = append(list, m.Node)
-		}
+	conf := c.rep.Config()
+	least := conf.Q.N
+	for p, owners := range conf.Owners {
+		least = min(least, crowd.Count(st.Members, func(m dsv.MemberStatus) bool {
+			return slices.Contains(owners, m.Node) && !slices.Contains(m.Stopped, dsv.Partition(p)) && is(m)
+		}))
 	}
-	return c.rep.Config().Fewest(list)
+	return least
 }
 
 // answers reports whether a member serves requests of this node.

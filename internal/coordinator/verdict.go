@@ -29,7 +29,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s is stopping", m.Node)
 		case m.State == "diskless":
 			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: make a backup of it, then restart it when dsvctl nodes may-stop says yes", m.Node)
-		case m.Stopped && m.Node != st.Node:
+		case m.Stopped != nil && m.Node != st.Node:
 			why(dsv.Degraded, "%s refuses a part of the log: dsvctl status --addr https://%s says which, and what to do", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
@@ -76,7 +76,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, v := range versions(st) {
 		why(dsv.Healthy, "%s", v)
 	}
-	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) && !stalled(st, m) && !m.Stopped }); takes < st.W {
+	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) && !stalled(st, m) }); takes < st.W {
 		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
 	}
 	if !st.Log.Available {

@@ -3,7 +3,6 @@ package peer
 import (
 	"bytes"
 	"fmt"
-	"slices"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -157,9 +156,11 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.KeyAtRisk, m.StaleKeepers, m.DiskFree, m.DiskFloor = i.KeyAtRisk, i.StaleKeepers, i.DiskFree, i.DiskFloor
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
-	m.Stopped = slices.ContainsFunc(i.Positions[:max(len(i.Positions)-1, 0)], func(p *wire.Position) bool { // the last is the control topic
-		return p.Lost || p.Offset >= 0 && bytes.Equal(p.HeadDigest, make([]byte, 32)) // see replica.Positions
-	})
+	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
+		if at.Lost || at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) { // see replica.Positions
+			m.Stopped = append(m.Stopped, dsv.Partition(p))
+		}
+	}
 	if i.Stopping {
 		m.State = "stopping"
 	}

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -210,7 +211,9 @@ func (r *Replica) CaughtUp(ctx context.Context) bool {
 
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few
 // others have read a change of owners.
-func (r *Replica) Stalled() bool { return r.cfg.Log.Down() || r.Stuck() != nil || r.ownersUnknown() }
+func (r *Replica) Stalled() bool {
+	return r.cfg.Log.Down() || cmp.Or(r.Stuck(), r.Judging()) != nil || r.ownersUnknown()
+}
 
 // compared returns the partitions in the order of Positions.
 func (r *Replica) compared() []*part { return append(slices.Clip(r.parts), r.control) }
