@@ -197,9 +197,9 @@ func tokenList(a *app) *cobra.Command {
 				return err
 			}
 			return a.print(map[string]any{"tokens": list}, func(w io.Writer) {
-				row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "EXPIRES")
+				row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
 				for _, t := range list {
-					row(w, t.ID, t.Name, prefixText(t.Prefixes), strings.Join(t.Verbs, ","), when(t.Created), when(t.Expires))
+					row(w, t.ID, t.Name, prefixText(t.Prefixes), strings.Join(t.Verbs, ","), when(t.Created), t.CreatedBy, when(t.Expires))
 				}
 			})
 		})

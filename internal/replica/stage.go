@@ -127,7 +127,7 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 		if err := shard.Check(r.cfg.Quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
 			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
 		}
-		if len(q.Shards[i]) != shard.EncodedSize(int(o.GetPaddedSize()), r.cfg.Quorum.K) { // a repair allocates memory by this size
+		if s, _ := shard.Parse(q.Shards[i]); s.PaddedSize() != int(o.GetPaddedSize()) { // a repair goes by this size
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
 		row := r.seal.seal(q.Path(i), set, rank, q.Shards[i])

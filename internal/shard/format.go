@@ -44,6 +44,9 @@ type Shard struct {
 	Fragment []byte // of the ciphertext
 }
 
+// PaddedSize is the size of the value with its padding, in bytes.
+func (s Shard) PaddedSize() int { return s.padded }
+
 // placeOf is the x at which a holder's key share lies. It follows from the rank,
 // so nobody can ask for the one at 0, which is the key.
 func placeOf(rank int) byte { return byte(rank + 1) }
