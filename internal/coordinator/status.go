@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -70,6 +71,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
 			"what is written until then gets a later time too", wrong.Round(time.Second)))
 	}
+	if c.backlog(ctx, ends) {
+		st.Alarms = append(st.Alarms, "this node is behind in reading the log, so writes and revocations wait: if that stays, see \"The log is flooded\" in docs/OPERATIONS.md")
+	}
 	if why := c.inspect(ctx); why != "" {
 		st.Alarms = append(st.Alarms, why)
 	}
@@ -103,6 +107,18 @@ const cut = "the log has lost its first records, so a node with an empty disk co
 // statusTimeout bounds each question that Status asks the log or a node.
 const statusTimeout = 300 * time.Millisecond
 
+// backlog reports whether this node needs more than a second for the records that are in the log now.
+func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64) (behind bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	for p, end := range ends {
+		if c.rep.Diverged(p) == "" && !c.rep.Ended(p) && !c.rep.Log().Down() {
+			behind = behind || errors.Is(c.rep.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}), context.DeadlineExceeded)
+		}
+	}
+	return behind
+}
+
 // inspect returns what is wrong with the topics now, or when Kafka last answered in time.
 func (c *Coordinator) inspect(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, 5*statusTimeout) // it asks several questions
@@ -119,7 +135,7 @@ func (c *Coordinator) logEnds(ctx context.Context) map[dsv.Partition]int64 {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	ends := map[dsv.Partition]int64{}
-	for p := range dsv.Partition(c.rep.Partitions()) {
+	for _, p := range c.rep.Log().Partitions() {
 		if c.rep.Log().Silent(p) {
 			continue
 		}

@@ -65,8 +65,8 @@ func RootOf(a *metapb.Ack, prepare [32]byte) (r Root, ok bool) {
 }
 
 // ReadCommit reads a COMMIT. signed must be Root.Signed, or a cache of it: many acknowledgements
-// share one root.
-func ReadCommit(c *metapb.Commit, signed func(Root) bool) *Commit {
+// share one root. It is called for no more than the n ranks that there are.
+func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
 	out := &Commit{Prepare: ReadPrepare(c.GetPrepare()), preimage: c.GetPreimage()}
 	for i, a := range c.GetAcks() {
 		if i > 0 && a.GetHolder() <= c.GetAcks()[i-1].GetHolder() || a.GetHolder() >= maxMembers {
@@ -77,7 +77,7 @@ func ReadCommit(c *metapb.Commit, signed func(Root) bool) *Commit {
 		return out
 	}
 	for _, a := range c.GetAcks() {
-		if root, ok := RootOf(a, out.Digest); ok && signed(root) {
+		if root, ok := RootOf(a, out.Digest); int(a.GetHolder()) < n && ok && signed(root) {
 			out.acks = append(out.acks, a)
 		}
 	}
@@ -127,7 +127,7 @@ func (m *machine) decide(t *transaction, out *metapb.TxRow) ([]*opState, error) 
 func (m *machine) readCommit(conf Config, c *metapb.Commit) (_ *transaction, void string, err error) {
 	p := m.in.Commit
 	if p == nil {
-		p = ReadCommit(c, func(r Root) bool { return r.Signed(conf.ClusterID) })
+		p = ReadCommit(c, conf.Q.N, func(r Root) bool { return r.Signed(conf.ClusterID) })
 	}
 	switch void = p.Void(conf); {
 	case void != "":

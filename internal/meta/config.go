@@ -128,7 +128,7 @@ func (c Config) sum() []byte {
 func Accept(before Config, pb *metapb.Config) (c Config, void string) {
 	c, err := configOf(pb.GetDocument(), before)
 	tooOld := errors.Is(err, ErrTooOld)
-	if !tooOld && (err != nil || c.validate() != nil) {
+	if !tooOld && (err != nil || !c.valid()) {
 		return c, VoidMalformed
 	}
 	signers := before.Operators
@@ -166,44 +166,27 @@ func (c Config) TooOld() error {
 		Detail: fmt.Sprintf("the log goes on with records of level %d, which only %s and later versions understand", c.Level, c.Software)}
 }
 
-func (c Config) validate() error {
-	if c.Cluster == "" || len(c.Cluster) > maxCluster || !utf8.ValidString(c.Cluster) {
-		return dsv.Invalid("cluster", "must be 1 to 128 bytes of UTF-8")
-	}
+// valid reports whether a CONFIG is well-formed.
+func (c Config) valid() bool {
 	for _, list := range [][]dsv.NodeID{c.Members, c.Removed, c.Stolen} {
 		for i, m := range list {
-			if _, err := dsv.ParseNodeID(string(m)); err != nil {
-				return err
-			}
-			if i > 0 && list[i-1] >= m {
-				return dsv.Invalid("members", "must be sorted, each once")
+			if _, err := dsv.ParseNodeID(string(m)); err != nil || i > 0 && list[i-1] >= m {
+				return false
 			}
 		}
 	}
-	if err := c.Q.Validate(); err != nil {
-		return err
+	switch {
+	case c.Cluster == "" || len(c.Cluster) > maxCluster || !utf8.ValidString(c.Cluster),
+		c.Q.Validate() != nil,
+		len(c.Members) < c.Q.N || len(c.Members) > maxMembers || len(c.MemberKeys) != len(c.Members),
+		len(c.Operators) < 1 || len(c.Operators) > maxOperators,
+		slices.ContainsFunc(slices.Concat(c.MemberKeys, c.Operators), func(key []byte) bool { return len(key) != ed25519.PublicKeySize }),
+		c.Level < 1,
+		c.Partitions < 1 || c.Partitions > maxPartitions,
+		c.Places != nil && len(c.Places) != c.Partitions+1:
+		return false
 	}
-	if len(c.Members) < c.Q.N || len(c.Members) > maxMembers || len(c.MemberKeys) != len(c.Members) {
-		return dsv.Invalid("members", "must be n to 255, each with a key")
-	}
-	if len(c.Operators) < 1 || len(c.Operators) > maxOperators {
-		return dsv.Invalid("operators", "must be 1 to 8")
-	}
-	for _, key := range slices.Concat(c.MemberKeys, c.Operators) {
-		if len(key) != ed25519.PublicKeySize {
-			return dsv.Invalid("keys", "must have 32 bytes")
-		}
-	}
-	if c.Level < 1 {
-		return dsv.Invalid("level", "must be 1 at least")
-	}
-	if c.Partitions < 1 || c.Partitions > maxPartitions {
-		return dsv.Invalid("partitions", "must be 1 to 65535")
-	}
-	if c.Places != nil && len(c.Places) != c.Partitions+1 {
-		return dsv.Invalid("places", "must be one for each partition and one for the control topic")
-	}
-	return c.checkOwners()
+	return c.validOwners()
 }
 
 // Holders returns the n members that hold shards of a namespace, in rank order.

@@ -31,3 +31,16 @@ func TestMaxElements(t *testing.T) {
 		}
 	}
 }
+
+// Whoever may write to the log must not have a node check more signatures than an honest COMMIT has.
+func TestFalseAcksCostLittle(t *testing.T) {
+	tx := dsv.TxIDOf(0, 1, "n1", make([]byte, 32))
+	c := &metapb.Commit{Prepare: wire.Marshal(&metapb.Prepare{Txid: tx.Bytes(), Coordinator: "n1", Namespace: "app", Ops: []*metapb.Op{{Key: "K", Kind: metapb.OpKind_DELETE}}})}
+	for rank := range uint32(maxMembers) {
+		c.Acks = append(c.Acks, &metapb.Ack{Holder: rank, StoreId: make([]byte, 32), Size: 1, Signature: make([]byte, 64)})
+	}
+	checked := 0
+	if ReadCommit(c, 5, func(Root) bool { checked++; return false }); checked != 5 {
+		t.Errorf("%d signatures are checked", checked)
+	}
+}

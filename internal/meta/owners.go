@@ -79,13 +79,14 @@ func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
 	return least
 }
 
-func (c Config) checkOwners() error {
+// validOwners reports whether each partition has n owners with one rank each, and the lists of members fit each other.
+func (c Config) validOwners() bool {
 	if len(c.Owners) != c.Partitions || c.Next != nil && len(c.Next) != c.Partitions {
-		return dsv.Invalid("owners", "must be there for each partition")
+		return false
 	}
 	for p, owners := range c.Owners {
 		if len(owners) != c.Q.N || c.Next != nil && len(c.Next[p]) != c.Q.N {
-			return dsv.Invalid("owners", "must be n")
+			return false
 		}
 		all := slices.Clone(owners)
 		for _, m := range c.Heirs(dsv.Partition(p)) {
@@ -95,22 +96,20 @@ func (c Config) checkOwners() error {
 		}
 		slices.Sort(all)
 		if len(slices.Compact(all)) != len(all) {
-			return dsv.Invalid("owners", "must have one rank each")
+			return false
 		}
 	}
 	member := func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) }
-	if slices.ContainsFunc(c.Removed, member) || len(c.Removed) > maxRemoved {
-		return dsv.Invalid("removed", "must be 1000 at most, and no members")
-	}
-	if slices.ContainsFunc(c.Stolen, func(m dsv.NodeID) bool { return !slices.Contains(c.Removed, m) }) {
-		return dsv.Invalid("stolen", "must be removed")
+	if slices.ContainsFunc(c.Removed, member) || len(c.Removed) > maxRemoved ||
+		slices.ContainsFunc(c.Stolen, func(m dsv.NodeID) bool { return !slices.Contains(c.Removed, m) }) {
+		return false
 	}
 	for i, a := range c.Addresses {
 		if !member(a.Member) || i > 0 && c.Addresses[i-1].Member >= a.Member {
-			return dsv.Invalid("addresses", "must be of members, sorted, each once")
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // keepsRanks reports whether every member keeps the ranks it has in before, or is removed for

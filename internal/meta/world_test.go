@@ -124,7 +124,7 @@ func (w *world) do(body any) Effects {
 		}
 	}
 	if c := in.Record.GetCommit(); c != nil && w.quick {
-		in.Commit = ReadCommit(c, func(Root) bool { return true })
+		in.Commit = ReadCommit(c, maxMembers, func(Root) bool { return true })
 	}
 	w.log = append(w.log, in)
 	var eff Effects

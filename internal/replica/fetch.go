@@ -92,6 +92,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		return err
 	})
 	if q.Probe {
+		clear(a.Shard)
 		a.Shard = nil
 	}
 	return a, err

@@ -1,0 +1,79 @@
+package coordinator_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// Rows of tokens and metadata have no tag under Badger's encryption, so whoever may write to a disk can alter them. He
+// widens his token at n1, and marks a version as destroyed there. n1 believes it, and he gains nothing: the others judge for themselves.
+func TestAlteredRows(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "v")
+		put(t, n, "GONE", "v")
+		text, id := c.Grant("least", auth.AllVerbs, "other")
+		time.Sleep(5 * time.Second)
+		n.Stop()
+		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+			alter := func(key []byte, row proto.Message, change func()) {
+				b, err := tx.Get(key)
+				c.Must(err)
+				c.Must(proto.Unmarshal(b, row))
+				change()
+				b, _ = proto.Marshal(row)
+				c.Must(tx.Put(key, b))
+			}
+			token, version := new(metapb.Token), new(metapb.VersionRow)
+			alter([]byte("d"+auth.TokenType+":"+id), token, func() { token.Prefixes = []string{"app"} })
+			alter(binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00GONE\x00"...), 1), version, func() { version.Destroyed = true })
+			return nil
+		}))
+		n.Start()
+		n.Ready()
+		his := n.As(text)
+		c.Must(his.Caller.Allow(auth.Read, path("K").NS, path("K").Key))
+		if f, err := n.Coord.Get(ctx, his, path("K"), dsv.ReadOptions{}); err == nil {
+			t.Errorf("he reads %q", f.Value.Reveal())
+		}
+		if _, err := n.Coord.Write(ctx, his, path("K").NS, dsv.Op{Kind: dsv.OpDestroy, Key: path("K").Key, All: true}, coordinator.Meta{}); err == nil {
+			t.Error("he destroys a secret")
+		}
+		time.Sleep(time.Minute)
+		for _, key := range []string{"K", "GONE"} {
+			f, err := get(c.Nodes[1], dsv.ReadOptions{}, path(key))
+			value(t, key, f, err, "v", 1)
+		}
+	})
+}
+
+// A node gets no further with the records of the control topic: a revocation would wait behind them.
+func TestStatusOfABacklog(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		busy, err := c.Nodes[0].Store.Begin(ctx, store.ReadWrite)
+		c.Must(err)
+		c.Tick(commitlog.Control)
+		if s := stateOfFirst(c); s.State == dsv.Healthy || !strings.Contains(fmt.Sprint(s.Alarms), "behind") {
+			t.Errorf("%s, %q", s.State, s.Alarms)
+		}
+		c.Must(busy.Abort())
+		if s := stateOfFirst(c); len(s.Alarms) > 0 {
+			t.Errorf("afterwards: %q", s.Alarms)
+		}
+	})
+}
