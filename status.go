@@ -64,7 +64,7 @@ type MemberStatus struct {
 	DiskFree     int64  `json:"disk_free_bytes"`
 	DiskFloor    int64  `json:"disk_floor_bytes"` // with less free space the node takes no new shards
 
-	Stopped []Partition `json:"-"`        // which it reads no more, and gives no shards of; Why tells
+	Stopped []Partition `json:"-"`        // of which it gives no shards: it reads them no more, or judges no caller; Why tells
 	MustRun []string    `json:"must_run"` // why this node may not be stopped now, nor its machine replaced; empty if it may
 }
 

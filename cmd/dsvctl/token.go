@@ -154,7 +154,7 @@ func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting)
 		}
 		done, err := c.PutSetting(ctx, auth.ToSend(s))
 		if len(done.Missing) > 0 {
-			a.note("these nodes have not applied it, and until they do a revoked token may still count there; dsvctl status says why: %v", done.Missing)
+			a.note("these nodes have not applied it, and go by the old tokens until they do, also by one that is revoked; dsvctl status says why: %v", done.Missing)
 		}
 		if !again || dsv.KindOf(err) != dsv.KindDenied {
 			return err

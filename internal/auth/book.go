@@ -64,9 +64,7 @@ func (b *Book) With(revision uint64, granted []Grant, revoked []string) *Book {
 }
 
 // Revision is the revision of the settings the book was made of.
-func (b *Book) Revision() uint64 {
-	return b.revision
-}
+func (b *Book) Revision() uint64 { return b.revision }
 
 // Has reports whether there is a grant for a token id, expired or not.
 func (b *Book) Has(id string) bool { return b.grants[partOf(id)][id] != nil }

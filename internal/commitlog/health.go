@@ -253,23 +253,31 @@ func (l *Log) guard() {
 		l.health.refused.Store(false)
 		if len(suspects) > 0 {
 			ctx, cancel := context.WithTimeout(l.life, requestTimeout)
-			begins, _ := l.begins(ctx)
+			begins := l.begins(ctx)
 			cancel()
 			l.consumer.diverge(suspects, begins)
 		}
 	}
 }
 
-// begins asks for the first offset of each partition. It skips a partition whose leader does not answer.
-func (l *Log) begins(ctx context.Context) (map[dsv.Partition]int64, error) {
-	begins := map[dsv.Partition]int64{}
-	found, err := l.adm.ListStartOffsets(ctx, l.cfg.topics()...)
+// Ends is EndOffset for all partitions at once. It skips those whose leaders do not answer before ctx ends.
+func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
+	return l.places(l.adm.ListEndOffsets(ctx, l.cfg.topics()...))
+}
+
+// begins is Ends for the first offsets.
+func (l *Log) begins(ctx context.Context) map[dsv.Partition]int64 {
+	return l.places(l.adm.ListStartOffsets(ctx, l.cfg.topics()...))
+}
+
+func (l *Log) places(found kadm.ListedOffsets, _ error) map[dsv.Partition]int64 {
+	out := map[dsv.Partition]int64{}
 	found.Each(func(o kadm.ListedOffset) {
 		if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
-			begins[p] = l.First() + o.Offset
+			out[p] = l.First() + o.Offset
 		}
 	})
-	return begins, err
+	return out
 }
 
 // lost asks Kafka which topics were deleted or made anew, and reads these no more.

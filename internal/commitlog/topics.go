@@ -191,10 +191,8 @@ func (st *topicState) err() error {
 // Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a
 // *SettingsError. It also asks where the partitions begin, for LastBegin.
 func (l *Log) Inspect(ctx context.Context) error {
-	if begins, err := l.begins(ctx); err == nil {
-		for p, begin := range begins {
-			l.health.begins.Store(p, begin)
-		}
+	for p, begin := range l.begins(ctx) {
+		l.health.begins.Store(p, begin)
 	}
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {

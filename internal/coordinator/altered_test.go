@@ -65,15 +65,41 @@ func TestAlteredRows(t *testing.T) {
 // A node gets no further with the records of the control topic: a revocation would wait behind them.
 func TestStatusOfABacklog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		c.DelayLog(0, 400*time.Millisecond)
+		if s := stateOfFirst(c); s.State == dsv.Healthy {
+			t.Error("it is healthy, though Kafka has not told where the log ends")
+		}
+	})
+	bubble(t, core.Options{Partitions: 12}, func(t *testing.T, c *core.Cluster) {
+		c.DelayLog(0, 30*time.Millisecond)
+		time.Sleep(5 * time.Second)
 		busy, err := c.Nodes[0].Store.Begin(ctx, store.ReadWrite)
 		c.Must(err)
 		c.Tick(commitlog.Control)
-		if s := stateOfFirst(c); s.State == dsv.Healthy || !strings.Contains(fmt.Sprint(s.Alarms), "behind") {
+		if s := stateOfFirst(c); s.State == dsv.Healthy || len(s.Members[1].MustRun) == 0 || !strings.Contains(fmt.Sprint(s.Alarms), "behind") {
 			t.Errorf("%s, %q", s.State, s.Alarms)
 		}
 		c.Must(busy.Abort())
 		if s := stateOfFirst(c); len(s.Alarms) > 0 {
 			t.Errorf("afterwards: %q", s.Alarms)
+		}
+	})
+}
+
+// Two nodes cannot read that the tokens have changed, so they give no shards. With a third one off, nothing can be read.
+func TestStatusOfNodesThatJudgeNobody(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		time.Sleep(time.Second)
+		c.CutLog(3)
+		c.CutLog(4)
+		c.Grant("new", auth.Read, "app")
+		c.Hear(10)
+		c.Nodes[2].Stop()
+		c.Hear(5)
+		_, err := get(c.Nodes[0], dsv.ReadOptions{})
+		if s := stateOfFirst(c); err == nil || s.State != dsv.Unavailable {
+			t.Errorf("a read gets %v, and status says %s: %q", err, s.State, s.Why)
 		}
 	})
 }

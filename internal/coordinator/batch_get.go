@@ -12,8 +12,11 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// getsAtOnce bounds the reads of one batch that are under way together.
-const getsAtOnce = 16
+// How many reads of batches are under way together at most.
+const (
+	getsAtOnce   = 16  // of one batch
+	getsOfCaller = 128 // of all batches of one caller: a holder takes only so many requests of this node
+)
 
 // maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
 const maxPadded = 2 * dsv.MaxBatchBytes
@@ -116,16 +119,28 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 	group.SetLimit(getsAtOnce)
 	for _, q := range asked {
 		group.Go(func() error {
-			_, err := c.read(ctx, &query{path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
+			_, err := c.readOfBatch(ctx, s, &query{path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
 			return err
 		})
 	}
 	return group.Wait()
 }
 
+// readOfBatch is read, once the caller has fewer than getsOfCaller such reads under way.
+func (c *Coordinator) readOfBatch(ctx context.Context, s *Session, q *query) (result, error) {
+	slots, _ := c.gets.LoadOrStore(s.Caller.ID, make(chan struct{}, getsOfCaller))
+	select {
+	case slots.(chan struct{}) <- struct{}{}:
+		defer func() { <-slots.(chan struct{}) }()
+		return c.read(ctx, q)
+	case <-ctx.Done():
+		return result{}, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too many reads under way at this node; try again", RetryAfter: time.Second}
+	}
+}
+
 // rebuild adds its value to f. index is that of its question, from 1.
 func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
-	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
+	r, err := c.readOfBatch(ctx, s, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
 	if f.Value = r.value; err == nil {
 		return nil
 	}

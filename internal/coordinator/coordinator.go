@@ -42,6 +42,7 @@ type Coordinator struct {
 	rep   *replica.Replica
 	peers *peer.Peers
 	turns sync.Map // caller -> chan struct{}, see Turn
+	gets  sync.Map // caller -> chan struct{}, see readOfBatch
 	clean sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text

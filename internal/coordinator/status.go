@@ -48,7 +48,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	}
 	st.Level, self.Level = int(rs.Level), meta.Level
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
-	ends := c.logEnds(ctx)
+	asking, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	ends := c.rep.Log().Ends(asking)
 	var wrong time.Duration
 	for _, p := range rs.Partitions {
 		wrong = max(wrong, ahead(p.Head.T))
@@ -72,7 +74,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 			"what is written until then gets a later time too", wrong.Round(time.Second)))
 	}
 	if c.backlog(ctx, ends) {
-		st.Alarms = append(st.Alarms, "this node is behind in reading the log, so writes and revocations wait: if that stays, see \"The log is flooded\" in docs/OPERATIONS.md")
+		st.Alarms = append(st.Alarms, lagging)
 	}
 	if why := c.inspect(ctx); why != "" {
 		st.Alarms = append(st.Alarms, why)
@@ -104,16 +106,18 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 // cut is what is wrong with a log that is Cut.
 const cut = "the log has lost its first records, so a node with an empty disk could not start"
 
-// statusTimeout bounds each question that Status asks the log or a node.
+const lagging = "this node is behind in reading the log, or Kafka is slow to answer, so writes and revocations wait: if that stays, see \"The log is flooded\" in docs/OPERATIONS.md"
+
+// statusTimeout bounds each question that Status asks a node.
 const statusTimeout = 300 * time.Millisecond
 
-// backlog reports whether this node needs more than a second for the records that are in the log now.
+// backlog reports whether this node needs more than a second for the records that are in the log now, or cannot tell.
 func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64) (behind bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	for p, end := range ends {
-		if c.rep.Diverged(p) == "" && !c.rep.Ended(p) && !c.rep.Log().Down() {
-			behind = behind || errors.Is(c.rep.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}), context.DeadlineExceeded)
+	for _, p := range c.rep.Log().Partitions() {
+		if end, told := ends[p]; c.rep.Diverged(p) == "" && !c.rep.Ended(p) && !c.rep.Log().Down() {
+			behind = behind || !told || errors.Is(c.rep.WaitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}), context.DeadlineExceeded)
 		}
 	}
 	return behind
@@ -127,25 +131,6 @@ func (c *Coordinator) inspect(ctx context.Context) string {
 		_ = c.rep.Log().Inspect(ctx)
 	}
 	return c.rep.Log().Wrong()
-}
-
-// logEnds asks the log for the end of each partition. A partition without an
-// answer in time is left out.
-func (c *Coordinator) logEnds(ctx context.Context) map[dsv.Partition]int64 {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	ends := map[dsv.Partition]int64{}
-	for _, p := range c.rep.Log().Partitions() {
-		if c.rep.Log().Silent(p) {
-			continue
-		}
-		end, err := c.rep.Log().EndOffset(ctx, p)
-		if err != nil {
-			break
-		}
-		ends[p] = end
-	}
-	return ends
 }
 
 // addMembers adds what Probe knows.

@@ -30,7 +30,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.State == "diskless":
 			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: make a backup of it, then restart it when dsvctl nodes may-stop says yes", m.Node)
 		case m.Stopped != nil && m.Node != st.Node:
-			why(dsv.Degraded, "%s refuses a part of the log: dsvctl status --addr https://%s says which, and what to do", m.Node, m.Addr)
+			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
@@ -191,6 +191,9 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		}
 		if why := c.rep.Log().Wrong(); why != "" {
 			m.MustRun = append(m.MustRun, "a node that starts now would not follow the log: "+why)
+		}
+		if slices.Contains(st.Alarms, lagging) {
+			m.MustRun = append(m.MustRun, "the node that answers is behind in reading the log: one that starts now might not catch up")
 		}
 		if !st.Log.Available {
 			m.MustRun = append(m.MustRun, "the log does not answer: a node that starts now cannot read what it missed")

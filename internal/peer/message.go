@@ -157,7 +157,7 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
-		if at.Lost || at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) { // see replica.Positions
+		if i.Refusing || at.Lost || at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) { // see replica.Positions
 			m.Stopped = append(m.Stopped, dsv.Partition(p))
 		}
 	}

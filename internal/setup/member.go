@@ -275,7 +275,7 @@ func (r *Runner) dropMember(old dsv.NodeID) error {
 	if _, err := r.writePeopleCluster(); err != nil {
 		return err
 	}
-	r.say("%s is no member any more, and its process stops. When dsvctl status says HEALTHY, delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
+	r.say("%s is no member any more, and its process stops; if it still runs, stop it. When dsvctl status says HEALTHY, delete its data directory, and its folder here and there: %s", old, r.lay.Node(old))
 	return nil
 }
 

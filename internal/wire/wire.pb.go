@@ -802,6 +802,7 @@ type Info struct {
 	KeeperAlarm     bool                   `protobuf:"varint,23,opt,name=keeper_alarm,json=keeperAlarm,proto3" json:"keeper_alarm,omitempty"`             // its own status says more
 	Displaced       string                 `protobuf:"bytes,24,opt,name=displaced,proto3" json:"displaced,omitempty"`                                     // status shows it after the node's name
 	Unreadable      int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                  // see dsv.MemberStatus
+	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1009,6 +1010,13 @@ func (x *Info) GetUnreadable() int64 {
 		return x.Unreadable
 	}
 	return 0
+}
+
+func (x *Info) GetRefusing() bool {
+	if x != nil {
+		return x.Refusing
+	}
+	return false
 }
 
 // Position is how far a node has applied a partition, and the digest of its
@@ -1622,7 +1630,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\x84\x06\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xa0\x06\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1652,7 +1660,8 @@ const file_wire_proto_rawDesc = "" +
 	"\tdisplaced\x18\x18 \x01(\tR\tdisplaced\x12\x1e\n" +
 	"\n" +
 	"unreadable\x18\x19 \x01(\x03R\n" +
-	"unreadable\"\xb2\x01\n" +
+	"unreadable\x12\x1a\n" +
+	"\brefusing\x18\x1a \x01(\bR\brefusing\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +

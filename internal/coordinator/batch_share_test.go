@@ -1,0 +1,67 @@
+package coordinator_test
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A token that may read one namespace stays within its share of the API, 512 requests. Each is a batch of 16 gets.
+func TestBatchesOfOneCallerLeaveRoom(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "v")
+		var asked []coordinator.Question
+		for i := range 16 {
+			p := core.Path("his", fmt.Sprint("K", i))
+			_, err := n.Put(p, string(make([]byte, 8<<10)))
+			c.Must(err)
+			asked = append(asked, coordinator.Question{Key: p.Key, Value: true})
+		}
+		text, _ := c.Grant("least", auth.Read, "his")
+		time.Sleep(5 * time.Second)
+		for _, o := range c.Nodes[1:] {
+			c.Net.DelayBoth(n.Host, o.Host, time.Millisecond)
+		}
+		var wg sync.WaitGroup
+		var his atomic.Int64
+		for range 500 {
+			wg.Go(func() {
+				for range 3 {
+					if _, err := n.Coord.Read(ctx, n.As(text), core.Path("his", "K").NS, asked, dsv.Strict); err != nil {
+						his.Add(1)
+					}
+				}
+			})
+		}
+		var mu sync.Mutex
+		got := map[string]int{}
+		for i := range 10 {
+			wg.Go(func() {
+				for j := range 6 {
+					var err error
+					if i%2 == 0 {
+						_, err = get(n, dsv.ReadOptions{}, path("K"))
+					} else {
+						_, err = n.Put(path(fmt.Sprint("W", i*10+j)), "v")
+					}
+					mu.Lock()
+					got[fmt.Sprint([]string{"get ", "put "}[i%2], dsv.CodeOf(err))]++
+					mu.Unlock()
+					if err != nil {
+						t.Error(err)
+					}
+				}
+			})
+		}
+		wg.Wait()
+		t.Log(got, his.Load())
+	})
+}
