@@ -65,7 +65,7 @@ func TestAlteredRows(t *testing.T) {
 // A node gets no further with the records of the control topic: a revocation would wait behind them.
 func TestStatusOfABacklog(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		c.DelayLog(0, 400*time.Millisecond)
+		c.DelayLog(0, 600*time.Millisecond)
 		if s := stateOfFirst(c); s.State == dsv.Healthy {
 			t.Error("it is healthy, though Kafka has not told where the log ends")
 		}
