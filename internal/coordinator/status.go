@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
@@ -48,7 +49,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	}
 	st.Level, self.Level = int(rs.Level), meta.Level
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
-	asking, cancel := context.WithTimeout(ctx, time.Second)
+	asking, cancel := context.WithTimeout(ctx, c.cfg.Timeout/4)
 	defer cancel()
 	ends := c.rep.Log().Ends(asking)
 	var wrong time.Duration
@@ -69,6 +70,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 			self.Stopped = append(self.Stopped, p.Partition)
 		}
 	}
+	self.Lag += max(0, ends[commitlog.Control]-1-c.rep.Applied(commitlog.Control))
 	if wrong > 0 {
 		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
 			"what is written until then gets a later time too", wrong.Round(time.Second)))
@@ -111,9 +113,9 @@ const lagging = "this node is behind in reading the log, or Kafka is slow to ans
 // statusTimeout bounds each question that Status asks a node.
 const statusTimeout = 300 * time.Millisecond
 
-// backlog reports whether this node needs more than a second for the records that are in the log now, or cannot tell.
+// backlog reports whether this node needs more than a quarter of a request's time for the records that are in the log now, or cannot tell.
 func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64) (behind bool) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout/4)
 	defer cancel()
 	for _, p := range c.rep.Log().Partitions() {
 		if end, told := ends[p]; c.rep.Diverged(p) == "" && !c.rep.Ended(p) && !c.rep.Log().Down() {
@@ -125,7 +127,7 @@ func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64)
 
 // inspect returns what is wrong with the topics now, or when Kafka last answered in time.
 func (c *Coordinator) inspect(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 5*statusTimeout) // it asks several questions
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout*3/8) // it asks several questions
 	defer cancel()
 	if !c.rep.Log().Down() {
 		_ = c.rep.Log().Inspect(ctx)

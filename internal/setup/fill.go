@@ -28,11 +28,10 @@ import (
 // newLog is a log whose topics were made just now.
 type newLog struct {
 	*commitlog.Log
-	cfg        commitlog.Config
-	generation int
-	used       int              // see Runner.used
-	configs    []*metapb.Config // that have counted
-	now        meta.Config      // the newest of them
+	cfg     commitlog.Config
+	used    int              // see Runner.used
+	configs []*metapb.Config // that have counted
+	now     meta.Config      // the newest of them
 }
 
 // used returns the highest number of a log for which this directory has signed a CONFIG, 0 for none. No number is
@@ -51,8 +50,8 @@ func (r *Runner) used() (int, error) {
 }
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
-	l.Log, l.generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used)
-	l.cfg, l.cfg.Generation = cfg, l.generation
+	l.cfg = cfg
+	l.Log, l.cfg.Generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used)
 	return logError("topics", err)
 }
 
@@ -90,7 +89,7 @@ func (l *newLog) chain(ctx context.Context) error {
 	defer func() { _ = reader.Close() }()
 	return scan(ctx, reader, l.Partitions(), func(_ commitlog.Record, m *metapb.Record) (bool, error) {
 		for i := 2; i < len(all) && m.GetConfig() != nil; i++ {
-			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && (c.Places == nil || c.Generation == l.generation) && c.Sum != all[i].Sum {
+			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && (c.Places == nil || c.Generation == l.cfg.Generation) && c.Sum != all[i].Sum {
 				return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
 			}
 		}
@@ -127,7 +126,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 		if configured = configured || meta.HasConfigRow(p, piece); !configured && len(piece.GetRest()) == 0 {
 			return errors.New("it has no CONFIG, so anybody could bring one of their own")
 		}
-		if _, err := replica.JudgeState(p, piece, l.configs, l.now, l.generation); err != nil {
+		if _, err := replica.JudgeState(p, piece, l.configs, l.now, l.cfg.Generation); err != nil {
 			return err
 		}
 		return rescue.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: piece}}, p)
@@ -158,7 +157,7 @@ func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb
 func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, key ed25519.PrivateKey) error {
 	var old []string
 	if err := from.state(ctx, commitlog.Control, func(piece *metapb.State) error {
-		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now, l.generation)
+		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now, l.cfg.Generation)
 		old = append(old, ids...)
 		return err
 	}); err != nil {

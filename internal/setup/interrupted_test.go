@@ -72,7 +72,7 @@ func makeAnew(t *testing.T, l Layout) {
 	noFault(t, r.remember(n.configs))
 	noFault(t, appendConfig(ctx, old.Log, n.configs[1], old.Partitions()...))
 	piece, next := &metapb.State{}, n.now
-	next.Generation = n.generation
+	next.Generation = n.cfg.Generation
 	for range n.Partitions() {
 		next.Places = append(next.Places, meta.Place{Next: 1, Sum: [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))})
 	}
@@ -196,8 +196,8 @@ func TestANumberIsTakenOnce(t *testing.T) {
 	next.used, err = r.used()
 	noFault(t, errors.Join(err, next.begin(ctx, cfg, key)))
 	defer next.Close()
-	if next.generation != 2 {
-		t.Errorf("it begins log %d", next.generation)
+	if next.cfg.Generation != 2 {
+		t.Errorf("it begins log %d", next.cfg.Generation)
 	}
 }
 

@@ -88,7 +88,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			c.Must(appendSetting(ctx, l.Log, s))
 		}
 		next := l.now
-		next.Generation, next.Places = l.generation, places
+		next.Generation, next.Places = l.cfg.Generation, places
 		pb, err := next.Sign(c.Operator, l.now)
 		c.Must(err)
 		for i, p := range l.Partitions() {

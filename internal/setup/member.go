@@ -86,7 +86,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
-		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl member list shows no holes. "+
+		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl status shows no holes and no lag. "+
 			"Until then keep the disk of %s", way+next.Q.K, next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)

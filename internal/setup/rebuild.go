@@ -129,7 +129,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.generation), 0o600)); err != nil {
+	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {
 		return err
 	}
 	copies := store.OpenMemory()
@@ -138,7 +138,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	next := l.now
-	next.Generation, next.Places = l.generation, places
+	next.Generation, next.Places = l.cfg.Generation, places
 	if restored { // they have new keys, and no token counts that was revoked since the backup
 		if next.MemberKeys, err = r.memberKeys(); err != nil {
 			return err
@@ -164,17 +164,17 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := l.fill(ctx, pb, rescue.Filled(next, key), from); err != nil {
 		return err
 	}
-	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.generation {
+	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.cfg.Generation {
 		return logError("topics", cmp.Or(err, rescue.ErrOther))
 	}
-	if spoiled, err := r.spoiled(ctx, cfg, l.generation); spoiled || err != nil {
+	if spoiled, err := r.spoiled(ctx, cfg, l.cfg.Generation); spoiled || err != nil {
 		return logError("topics", cmp.Or(err, errors.New("somebody has deleted records of the new log: take that right from him")))
 	}
 	if err := r.remember(append(l.configs, pb)); err != nil {
 		return err
 	}
 	r.say("log   the new topics have all of it")
-	return r.awaitNodes(ctx, nodes, l.generation)
+	return r.awaitNodes(ctx, nodes, l.cfg.Generation)
 }
 
 // moved writes the new brokers into the topology's file, if the log moves.

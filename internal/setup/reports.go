@@ -110,10 +110,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
-		for waited := 0; n.Generation < generation; waited++ {
-			if waited == 20 {
-				r.say("%s  does not follow the new log yet; is its disk full?", n.ID)
-			}
+		for n.Generation < generation {
 			if !sleep.For(ctx, time.Second) {
 				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs", n.ID, n.API))
 			}

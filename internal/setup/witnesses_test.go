@@ -316,7 +316,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c.T.Cleanup(func() { _, _ = copies.Close(), l.Close() })
 	c.Must(l.catchUp(ctx, copies, places, from))
 	next := l.now
-	next.Generation, next.Places = l.generation, places
+	next.Generation, next.Places = l.cfg.Generation, places
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
 	c.Must(l.fill(ctx, pb, rescue.Filled(next, c.Operator), from))
