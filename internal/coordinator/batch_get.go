@@ -12,11 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// How many reads of batches are under way together at most.
-const (
-	getsAtOnce   = 16  // of one batch
-	getsOfCaller = 128 // of all batches of one caller: a holder takes only so many requests of this node
-)
+// getsAtOnce bounds the reads of one batch that are under way together.
+const getsAtOnce = 16
 
 // maxPadded bounds the values of one batch of gets, padded. All that one batch can write fits.
 const maxPadded = 2 * dsv.MaxBatchBytes
@@ -126,16 +123,9 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 	return group.Wait()
 }
 
-// readOfBatch is read, once the caller has fewer than getsOfCaller such reads under way.
+// readOfBatch is read within the caller's share, which has room for 128 of them: a holder takes only so many requests of this node.
 func (c *Coordinator) readOfBatch(ctx context.Context, s *Session, q *query) (result, error) {
-	slots, _ := c.gets.LoadOrStore(s.Caller.ID, make(chan struct{}, getsOfCaller))
-	select {
-	case slots.(chan struct{}) <- struct{}{}:
-		defer func() { <-slots.(chan struct{}) }()
-		return c.read(ctx, q)
-	case <-ctx.Done():
-		return result{}, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too many reads under way at this node; try again", RetryAfter: time.Second}
-	}
+	return inShare(ctx, c, s, maxShare/128, func() (result, error) { return c.read(ctx, q) })
 }
 
 // rebuild adds its value to f. index is that of its question, from 1.

@@ -65,3 +65,49 @@ func TestBatchesOfOneCallerLeaveRoom(t *testing.T) {
 		t.Log(got, his.Load())
 	})
 }
+
+// A token that may create in one namespace sends 100 values of 1 MiB at once: less than its share of requests and memory.
+// Time is virtual, so the processor is not what the others lack.
+func TestLargeWritesOfOneCallerLeaveRoom(t *testing.T) {
+	bubble(t, core.Options{StagedBytes: 256 << 20}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "v")
+		text, _ := c.Grant("least", auth.Create, "his")
+		time.Sleep(5 * time.Second)
+		for _, o := range c.Nodes[1:] {
+			c.Net.DelayBoth(n.Host, o.Host, time.Millisecond)
+		}
+		var wg sync.WaitGroup
+		var mu sync.Mutex
+		got := map[string]int{}
+		note := func(who string, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			got[fmt.Sprint(who, " ", dsv.CodeOf(err))]++
+			if err != nil && who != "his" {
+				t.Fail()
+			}
+		}
+		for range 100 {
+			wg.Go(func() {
+				p := core.Path("his", "K")
+				_, err := n.Coord.Write(ctx, n.As(text), p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf(make([]byte, 1<<20))}, coordinator.Meta{})
+				note("his", err)
+			})
+		}
+		for i := range 10 {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 100 * time.Microsecond)
+				_, err := get(n, dsv.ReadOptions{}, path("K"))
+				note("get", err)
+			})
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 100 * time.Microsecond)
+				_, err := n.Put(path(fmt.Sprint("W", i)), "v")
+				note("put", err)
+			})
+		}
+		wg.Wait()
+		t.Log(got)
+	})
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	lru "github.com/hashicorp/golang-lru/v2"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -38,12 +39,12 @@ type Config struct {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg   Config
-	rep   *replica.Replica
-	peers *peer.Peers
-	turns sync.Map // caller -> chan struct{}, see Turn
-	gets  sync.Map // caller -> chan struct{}, see readOfBatch
-	clean sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	cfg    Config
+	rep    *replica.Replica
+	peers  *peer.Peers
+	turns  sync.Map // caller -> chan struct{}, see Turn
+	shares sync.Map // caller -> *semaphore.Weighted, see inShare
+	clean  sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -69,6 +70,18 @@ func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error
 	case <-ctx.Done():
 		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token keeps the node too busy", RetryAfter: time.Second}
 	}
+}
+
+const maxShare = 8 << 20 // bytes that one caller may have under way to each holder: half of what the queue of a connection takes
+
+// inShare runs work once the caller's share has room for so many bytes.
+func inShare[T any](ctx context.Context, c *Coordinator, s *Session, bytes int64, work func() (T, error)) (none T, _ error) {
+	own, _ := c.shares.LoadOrStore(s.Caller.ID, semaphore.NewWeighted(maxShare))
+	if own.(*semaphore.Weighted).Acquire(ctx, bytes) != nil {
+		return none, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node; nothing took effect", RetryAfter: time.Second}
+	}
+	defer own.(*semaphore.Weighted).Release(bytes)
+	return work()
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

@@ -105,7 +105,11 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 			todo = &keep
 		}
 	}
-	res, err := c.cfg.Runner.Run(ctx, todo)
+	size := int64(0)
+	for _, op := range todo.Ops {
+		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
+	}
+	res, err := inShare(ctx, c, s, min(size, maxShare), func() (txn.Result, error) { return c.cfg.Runner.Run(ctx, todo) })
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

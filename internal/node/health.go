@@ -138,16 +138,11 @@ func (n *Node) ends() (ends []identity.End) {
 
 // gauges are the figures of this node in /metrics.
 func (n *Node) gauges() []api.Gauge {
-	is := func(f func() bool) func() float64 {
-		return func() float64 {
-			if f() {
-				return 1
-			}
-			return 0
+	is := func(yes bool) int64 {
+		if yes {
+			return 1
 		}
-	}
-	ofOpen := func(f func(*opened) bool) func() float64 { // 0 before the store is open
-		return is(func() bool { o := n.opened.Load(); return o != nil && f(o) })
+		return 0
 	}
 	open := func(f func(*opened) int64) func() float64 { // 0 before the store is open
 		return func() float64 {
@@ -159,11 +154,11 @@ func (n *Node) gauges() []api.Gauge {
 	}
 	return []api.Gauge{
 		{Name: "dsv_root_key_at_risk", Help: "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
-			Value: is(n.keyAtRisk)},
+			Value: func() float64 { return float64(is(n.keyAtRisk())) }},
 		{Name: "dsv_keeper_alarms", Help: "Keepers that held a share which this node never gave them: somebody may use its identity.", Value: func() float64 { return float64(len(n.keepers.Alarms())) }},
-		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: ofOpen(func(o *opened) bool { return !o.log.Down() })},
-		{Name: "dsv_log_damaged", Help: "1 if a part of the log is damaged, and this node refuses what lies there.", Value: ofOpen(func(o *opened) bool { return o.rep.Sound() != nil })},
-		{Name: "dsv_log_misconfigured", Help: "1 if somebody has changed the topics, or this node's rights on them.", Value: ofOpen(func(o *opened) bool { return o.log.Wrong() != "" })},
+		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: open(func(o *opened) int64 { return is(!o.log.Down()) })},
+		{Name: "dsv_log_damaged", Help: "1 if a part of the log is damaged, and this node refuses what lies there.", Value: open(func(o *opened) int64 { return is(o.rep.Sound() != nil) })},
+		{Name: "dsv_log_misconfigured", Help: "1 if somebody has changed the topics, or this node's rights on them.", Value: open(func(o *opened) int64 { return is(o.log.Wrong() != "") })},
 		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
 		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
 			s := o.repair.Stats()
