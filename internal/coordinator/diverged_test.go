@@ -111,7 +111,7 @@ func TestDivergedPartition(t *testing.T) {
 				})
 				n.Ready()
 				st, err := n.Coord.Status(ctx, n.Session())
-				if say := fmt.Sprintf("partition %d (", p); err != nil || len(st.Alarms) != 1 || !strings.Contains(st.Alarms[0], say) || !strings.Contains(st.Alarms[0], "dsvctl log rebuild") {
+				if say := fmt.Sprintf("partition %d (", p); err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], say) || !strings.Contains(st.Alarms[1], "dsvctl log rebuild") {
 					t.Errorf("%s, %s: the alarms are %q, %v", n.ID, when, st.Alarms, err)
 				}
 				if m := st.Members[0]; m.Whole || len(m.MustRun) == 0 {
@@ -265,7 +265,7 @@ func TestDivergedSettings(t *testing.T) {
 					t.Errorf("%s, %s: a write: %v", n.ID, when, err)
 				}
 				st, err := n.Coord.Status(ctx, n.Session())
-				if err != nil || len(st.Alarms) != 1 || !strings.Contains(st.Alarms[0], "dsvctl log rebuild") || len(st.Members[0].MustRun) == 0 {
+				if err != nil || len(st.Alarms) != 2 || !strings.Contains(st.Alarms[1], "dsvctl log rebuild") || len(st.Members[0].MustRun) == 0 {
 					t.Errorf("%s, %s: the alarms are %q, and it may stop; %v", n.ID, when, st.Alarms, err)
 				}
 			}

@@ -133,11 +133,10 @@ func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
 func eachUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
 	damaged := map[string]bool{}
 	err := meta.Scan(tx, []byte("rh"), func(row store.Row) error {
-		h, err := decodeHole(row.Key, row.Value)
-		if h.State == ShardDamaged {
+		if h, err := decodeHole(row.Key, row.Value); err == nil && h.State == ShardDamaged { // a damaged note must not stop a backup
 			damaged[string(shardKey(h.Set))] = true
 		}
-		return err
+		return nil
 	})
 	return errors.Join(err, eachPiece(tx, prefixes, func(piece *metapb.State) error {
 		piece.Rows = slices.DeleteFunc(piece.Rows, func(r *metapb.Row) bool { return damaged[string(r.GetKey())] })
