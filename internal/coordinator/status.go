@@ -51,7 +51,10 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
 	asking, cancel := context.WithTimeout(ctx, c.cfg.Timeout/4)
 	defer cancel()
-	ends := c.rep.Log().Ends(asking)
+	var ends map[dsv.Partition]int64
+	if !c.rep.Log().Down() { // the client would wait for a silent broker past any deadline
+		ends = c.rep.Log().Ends(asking)
+	}
 	var wrong time.Duration
 	for _, p := range rs.Partitions {
 		wrong = max(wrong, ahead(p.Head.T))
@@ -109,9 +112,6 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 const cut = "the log has lost its first records, so a node with an empty disk could not start"
 
 const lagging = "this node is behind in reading the log, or Kafka is slow to answer, so writes and revocations wait: if that stays, see \"The log is flooded\" in docs/OPERATIONS.md"
-
-// statusTimeout bounds each question that Status asks a node.
-const statusTimeout = 300 * time.Millisecond
 
 // backlog reports whether this node needs more than a quarter of a request's time for the records that are in the log now, or cannot tell.
 func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64) (behind bool) {
@@ -194,7 +194,7 @@ func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 // askMembers asks every other member about its copy. A member that does not
 // answer in time keeps what it said before, with shards and holes unknown. It returns their warnings.
 func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) []string {
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
 	var wg sync.WaitGroup
 	warnings := make([]string, len(members))
