@@ -39,12 +39,7 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 						a.Must(writeOp(n1, t, k, dsv.OpDestroy, 1))
 						time.Sleep(time.Second)
 					})
-					time.Sleep(10 * time.Second)
-					for i := 2; i < 5; i++ {
-						a.ResetLog(i)
-						a.HealLog(i)
-					}
-					time.Sleep(time.Minute)
+					a.goOn(2, 3, 4)
 					nodes := afterRestart(a, -1)
 					if who == "liar" { // who reads the log can compute n1's state, and the ids of its share sets
 						nodes[4].Report, nodes[4].source = nodes[0].Report, nodes[0].source

@@ -28,12 +28,7 @@ func TestNoRepeatedAnswerFromADamagedLog(t *testing.T) {
 			a.Eventually(time.Minute, func() error { _, err := put("new"); return err })
 			time.Sleep(time.Second)
 		})
-		time.Sleep(10 * time.Second)
-		for i := 2; i < 5; i++ {
-			a.ResetLog(i)
-			a.HealLog(i)
-		}
-		time.Sleep(time.Minute)
+		a.goOn(2, 3, 4)
 		if w, err := put("new"); err == nil {
 			t.Errorf("version %d; n1 reads %q, n4 reads %q", w.Version, a.read(0, k), a.read(3, k))
 		}

@@ -27,12 +27,7 @@ func cutShort(t *testing.T) *apart {
 		a.Eventually(time.Minute, func() error { _, err := a.Nodes[0].Put(k, "acknowledged"); return err })
 		time.Sleep(time.Second)
 	})
-	time.Sleep(10 * time.Second)
-	for i := 2; i < 5; i++ {
-		a.ResetLog(i)
-		a.HealLog(i)
-	}
-	time.Sleep(time.Minute)
+	a.goOn(2, 3, 4)
 	return a
 }
 
@@ -107,4 +102,14 @@ func TestABrokenConnectionRestoresNothingOlder(t *testing.T) {
 			t.Errorf("it takes %s, and says:\n%s", got, a.said)
 		}
 	})
+}
+
+// goOn has some nodes read a log again that was cut short meanwhile, until they have dropped what they had staged.
+func (a *apart) goOn(nodes ...int) {
+	time.Sleep(10 * time.Second)
+	for _, i := range nodes {
+		a.ResetLog(i)
+		a.HealLog(i)
+	}
+	time.Sleep(time.Minute)
 }

@@ -58,12 +58,7 @@ func TestADeletedSecretNeedsShards(t *testing.T) {
 				a.Must(writeOp(n1, t, k, dsv.OpDelete))
 				time.Sleep(time.Second)
 			})
-			time.Sleep(10 * time.Second)
-			for i := 3; i < 5; i++ {
-				a.ResetLog(i)
-				a.HealLog(i)
-			}
-			time.Sleep(time.Minute)
+			a.goOn(3, 4)
 			nodes := afterRestart(a, 2)
 			a.tool.trust = trust
 			got := a.taken(nodes, false)

@@ -30,12 +30,7 @@ func TestAWitnessIsNoShard(t *testing.T) {
 			a.Must(err)
 			time.Sleep(time.Second)
 		})
-		time.Sleep(10 * time.Second)
-		for i := 3; i < 5; i++ {
-			a.ResetLog(i)
-			a.HealLog(i)
-		}
-		time.Sleep(time.Minute)
+		a.goOn(3, 4)
 		nodes := afterRestart(a, 2)
 		a.tool.trust = []string{"n1", "n2"}
 		if got := a.taken(nodes, false); strings.HasPrefix(got, "refused") && strings.Contains(got, "shards") {
