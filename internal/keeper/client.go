@@ -65,12 +65,11 @@ type Client struct {
 	insist   bool                // put this split over any other: somebody just decided for it
 }
 
-// NewClient checks cfg. It starts nothing.
+// NewClient starts nothing. The caller has seen to it that no two keepers have one Place, and checks what it gives to Reshare.
 func NewClient(cfg ClientConfig) (*Client, error) {
-	if err := check(dsv.KeeperSet{Threshold: cfg.Threshold, Keepers: cfg.Keepers}); err != nil {
-		return nil, err
-	}
-	switch {
+	switch n, k := len(cfg.Keepers), cfg.Threshold; {
+	case n > MaxKeepers || k < 2 || k > n || 2*k <= n:
+		return nil, dsv.Invalid("keepers.threshold", "must be at least 2, and more than half of the keepers, who must not be too many")
 	case cfg.Cluster == "" || len(cfg.Cluster) > maxCluster:
 		return nil, dsv.Invalid("cluster.id", "must have 1 to 255 characters")
 	case (cfg.TLS == nil) != cfg.Insecure:

@@ -12,21 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
-// check refuses a set that no client can use.
-func check(s dsv.KeeperSet) error {
-	if n, k := len(s.Keepers), s.Threshold; n > MaxKeepers || k < 2 || k > n || 2*k <= n {
-		return dsv.Invalid("keepers.threshold", fmt.Sprintf("is %d of %d keepers: use at most %d keepers, and more than half of them as threshold", k, n, MaxKeepers))
-	}
-	for i, a := range s.Keepers {
-		for _, b := range s.Keepers[:i] {
-			if Place(a.Keeper) == Place(b.Keeper) {
-				return dsv.Invalid("keepers", fmt.Sprintf("%s and %s would get one and the same share: one of them needs another id", b.Keeper, a.Keeper))
-			}
-		}
-	}
-	return nil
-}
-
 // reshareTimeout bounds a change that the configuration asks for.
 const reshareTimeout = 4 * attemptTimeout
 
@@ -42,9 +27,6 @@ const reshareTimeout = 4 * attemptTimeout
 //
 // After an error the old set is in force. ctx should end within seconds.
 func (c *Client) Reshare(ctx context.Context, to dsv.KeeperSet, keep func() error) error {
-	if err := check(to); err != nil {
-		return err
-	}
 	done := make(chan error, 1)
 	order := func(running context.Context) {
 		both, cancel := context.WithCancel(ctx)

@@ -169,10 +169,6 @@ func TestPlaces(t *testing.T) {
 			seen[x] = true
 		}
 	}
-	clash := dsv.KeeperSet{Threshold: 2, Keepers: []dsv.KeeperAddress{at("lon", ""), at("k47", "")}}
-	if err := check(clash); err == nil || !strings.Contains(err.Error(), "lon and k47") {
-		t.Errorf("%v: %v", clash, err)
-	}
 }
 
 // A keeper that holds the place but never answers well must not keep a node
