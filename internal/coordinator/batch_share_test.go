@@ -1,6 +1,7 @@
 package coordinator_test
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -69,6 +70,11 @@ func TestBatchesOfOneCallerLeaveRoom(t *testing.T) {
 // A token that may create in one namespace sends 100 values of 1 MiB at once: less than its share of requests and memory.
 // Time is virtual, so the processor is not what the others lack.
 func TestLargeWritesOfOneCallerLeaveRoom(t *testing.T) {
+	t.Run("he waits", func(t *testing.T) { largeWrites(t, false) })
+	t.Run("he hangs up", func(t *testing.T) { largeWrites(t, true) })
+}
+
+func largeWrites(t *testing.T, hangUp bool) {
 	bubble(t, core.Options{StagedBytes: 256 << 20}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		put(t, n, "K", "v")
@@ -88,9 +94,14 @@ func TestLargeWritesOfOneCallerLeaveRoom(t *testing.T) {
 				t.Fail()
 			}
 		}
-		for range 100 {
+		for i := range 100 {
 			wg.Go(func() {
 				p := core.Path("his", "K")
+				ctx, cancel := context.WithCancel(ctx)
+				defer cancel()
+				if hangUp {
+					time.AfterFunc(time.Duration(i+1)*time.Microsecond, cancel)
+				}
 				_, err := n.Coord.Write(ctx, n.As(text), p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf(make([]byte, 1<<20))}, coordinator.Meta{})
 				note("his", err)
 			})
