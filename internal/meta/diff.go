@@ -20,13 +20,14 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 // Kept finds the versions of a state that are not destroyed. Give it the pieces in order.
 type Kept struct {
 	Sets      map[string]dsv.Path // the secret of each, by its share set
+	Decided   map[string]bool     // ids of the transactions whose outcome the state has
 	destroyed map[dsv.Path]uint64 // Secret.DestroyedTo
 }
 
 // Add takes the next piece.
 func (k *Kept) Add(piece *metapb.State) error {
 	if k.Sets == nil {
-		k.Sets, k.destroyed = map[string]dsv.Path{}, map[dsv.Path]uint64{}
+		k.Sets, k.Decided, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
 	}
 	for _, r := range piece.GetRows() {
 		key, v := r.GetKey(), new(metapb.VersionRow)
@@ -36,6 +37,9 @@ func (k *Kept) Add(piece *metapb.State) error {
 			}
 		} else if path, to, _ := facts(r); to > 0 {
 			k.destroyed[path] = to
+		} else if id, ok := txOfKey(0, key); ok && key[prefixLen-1] == kindTx {
+			id.Partition = dsv.Partition(key[1])<<8 | dsv.Partition(key[2])
+			k.Decided[id.String()] = true
 		}
 	}
 	return nil

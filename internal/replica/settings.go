@@ -128,7 +128,7 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *se
 		}
 		out.revoked = append(out.revoked, s.GetId())
 		_, err = tx.Delete(tokens.key(s.GetId()))
-		return true, errors.Join(err, sum.mixToken('x', gone), putMessage(tx, removedTokens.key(s.GetId()), gone))
+		return true, errors.Join(err, sum.mixToken('x', gone), putMessage(tx, RemovedTokens.key(s.GetId()), gone))
 	}
 	g, err := auth.FromProto(t)
 	out.granted = append(out.granted, g)
@@ -159,7 +159,7 @@ func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, err
 	if err != nil {
 		return nil, err
 	}
-	gone, err := removedTokens.find(tx, s.GetId())
+	gone, err := RemovedTokens.find(tx, s.GetId())
 	switch {
 	case err != nil:
 		return nil, err

@@ -102,16 +102,18 @@ func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) 
 	return out, err
 }
 
-// Undecided returns the secrets that staged transactions would change here. Nobody but the log
+// Undecided returns "PATH TXID" for each secret that a staged transaction would change here. Nobody but the log
 // knows what became of them.
-func Undecided(tx store.Txn) (out []dsv.Path, err error) {
+func Undecided(tx store.Txn) (out []string, err error) {
 	err = eachStaged(tx, func(t dsv.TxID, s *staged) error {
 		status, err := meta.LookupTx(tx, t)
 		if err != nil || s.Revoked || status.State.Final() {
 			return err
 		}
 		paths, err := changedBy(s)
-		out = append(out, paths...)
+		for _, p := range paths {
+			out = append(out, fmt.Sprint(p, " ", t))
+		}
 		return err
 	})
 	return out, err

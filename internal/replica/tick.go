@@ -170,9 +170,7 @@ func (r *Replica) SyncClock(ctx context.Context, p dsv.Partition) error {
 	if pt.synced.Load() {
 		return nil
 	}
-	if _, err := r.Barrier(ctx, p); err != nil {
-		return err
-	}
-	pt.synced.Store(true)
-	return nil
+	_, err := r.Barrier(ctx, p)
+	pt.synced.CompareAndSwap(false, err == nil)
+	return err
 }

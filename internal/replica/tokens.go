@@ -21,8 +21,8 @@ type tokenRows string
 
 const (
 	tokens tokenRows = "d" + auth.TokenType + ":" // in force
-	// removedTokens stay for ever. Otherwise a copy of an old record, appended again, would bring a token back.
-	removedTokens tokenRows = "dremoved-token:"
+	// RemovedTokens stay for ever. Otherwise a copy of an old record, appended again, would bring a token back.
+	RemovedTokens tokenRows = "dremoved-token:"
 )
 
 var deterministic = proto.MarshalOptions{Deterministic: true}
@@ -59,7 +59,7 @@ func decodeToken(b []byte) (*metapb.Token, error) {
 // Revoked reports whether an id was revoked, and whether a token had it then.
 func (r *Replica) Revoked(id string) (revoked, made bool, err error) {
 	err = r.View(func(tx store.Txn) error {
-		gone, err := removedTokens.find(tx, id)
+		gone, err := RemovedTokens.find(tx, id)
 		revoked, made = gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0
 		return err
 	})
@@ -72,7 +72,7 @@ func Token(tx store.Txn, id string) (*metapb.Token, error) {
 	if t != nil || err != nil {
 		return t, err
 	}
-	return removedTokens.find(tx, id)
+	return RemovedTokens.find(tx, id)
 }
 
 // settingsDigestKey holds the settingsSum of all settings.
@@ -122,7 +122,7 @@ func sumOfSettings(tx store.Txn) (s settingsSum, err error) {
 	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
 	s.mix('c', conf.Sum[:])
 	s.mix('r', binary.BigEndian.AppendUint64(nil, revision))
-	for kind, known := range map[byte]tokenRows{'t': tokens, 'x': removedTokens} {
+	for kind, known := range map[byte]tokenRows{'t': tokens, 'x': RemovedTokens} {
 		list, e := known.list(tx)
 		err = errors.Join(err, e)
 		for _, t := range list {

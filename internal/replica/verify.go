@@ -71,7 +71,7 @@ func verifyPartition(tx store.Txn, p dsv.Partition) error {
 
 // forgetSettings removes the settings, so that the control topic is read from its start.
 func forgetSettings(tx store.Txn) error {
-	for _, prefix := range [][]byte{settingsKey, settingsDigestKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(removedTokens)} {
+	for _, prefix := range [][]byte{settingsKey, settingsDigestKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(RemovedTokens)} {
 		if _, err := tx.DeletePrefix(prefix); err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ type Report struct {
 	Restored   bool         `json:"restored"`   // it was made from a backup and waits for a log
 	Ended      []int        `json:"ends"`       // indexes of Places: it has read them to the end of a closed log
 	Places     []meta.Place `json:"places"`     // of each partition, and after them of the control topic; nil if it reads the log
-	Undecided  []string     `json:"undecided"`  // secrets with a change that it has staged and whose outcome it does not know
+	Undecided  []string     `json:"undecided"`  // see replica.Undecided
 	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
 	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
 	Unopened   []int        `json:"unopened"`   // indexes of Places: it has not read the CONFIG with which its log begins
@@ -249,12 +249,8 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Follows { // a serving node is spared reading its whole state, which nobody needs then
 			return nil
 		}
-		paths, err := replica.Undecided(tx)
-		if err != nil {
+		if r.Undecided, err = replica.Undecided(tx); err != nil {
 			return err
-		}
-		for _, p := range paths {
-			r.Undecided = append(r.Undecided, p.String())
 		}
 		for p := range s.Partitions + 1 {
 			id := PartitionAt(p, s.Partitions)

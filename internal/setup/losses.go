@@ -122,8 +122,6 @@ func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(sli
 // tokenDiff is meta.Diff for the settings. It has the keys of the base's rows.
 type tokenDiff map[string]bool
 
-const removedToken = "dremoved-token:" // and its id: the key of a row that stays for ever
-
 func (d tokenDiff) Base(piece *metapb.State) {
 	for _, r := range piece.GetRows() {
 		d[string(r.GetKey())] = true
@@ -134,9 +132,9 @@ func (d tokenDiff) Lacks(piece *metapb.State) (names []string) {
 	for _, r := range piece.GetRows() {
 		id, ok := replica.TokenOfRow(r)
 		if !ok {
-			id, ok = strings.CutPrefix(string(r.GetKey()), removedToken)
+			id, ok = strings.CutPrefix(string(r.GetKey()), string(replica.RemovedTokens))
 		}
-		if ok && !d[string(r.GetKey())] && !d[removedToken+id] {
+		if ok && !d[string(r.GetKey())] && !d[string(replica.RemovedTokens)+id] {
 			names = append(names, fmt.Sprintf("the token %.40q", id))
 		}
 	}

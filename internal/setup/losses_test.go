@@ -139,3 +139,29 @@ func TestRefusedMoveKeepsTheTopology(t *testing.T) {
 		t.Errorf("%v:\n%s", err, text)
 	}
 }
+
+// One node has read a write that the others have only staged. Its state is taken, so that write is no loss.
+func TestAKeptWriteIsNotNamed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, k := newApart(t), core.Path("app", "KEPT")
+		_, err := a.Nodes[0].Put(core.Path("app", "OLD"), "v")
+		a.Must(err)
+		time.Sleep(2 * time.Second)
+		for i := 1; i < 5; i++ {
+			a.CutLog(i)
+		}
+		_, err = a.Nodes[0].Put(k, "v")
+		a.Must(err)
+		time.Sleep(200 * time.Millisecond)
+		nodes := a.stopAll()
+		if len(nodes[1].Undecided) != 1 {
+			t.Fatalf("n2 has staged %q", nodes[1].Undecided)
+		}
+		nodes[1].Undecided = append(nodes[1].Undecided, "app:OPEN "+dsv.TxID{}.String())
+		a.tool.trust = []string{"n1"}
+		a.rebuild(nodes)
+		if said := a.said.String(); a.read(1, k) != "v" || strings.Contains(said, "KEPT") || !strings.Contains(said, "app:OPEN") {
+			t.Errorf("n2 reads %q, and the tool said:\n%s", a.read(1, k), said)
+		}
+	})
+}

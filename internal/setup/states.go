@@ -199,11 +199,12 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		if p == r.t.Log.Partitions && damaged && len(c.same) < len(have) {
 			lost("tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
 		}
-		staged := c.same
-		if !c.closed && owners(c.same, now, p) <= q.N-q.W { // w others may have stored a write
+		staged, kept := c.same, meta.Kept{}
+		if !c.closed && owners(c.same, now, p) <= q.N-q.W && r.undecided(have, p, nil) != nil { // w others may have stored a write
 			staged = have
+			_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, dsv.Partition(p), kept.Add) }) // else more is named
 		}
-		for _, path := range r.undecided(staged, p) {
+		for _, path := range r.undecided(staged, p, kept.Decided) {
 			if c.closed && c.changes == nil && c.rivals == nil { // these nodes have all that ever took effect
 				r.say("took no effect: a change of %s that was under way when the log was closed", path)
 			} else {
@@ -234,12 +235,13 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	return places, from, nil
 }
 
-// undecided returns the secrets of a partition with a change that one of nodes has staged, and knows no more of.
-func (r *Runner) undecided(nodes []*reported, p int) (paths []string) {
+// undecided returns the secrets of a partition with a change that one of nodes has staged, and that is not decided.
+func (r *Runner) undecided(nodes []*reported, p int, decided map[string]bool) (paths []string) {
 	for _, n := range nodes {
-		for _, path := range n.Undecided {
+		for _, change := range n.Undecided {
+			path, tx, _ := strings.Cut(change, " ")
 			ns, key, _ := strings.Cut(path, ":")
-			if at, err := dsv.ParsePath(ns, key); err == nil && int(meta.PartitionOf(at.NS, r.t.Log.Partitions)) == p {
+			if at, err := dsv.ParsePath(ns, key); err == nil && !decided[tx] && int(meta.PartitionOf(at.NS, r.t.Log.Partitions)) == p {
 				paths = append(paths, path)
 			}
 		}
