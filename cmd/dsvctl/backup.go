@@ -70,12 +70,9 @@ func backupCommand(a *app) *cobra.Command {
 			if err != nil {
 				return usage(err.Error())
 			}
-			b, err := backup.Verify(cmd.Context(), list[0])
+			b, err := backup.Verify(cmd.Context(), list[0], info.Fingerprint)
 			if err != nil {
 				return err
-			}
-			if b.ClusterID != info.ID {
-				return usage(b.File + " is not of the cluster of " + cluster + ": it is another cluster's, or somebody has forged it")
 			}
 			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it %s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"))
 			return nil
@@ -89,11 +86,14 @@ func backupCommand(a *app) *cobra.Command {
 }
 
 func restoreCommand(a *app) *cobra.Command {
-	return new(initFlags).command(a, &cobra.Command{
-		Use: "restore BACKUP… --dir DIR --file TOPOLOGY.yaml", Short: "Make a cluster again from backups, on new machines", Args: args(1, math.MaxInt),
+	var f initFlags
+	c := f.command(a, &cobra.Command{
+		Use: "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml", Short: "Make a cluster again from backups, on new machines", Args: args(1, math.MaxInt),
 		Long: "Check the backups of at least k nodes, and make the directory of their cluster again, as dsvctl init would: with new\n" +
 			"certificates and keys, for new machines and another Kafka. It then lists the steps that bring the secrets back.\n" +
 			"They need the old keys of enough people, and one of the operator.",
-		Example: "  dsvctl restore --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
+		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
 	})
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "tells your backups from forged ones: the one that dsvctl operator replace has printed last, else the one in a person's key file")
+	return c
 }

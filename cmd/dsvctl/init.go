@@ -15,8 +15,8 @@ import (
 // initFlags are what `dsvctl init` is told.
 type initFlags struct {
 	setup.Options
-	file, nodes, keepers, quorum string
-	plaintext                    bool
+	file, nodes, keepers, quorum, fingerprint string
+	plaintext                                 bool
 }
 
 func initCommand(a *app) *cobra.Command {
@@ -39,10 +39,10 @@ func initCommand(a *app) *cobra.Command {
 // command has c make a cluster. Its arguments are the backups to make it from.
 func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
-		err := f.topology(slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
-		f.Restore = make([]setup.Backup, len(backups))
+		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
+		f.Restore, f.Topology.Fingerprint = make([]setup.Backup, len(backups)), f.fingerprint
 		for i := 0; i < len(backups) && err == nil; i++ {
-			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i])
+			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
 		}
 		if f.Timeout = a.set.Timeout; err == nil {
 			err = setup.Run(cmd.Context(), f.Options, a.stdout)
@@ -66,11 +66,13 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 
 // topology completes the one asked for, from the file or from flags. It stays the zero one where
 // only a directory is named.
-func (f *initFlags) topology(byFlags bool) (err error) {
+func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 	t := &f.Topology
 	switch {
 	case f.Dir == "":
 		return usage("--dir is missing: it names the directory of the cluster")
+	case restoring && f.fingerprint == "":
+		return usage("--fingerprint is missing: without it, anybody's backups would pass for yours. Give the one that dsvctl operator replace has printed last, else the one in a person's key file or in people/cluster.yaml")
 	case f.file != "" && byFlags:
 		return usage("--file stands for the flags that describe the cluster: give one or the other")
 	case f.file != "":

@@ -166,9 +166,13 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 	return nil
 }
 
-// Verify reads all of a backup, and finds any damage.
-func Verify(ctx context.Context, file string) (b setup.Backup, err error) {
+// Verify reads all of a backup, and finds any damage. It refuses one that lacks the CONFIG of fingerprint.
+func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
 	err = read(ctx, file, func(r *rescue.Reader) error {
+		if !r.Proves(fingerprint) {
+			return dsv.Invalid("fingerprint", "does not fit this backup: it is of another cluster, or forged, or from before a key of the operator was replaced. "+
+				"An earlier fingerprint fits such an old one, but also what that key has forged")
+		}
 		b = setup.Backup{File: file, Header: r.Header}
 		return r.Copy(io.Discard, nil)
 	})

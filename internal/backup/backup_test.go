@@ -165,7 +165,7 @@ func TestVerifyFindsDamageInEitherFile(t *testing.T) {
 		s.Incremental = true
 		whole, next := s.backUp("n1", "abcd"), s.backUp("n1", "aXc")
 		found := func(what, file string) {
-			if _, err := Verify(s.Context(), next); err == nil || !strings.Contains(err.Error(), file) {
+			if _, err := Verify(s.Context(), next, s.top.Cluster.ID); err == nil || !strings.Contains(err.Error(), file) {
 				s.Errorf("%s is %s: %v", file, what, err)
 			}
 		}
@@ -182,7 +182,7 @@ func TestVerifyFindsDamageInEitherFile(t *testing.T) {
 			s.must(s.remove(file))
 			found("missing", file)
 			s.replace(file, good)
-			_, err := Verify(s.Context(), next)
+			_, err := Verify(s.Context(), next, s.top.Cluster.ID)
 			s.must(err)
 		}
 		s.replace(whole, s.stream("n1", "a", piece))

@@ -101,8 +101,11 @@ func (l *Log) Partitions() []dsv.Partition { return l.cfg.all() }
 
 // Close ends Poll with ErrClosed, calls every outstanding done with ErrClosed
 // and waits for all goroutines. Records handed over may or may not have reached
-// the log. It can be repeated.
+// the log. It can be repeated, and does nothing to a nil Log.
 func (l *Log) Close() error {
+	if l == nil {
+		return nil
+	}
 	l.consumer.mu.Lock() // no Start halfway
 	closed := l.life.Err() != nil
 	l.end()

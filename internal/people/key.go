@@ -136,10 +136,11 @@ type Key struct {
 
 // Cluster is what a person has to know of a cluster; nothing in it is secret.
 type Cluster struct {
-	Name      string `yaml:"name"`
-	ID        string `yaml:"id"`
-	Nodes     []Node `yaml:"nodes"`
-	Authority string `yaml:"authority"` // certificates that nodes are checked against, PEM
+	Name        string `yaml:"name"`
+	ID          string `yaml:"id"`
+	Fingerprint string `yaml:"fingerprint"` // see rescue.Header.Proves; the same as ID until a key of the operator is replaced
+	Nodes       []Node `yaml:"nodes"`
+	Authority   string `yaml:"authority"` // certificates that nodes are checked against, PEM
 }
 
 // Node is a node and the host:port of its HTTP API.

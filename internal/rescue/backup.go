@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -80,6 +81,12 @@ func (h Header) Gap() string {
 func (h Header) Config() (meta.Config, error) {
 	_, now, err := meta.ReadChain(h.Configs, h.ClusterID)
 	return now, err
+}
+
+// Proves reports whether a backup has the CONFIG whose ID is fingerprint. No key that had left by then can have signed it.
+func (h Header) Proves(fingerprint string) bool {
+	all, _, _ := meta.ReadChain(h.Configs, h.ClusterID)
+	return slices.ContainsFunc(all, func(c *metapb.Config) bool { return fmt.Sprintf("%x", sha256.Sum256(c.GetDocument())) == fingerprint })
 }
 
 // Backup is what a node puts into its backups.

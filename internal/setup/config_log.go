@@ -86,7 +86,7 @@ func (l *configLog) read(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	closeIfOpen(l.Log)
+	_ = l.Log.Close()
 	l.Log, l.found = log, found
 	switch known := l.w.known; {
 	case found.config.Closed:
@@ -101,14 +101,8 @@ func (l *configLog) read(ctx context.Context) error {
 	return err
 }
 
-func closeIfOpen(l *commitlog.Log) {
-	if l != nil {
-		_ = l.Close()
-	}
-}
-
 func (l *configLog) close() {
-	closeIfOpen(l.Log)
+	_ = l.Log.Close()
 	l.w.Key.Wipe()
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
@@ -41,6 +42,12 @@ func TestReplaceOperator(t *testing.T) {
 	}
 	if err := replace(safe); err != nil {
 		t.Fatal(err)
+	}
+	do(t, Options{Dir: l.Dir}) // it keeps the fingerprint
+	top, _ := LoadTopology(l.Topology())
+	_, now, _ := (&Runner{lay: l, t: top}).known()
+	if c, err := people.ReadCluster(l.PeopleCluster()); err != nil || c.Fingerprint != now.ID() || c.Fingerprint == c.ID {
+		t.Errorf("the people are given %+v, and the CONFIG is %s: %v", c, now.ID(), err)
 	}
 	fresh, err := identity.ReadKeyFile(l.OperatorKey(2))
 	if err != nil {

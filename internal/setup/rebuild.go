@@ -100,7 +100,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.sameLog(r.answered(nodes)); err != nil {
 		return err
 	}
-	defer func() { closeIfOpen(l.Log) }()
+	defer func() { _ = l.Log.Close() }()
 	if how.Close {
 		if err := r.mayClose(nodes, how.Newest); err != nil {
 			return err

@@ -32,9 +32,6 @@ func (r *Runner) copies() error {
 	r.backups = map[dsv.NodeID]string{}
 	for _, b := range r.Restore {
 		path, h := b.File, b.Header
-		if id := r.Topology.Cluster.ID; id != "" && id != h.ClusterID {
-			return dsv.Invalid("BACKUP", path+" is of another cluster than the ones before it")
-		}
 		if r.backups[h.Node] != "" {
 			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s are of the same node: give the newer one", r.backups[h.Node], path))
 		}
@@ -74,11 +71,9 @@ func (r *Runner) copies() error {
 // that a key was replaced.
 func (r *Runner) sameConfigs() error {
 	last := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
-	all, now, err := meta.ReadChain(last.Configs, last.ClusterID)
+	all, now, _ := meta.ReadChain(last.Configs, last.ClusterID) // sameShape has judged it
 	for _, b := range r.Restore {
 		switch own, _ := b.Config(); {
-		case err != nil:
-			return err
 		case !meta.Includes(all, own):
 			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s tell different histories of the cluster's keys and members: one of them may be forged, so leave out the one that you trust less", b.File, last.File))
 		case !bytes.Equal(own.KeyOf(b.Node), now.KeyOf(b.Node)):

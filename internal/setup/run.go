@@ -33,7 +33,7 @@ type Options struct {
 	People string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
-	// Restore lists backups of nodes. Their cluster is made again, with new keys.
+	// Restore lists backups of nodes that fit Topology.Fingerprint. Their cluster is made again, with new keys.
 	Restore []Backup
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
@@ -215,7 +215,7 @@ func (r *Runner) resume(old Topology) error {
 	if len(asked.Nodes) == 0 {
 		return nil
 	}
-	if asked.Cluster.ID == "" {
+	if asked.Fingerprint = old.Fingerprint; asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
 	a, err1 := yaml.Marshal(asked)

@@ -30,6 +30,8 @@ type Topology struct {
 	Cluster node.ClusterConfig `yaml:"cluster"`
 	// The first CONFIG, from which the id follows, signed. Left out at first.
 	Config string `yaml:"config,omitempty"`
+	// See people.Cluster. Left out until a key of the operator is replaced.
+	Fingerprint string `yaml:"fingerprint,omitempty"`
 	// By default init takes what suits the number of nodes.
 	Quorum dsv.Quorum `yaml:"quorum"`
 	// The files of log.kafka are here, and each node gets copies.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/cluster"
 )
@@ -70,7 +71,11 @@ func (d *drill) backup() {
 		return errors.Join(d.c.Close(), os.RemoveAll(d.options.Dir))
 	})
 	d.Step("dsvctl restore, and new machines start", func(ctx context.Context) error {
-		d.options.Restore, began = backups, time.Now()
+		key, err := people.ReadKey(safe("person-1.key"))
+		if err != nil {
+			return err
+		}
+		d.options.Restore, d.options.Init, began = backups, append(d.options.Init, "--fingerprint", key.Cluster.Fingerprint), time.Now()
 		return d.start(ctx)
 	})
 	for _, name := range []string{"person-1.key", "person-3.key"} {

@@ -1,0 +1,83 @@
+package backup
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// Each backup brings the CONFIGs that it is judged by. Only the fingerprint tells whose they are.
+func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
+	everywhere(t, func(s *site) {
+		chain := func(top setup.Topology) [][]byte {
+			first, err := base64.StdEncoding.DecodeString(top.Config)
+			s.must(err)
+			return [][]byte{first}
+		}
+		newest := func(all [][]byte, cluster string) meta.Config {
+			_, now, err := meta.ReadChain(all, cluster)
+			s.must(err)
+			return now
+		}
+		// next adds a CONFIG in which own is the key of n1, or else the second key of the operator.
+		ownPublic, own, _ := ed25519.GenerateKey(nil)
+		next := func(all [][]byte, operator int, member bool) [][]byte {
+			before := newest(all, s.top.Cluster.ID)
+			c := before
+			if c.MemberKeys, c.Operators = slices.Clone(c.MemberKeys), slices.Clone(c.Operators); member {
+				c.MemberKeys[0] = ownPublic
+			} else {
+				c.Operators[1], _, _ = ed25519.GenerateKey(nil)
+			}
+			pb, err := c.Sign(ed25519.NewKeyFromSeed(s.keys.Operators[operator].Reveal()), before)
+			s.must(err)
+			signed, err := proto.Marshal(pb)
+			s.must(err)
+			return append(slices.Clip(all), signed)
+		}
+		replaced := next(chain(s.top), 0, false)
+		fingerprint := newest(replaced, s.top.Cluster.ID).ID()
+		foreign := s.top
+		foreignKeys := setup.NewKeys(&foreign)
+		s.must(foreign.Found(foreignKeys))
+		key := func(k setup.Keys) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.Members["n1"].Reveal()) }
+
+		for name, c := range map[string]struct {
+			cluster       string
+			configs       [][]byte
+			key           ed25519.PrivateKey
+			byFirst, fits bool
+		}{
+			"true":                   {s.top.Cluster.ID, replaced, key(s.keys), true, true},
+			"true, and later":        {s.top.Cluster.ID, next(replaced, 0, true), own, true, true},
+			"from before":            {s.top.Cluster.ID, chain(s.top), key(s.keys), true, false},
+			"forged by the old key":  {s.top.Cluster.ID, next(chain(s.top), 1, true), own, true, false},
+			"of a stranger's making": {foreign.Cluster.ID, chain(foreign), key(foreignKeys), false, false},
+		} {
+			var out []byte
+			add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
+			head, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: c.cluster, Node: "n1", Configs: c.configs})
+			s.must(err)
+			add(head)
+			sum := sha256.Sum256(out)
+			add(append(sum[:], proof.Sign(c.key, proof.Backup, c.cluster, sum[:])...))
+			s.replace(s.Out+"/n1", out)
+			for by, want := range map[string]bool{s.top.Cluster.ID: c.byFirst, fingerprint: c.fits, "": false} {
+				if _, err := Verify(s.Context(), s.Out+"/n1", by); (err == nil) != want {
+					s.Errorf("%s, by the fingerprint %q: %v", name, by, err)
+				}
+			}
+		}
+	})
+}
