@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -85,47 +86,30 @@ func (r Ref) fill(v dsv.Secret) []byte {
 	return v.Reveal()
 }
 
-var heads = [...]struct {
-	text []byte
-	kind Kind
-}{{[]byte("secret("), Secret}, {[]byte(encodes), Secret}, {[]byte("enc("), Enc}}
-
 const encodes = "urlencode("
 
-// nextRef finds the first reference in b: its kind, where it begins, and where
-// its inside begins.
-func nextRef(b []byte) (kind Kind, from, inside int, ok bool) {
-	for i := range b {
-		if i > 0 && wordByte(b[i-1]) {
-			continue
-		}
-		for _, h := range heads {
-			if bytes.HasPrefix(b[i:], h.text) {
-				return h.kind, i, i + len(h.text), true
-			}
-		}
-	}
-	return 0, 0, 0, false
-}
+var (
+	// refStart is a reference up to the end of the name in it. Behind a letter, digit or _ it is text.
+	refStart = regexp.MustCompile(`\b((?:secret|urlencode|enc)\()[\w./:@+-]*`)
+	heads    = map[string]Kind{"secret(": Secret, encodes: Secret, "enc(": Enc}
+)
 
 // refs returns the references in raw and what is wrong with others. at is the
 // place of raw in the text, line the line it begins on.
 func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 	for pos := 0; ; {
-		kind, from, inside, ok := nextRef(raw[pos:])
-		if !ok {
+		found := refStart.FindSubmatchIndex(raw[pos:])
+		if found == nil {
 			return out, faults
 		}
-		line += bytes.Count(raw[pos:pos+from], []byte{'\n'})
-		from, inside = pos+from, pos+inside
-		end := inside
-		for end < len(raw) && refByte(raw[end]) {
-			end++
-		}
+		from, inside, end := pos+found[0], pos+found[3], pos+found[1]
+		head := string(raw[from:inside])
+		kind := heads[head]
+		line += bytes.Count(raw[pos:from], []byte{'\n'})
 		pos = end
 		r, err := Ref{}, errors.New("must hold a name and nothing else, like secret(DB_PASSWORD)")
 		switch m := filtersAt.FindSubmatch(raw[end:min(len(raw), end+maxFilters)]); {
-		case m != nil && bytes.HasPrefix(raw[from:], []byte("secret(")):
+		case m != nil && head == "secret(":
 			r, err = parseRef(kind, string(raw[inside:end]))
 			r.HasDefault, r.filter, r.Encoded = m[1] != nil, string(m[2]), m[3] != nil
 			if pos = end + len(m[0]); r.HasDefault {
@@ -140,11 +124,11 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 			err = errors.New("a literal must be the whole, unquoted value of its line")
 		}
 		if err != nil {
-			faults = append(faults, invalid(line, "", string(raw[from:inside])+"...): "+err.Error()))
+			faults = append(faults, invalid(line, "", head+"...): "+err.Error()))
 			continue
 		}
 		r.Line, r.at = line, span{at + from, at + pos}
-		r.Encoded = r.Encoded || bytes.HasPrefix(raw[from:], []byte(encodes))
+		r.Encoded = r.Encoded || head == encodes
 		out = append(out, r)
 	}
 }
@@ -198,11 +182,6 @@ func (r *Ref) setWhen(when string) error {
 // wordByte is a byte of an identifier.
 func wordByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '_'
-}
-
-// refByte is a byte that may stand inside the parentheses of a reference.
-func refByte(c byte) bool {
-	return wordByte(c) || bytes.IndexByte([]byte("./:@+-"), c) >= 0
 }
 
 // nameByte is a byte of the name of an assignment.
