@@ -1,6 +1,7 @@
 package dotenv
 
 import (
+	"bytes"
 	"cmp"
 	"regexp"
 	"strings"
@@ -76,6 +77,8 @@ func expansions(value []byte, candidates []int) []span {
 	return out
 }
 
+const wordBytes = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_"
+
 // expansionEnd is where the expansion that begins with the $ or back-tick at i
 // ends; i if the $ is just a $ to every reader.
 func expansionEnd(b []byte, i int) int {
@@ -88,29 +91,15 @@ func expansionEnd(b []byte, i int) int {
 	switch c := b[i+1]; {
 	case c == '(' || c == '[':
 		return len(b)
-	case c == '{':
-		return braceEnd(b, i+2)
-	case wordByte(c):
-		end := i + 1
-		for end < len(b) && wordByte(b[end]) {
-			end++
+	case c == '{': // only a plain ${...} ends with its }
+		if rest := bytes.TrimLeft(b[i+2:], wordBytes+":-+?=.,/@%^ "); bytes.HasPrefix(rest, []byte("}")) {
+			return len(b) - len(rest) + 1
 		}
-		return end
+		return len(b)
+	case wordByte(c):
+		return len(b) - len(bytes.TrimLeft(b[i+1:], wordBytes))
 	case strings.IndexByte("!@#*?$-", c) >= 0:
 		return i + 2
-	}
-	return i
-}
-
-// braceEnd returns the index after the } that ends a plain ${...}, else the end.
-func braceEnd(b []byte, i int) int {
-	for ; i < len(b); i++ {
-		switch {
-		case b[i] == '}':
-			return i + 1
-		case !wordByte(b[i]) && strings.IndexByte(":-+?=.,/@%^ ", b[i]) < 0:
-			return len(b)
-		}
 	}
 	return i
 }
