@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -84,10 +85,10 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 	if err != nil {
 		return nil, dsv.Invalid("endpoint", "makes no URL")
 	}
-	if len(q.body) > 0 {
-		req.Body, req.ContentLength = &sourceReader{src: src}, int64(len(q.body))
+	if size := int64(len(q.body)); size > 0 {
+		req.Body, req.ContentLength = io.NopCloser(io.NewSectionReader(src, 0, size)), size
 		if q.again() { // lets the transport itself replace a kept connection that had died
-			req.GetBody = func() (io.ReadCloser, error) { return &sourceReader{src: src}, nil }
+			req.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(io.NewSectionReader(src, 0, size)), nil }
 		}
 	}
 	req.Header = q.header
@@ -184,23 +185,11 @@ func (s *source) stop() {
 	s.mu.Unlock()
 }
 
-type sourceReader struct {
-	src *source
-	i   int
+func (s *source) ReadAt(p []byte, at int64) (int, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return bytes.NewReader(s.b).ReadAt(p, at)
 }
-
-func (r *sourceReader) Read(p []byte) (int, error) {
-	r.src.mu.Lock()
-	defer r.src.mu.Unlock()
-	if r.i >= len(r.src.b) {
-		return 0, io.EOF
-	}
-	n := copy(p, r.src.b[r.i:])
-	r.i += n
-	return n, nil
-}
-
-func (r *sourceReader) Close() error { return nil }
 
 // fetch does a call whose 2xx answer is JSON. With an error it returns the zero answer.
 func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {

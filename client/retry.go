@@ -147,9 +147,7 @@ func harmless(q *call, err *dsv.Error) bool {
 
 // permanent reports a fault of an address that time does not mend.
 func permanent(err error) bool {
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return true
-	}
+	_, refused := errors.AsType[*tls.CertificateVerificationError](err)
 	name, ok := errors.AsType[*net.DNSError](err)
-	return ok && name.IsNotFound || errors.Is(err, http.ErrSchemeMismatch)
+	return refused || ok && name.IsNotFound || errors.Is(err, http.ErrSchemeMismatch)
 }
