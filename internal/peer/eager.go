@@ -1,9 +1,11 @@
 package peer
 
 import (
+	"errors"
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 // eagerConn is the connection under TLS. In eager mode Write never blocks: it
@@ -24,10 +26,25 @@ const maxEager = 8 << 10
 
 // eagerly makes an eagerConn of a socket and returns any other connection as it is.
 func eagerly(raw net.Conn) net.Conn {
-	if try := tryWriter(raw); try != nil {
-		return &eagerConn{Conn: raw, try: try}
+	sc, ok := raw.(syscall.Conn)
+	if !ok {
+		return raw
 	}
-	return raw
+	rc, err := sc.SyscallConn()
+	if err != nil {
+		return raw
+	}
+	// try writes to the socket once. The runtime's own Write would wait until everything is taken.
+	return &eagerConn{Conn: raw, try: func(b []byte) (n int, err error) {
+		cerr := rc.Write(func(fd uintptr) bool {
+			n, err = syscall.Write(int(fd), b)
+			return true // do not wait and try again
+		})
+		if errors.Is(err, syscall.EAGAIN) || errors.Is(err, syscall.EINTR) {
+			err = nil
+		}
+		return max(n, 0), errors.Join(err, cerr)
+	}}
 }
 
 func (c *eagerConn) Write(b []byte) (int, error) {
