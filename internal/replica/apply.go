@@ -320,7 +320,7 @@ func (r *Replica) publish(out *applied) {
 	}
 	for _, e := range out.events { // before the heads: whoever has seen one may ask Touched
 		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			r.changes.add(e)
+			r.noteChanges(e)
 			r.touched(e.Decided.NS).Store(e.Position.Offset)
 		}
 	}

@@ -4,8 +4,6 @@ import (
 	"hash/maphash"
 	"sync/atomic"
 
-	lru "github.com/hashicorp/golang-lru/v2"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/wire"
@@ -14,24 +12,20 @@ import (
 // maxChanges is the number of secrets whose newest change is remembered.
 const maxChanges = 64
 
-// changes remembers the newest change of the secrets that were changed last here.
-type changes struct {
-	of *lru.Cache[dsv.Path, *wire.Change]
-}
-
-func (c changes) add(e Event) {
+// noteChanges remembers the newest change of the secrets that were changed last here.
+func (r *Replica) noteChanges(e Event) {
 	for i, o := range e.Decided.Ops {
-		r := e.Decided.Status.Results[i]
-		if o.Kind == metapb.OpKind_DESTROY && r.ValidTo == 0 {
+		res := e.Decided.Status.Results[i]
+		if o.Kind == metapb.OpKind_DESTROY && res.ValidTo == 0 {
 			continue // which version is live stays the same
 		}
-		c.of.Add(o.Path, &wire.Change{Namespace: o.Path.NS.String(), Key: o.Path.Key.String(), Version: r.Version,
-			Live: r.ValidTo == 0, ValidFromUs: r.ValidFrom, ValidToUs: r.ValidTo, Offset: e.Position.Offset})
+		r.changes.Add(o.Path, &wire.Change{Namespace: o.Path.NS.String(), Key: o.Path.Key.String(), Version: res.Version,
+			Live: res.ValidTo == 0, ValidFromUs: res.ValidFrom, ValidToUs: res.ValidTo, Offset: e.Position.Offset})
 	}
 }
 
 // RecentChanges returns the newest changes that were applied here, one per key. The caller must not change them.
-func (r *Replica) RecentChanges() []*wire.Change { return r.changes.of.Values() }
+func (r *Replica) RecentChanges() []*wire.Change { return r.changes.Values() }
 
 // Touched returns an offset after which this node has applied no change of a namespace. It reads no row.
 func (r *Replica) Touched(ns dsv.Namespace) int64 {

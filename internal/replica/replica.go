@@ -78,7 +78,7 @@ type Replica struct {
 	stats      counters
 	summing    sync.Mutex   // one state of a partition
 	mayNotTrim atomic.Value // a string: see MayNotTrim
-	changes    changes
+	changes    *lru.Cache[dsv.Path, *wire.Change]
 	audits     chan struct{} // closed when the audit after an unclean close is done
 	filled     atomic.Bool   // this store had all its shards once
 	waits      atomic.Bool   // see EmptyDisk
@@ -133,7 +133,7 @@ func New(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	r.roots.good, _ = lru.New[meta.Root, bool](rememberedRoots) // it only refuses a size below 1
-	r.changes.of, _ = lru.New[dsv.Path, *wire.Change](maxChanges)
+	r.changes, _ = lru.New[dsv.Path, *wire.Change](maxChanges)
 	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {
