@@ -95,8 +95,8 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]r
 			return
 		}
 	}
-	limit := time.NewTimer(readWait)
-	defer limit.Stop()
+	ctx, cancel := context.WithTimeout(ctx, readWait)
+	defer cancel()
 	for range others {
 		if good > r.rep.Quorum().K {
 			return
@@ -106,8 +106,6 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]r
 			if err == nil {
 				good++
 			}
-		case <-limit.C:
-			return
 		case <-ctx.Done():
 			return
 		}
