@@ -150,12 +150,10 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	st.Warnings = append(st.Warnings, c.askMembers(ctx, rest, self.Position)...)
 	st.Members = append([]dsv.MemberStatus{self}, rest...)
+	st.Reachable = crowd.Count(st.Members, c.answers)
 	conf := c.rep.Config()
 	for i := range st.Members {
 		m := &st.Members[i]
-		if c.answers(*m) {
-			st.Reachable++
-		}
 		m.Owns, m.Inherits = conf.Work(m.Node)
 		if m.Inherits > 0 {
 			st.Warnings = append(st.Warnings, fmt.Sprintf("%s is to take over from another member, and counts for no read and no backup until then: if dsvctl member replace or remove was interrupted, run it again", m.Node))

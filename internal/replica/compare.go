@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -54,15 +55,11 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		r.compare(p, others)
 	}
 	var revisions []uint64
-	readOn := 0
 	for _, i := range said {
 		revisions = append(revisions, i.GetSettings())
-		if !i.GetSettingsStopped() {
-			readOn++
-		}
 	}
 	slices.Sort(revisions)
-	b := behind{readOn: readOn, since: time.Now()}
+	b := behind{readOn: crowd.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
 	if k := r.cfg.Quorum.K; len(revisions) >= k {
 		b.revision = revisions[len(revisions)-k]
 	}

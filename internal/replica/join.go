@@ -264,14 +264,8 @@ func (r *Replica) Readable() error {
 	if r.Waits() {
 		return errors.New(EmptyDisk(r.cfg.Quorum.K, r.cfg.Node))
 	}
-	conf, stopped := 0, 0
-	for _, p := range r.parts {
-		if p.diverged.Load() != nil {
-			stopped++
-		} else if p.conf.Load() == nil {
-			conf++
-		}
-	}
+	conf := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && p.conf.Load() == nil })
+	stopped := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() != nil })
 	switch {
 	case stopped == len(r.parts):
 		return r.Sound()
