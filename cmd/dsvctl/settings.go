@@ -136,10 +136,7 @@ func (a *app) configFile() string {
 func readSettings(path string) (options, error) {
 	var s options
 	b, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
-	}
-	if err != nil {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return s, err
 	}
 	d := yaml.NewDecoder(bytes.NewReader(b))

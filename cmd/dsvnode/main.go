@@ -46,9 +46,7 @@ func run(args []string) int {
 
 func newRoot(h hangups) *cobra.Command {
 	root := &cobra.Command{Use: "dsvnode", Short: "The processes of a DSV cluster", SilenceUsage: true, SilenceErrors: true}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error {
-		return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: err.Error()}
-	})
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return dsv.Invalid("", err.Error()) })
 	root.AddCommand(serveCommand(h), bootstrapCommand(), keeperCommand(h), brokerCommand(h), devCommand(h), probeCommand(), versionCommand())
 	return root
 }
