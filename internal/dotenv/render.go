@@ -177,10 +177,7 @@ func (d *dialect) refuses(value []byte) string {
 
 // ways lists how to write the value: in place first, then whole.
 func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func() ([]byte, bool) {
-	var out []func() ([]byte, bool)
-	if !it.literal {
-		out = append(out, func() ([]byte, bool) { return d.inPlace(f, it, values, want) })
-	}
+	out := []func() ([]byte, bool){func() ([]byte, bool) { return d.inPlace(f, it, values, want) }}
 	for _, form := range d.forms {
 		out = append(out, func() ([]byte, bool) { return d.whole(f, it, form, want) })
 	}
@@ -190,7 +187,7 @@ func (d *dialect) ways(f *File, it *item, values [][]byte, want reading) []func(
 // inPlace keeps the literal parts byte for byte, and the quotes.
 func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]byte, bool) {
 	how := form{quote: it.quote}
-	if it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
+	if it.literal || it.quote == '"' && d.escapes == "" || !d.endIsClear(how, want.value) {
 		return nil, false
 	}
 	out := make([]byte, 0, 2*len(want.value)+it.outer.to-it.outer.from)
