@@ -125,7 +125,12 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 
 // readOfBatch is read within the caller's share, which has room for 128 of them: a holder takes only so many requests of this node.
 func (c *Coordinator) readOfBatch(ctx context.Context, s *Session, q *query) (result, error) {
-	return inShare(ctx, c, s, maxShare/128, func() (result, error) { return c.read(ctx, q) })
+	release, err := c.takeShare(ctx, s, maxShare/128)
+	if err != nil {
+		return result{}, err
+	}
+	defer release()
+	return c.read(ctx, q)
 }
 
 // rebuild adds its value to f. index is that of its question, from 1.

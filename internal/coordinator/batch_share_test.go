@@ -122,3 +122,52 @@ func largeWrites(t *testing.T, hangUp bool) {
 		t.Log(got)
 	})
 }
+
+// One token has 100 writes of 1 MiB open, on slow links. Each gets its share shortly before its deadline.
+func TestWritesThatTimeOutLeaveRoom(t *testing.T) {
+	bubble(t, core.Options{StagedBytes: 256 << 20}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", "v")
+		text, _ := c.Grant("least", auth.Create, "his")
+		time.Sleep(5 * time.Second)
+		for _, o := range c.Nodes[1:] {
+			c.Net.DelayBoth(n.Host, o.Host, 50*time.Millisecond) // with 256 KiB in flight: 5 MB/s
+		}
+		var wg sync.WaitGroup
+		var mu sync.Mutex
+		got := map[string]int{}
+		note := func(who string, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if got[fmt.Sprint(who, " ", dsv.CodeOf(err))]++; err != nil && who != "his" && !t.Failed() {
+				t.Error(who, err)
+			}
+		}
+		end := time.Now().Add(14 * time.Second)
+		for i := range 100 {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i) * 40 * time.Millisecond)
+				for next := time.Now(); time.Now().Before(end); time.Sleep(time.Until(next)) {
+					next = next.Add(4 * time.Second) // 25 a second in all
+					p := core.Path("his", "K")
+					_, err := n.Coord.Write(ctx, n.As(text), p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf(make([]byte, 1<<20))}, coordinator.Meta{})
+					note("his", err)
+				}
+			})
+		}
+		for i := range 20 {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 700 * time.Millisecond)
+				_, err := get(n, dsv.ReadOptions{}, path("K"))
+				note("get", err)
+			})
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 700 * time.Millisecond)
+				_, err := n.Put(path(fmt.Sprint("W", i)), "v")
+				note("put", err)
+			})
+		}
+		wg.Wait()
+		t.Log(got)
+	})
+}

@@ -74,14 +74,13 @@ func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error
 
 const maxShare = 8 << 20 // bytes that one caller may have under way to each holder: half of what the queue of a connection takes
 
-// inShare runs work once the caller's share has room for so many bytes.
-func inShare[T any](ctx context.Context, c *Coordinator, s *Session, bytes int64, work func() (T, error)) (none T, _ error) {
+// takeShare waits until the caller's share has room for so many bytes. release gives them back.
+func (c *Coordinator) takeShare(ctx context.Context, s *Session, bytes int64) (release func(), _ error) {
 	own, _ := c.shares.LoadOrStore(s.Caller.ID, semaphore.NewWeighted(maxShare))
 	if own.(*semaphore.Weighted).Acquire(ctx, bytes) != nil {
-		return none, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node; nothing took effect", RetryAfter: time.Second}
+		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node; nothing took effect", RetryAfter: time.Second}
 	}
-	defer own.(*semaphore.Weighted).Release(bytes)
-	return work()
+	return func() { own.(*semaphore.Weighted).Release(bytes) }, nil
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

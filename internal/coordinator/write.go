@@ -109,11 +109,16 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	for _, op := range todo.Ops {
 		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
 	}
-	if end, _ := ctx.Deadline(); size > 8<<10 { // its shards stay in the queues if the caller hangs up, so it goes on and keeps its share
-		ctx, cancel = context.WithDeadline(context.WithoutCancel(ctx), end)
-		defer cancel()
+	release, err := c.takeShare(ctx, s, min(size, maxShare))
+	if err != nil {
+		return nil, dsv.Position{}, err
 	}
-	res, err := inShare(ctx, c, s, min(size, maxShare), func() (txn.Result, error) { return c.cfg.Runner.Run(ctx, todo) })
+	res, err := c.cfg.Runner.Run(ctx, todo)
+	if dsv.CodeOf(err) == dsv.CodeWriteQuorum { // the caller has hung up, or holders are slow: its shards may still be in the queues
+		time.AfterFunc(c.cfg.Timeout, release)
+	} else {
+		release()
+	}
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err
