@@ -20,17 +20,17 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 // Kept finds the versions of a state that are not destroyed. Give it the pieces in order.
 type Kept struct {
 	Sets      map[string]dsv.Path // the secret of each, by its share set
-	Decided   map[string]bool     // ids of the transactions whose outcome the state has
+	Committed map[string]bool     // ids of the transactions that have taken effect lately
 	destroyed map[dsv.Path]uint64 // Secret.DestroyedTo
 }
 
 // Add takes the next piece.
 func (k *Kept) Add(piece *metapb.State) error {
 	if k.Sets == nil {
-		k.Sets, k.Decided, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
+		k.Sets, k.Committed, k.destroyed = map[string]dsv.Path{}, map[string]bool{}, map[dsv.Path]uint64{}
 	}
 	for _, r := range piece.GetRows() {
-		key, v := r.GetKey(), new(metapb.VersionRow)
+		key, v, tx := r.GetKey(), new(metapb.VersionRow), new(metapb.TxRow)
 		if path, n, ok := versionOfKey(key); ok && key[prefixLen-1] == kindVersion {
 			if proto.Unmarshal(r.GetValue(), v) == nil && !v.GetDestroyed() && n > k.destroyed[path] {
 				k.Sets[string(v.GetShareSet())] = path
@@ -39,7 +39,7 @@ func (k *Kept) Add(piece *metapb.State) error {
 			k.destroyed[path] = to
 		} else if id, ok := txOfKey(0, key); ok && key[prefixLen-1] == kindTx {
 			id.Partition = dsv.Partition(key[1])<<8 | dsv.Partition(key[2])
-			k.Decided[id.String()] = true
+			k.Committed[id.String()] = proto.Unmarshal(r.GetValue(), tx) == nil && TxState(tx.GetState()) == TxCommitted
 		}
 	}
 	return nil

@@ -102,9 +102,9 @@ func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) 
 	return out, err
 }
 
-// Undecided returns "PATH TXID" for each secret that a staged transaction would change here. Nobody but the log
+// Undecided returns the secrets that staged transactions would change here, and the transaction of each. Nobody but the log
 // knows what became of them.
-func Undecided(tx store.Txn) (out []string, err error) {
+func Undecided(tx store.Txn) (secrets, ids []string, err error) {
 	err = eachStaged(tx, func(t dsv.TxID, s *staged) error {
 		status, err := meta.LookupTx(tx, t)
 		if err != nil || s.Revoked || status.State.Final() {
@@ -112,11 +112,11 @@ func Undecided(tx store.Txn) (out []string, err error) {
 		}
 		paths, err := changedBy(s)
 		for _, p := range paths {
-			out = append(out, fmt.Sprint(p, " ", t))
+			secrets, ids = append(secrets, p.String()), append(ids, t.String())
 		}
 		return err
 	})
-	return out, err
+	return secrets, ids, err
 }
 
 // Lacks returns how many shards this node should have and has not.

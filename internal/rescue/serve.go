@@ -80,19 +80,20 @@ type Source struct {
 
 // Report is what a node has applied.
 type Report struct {
-	Level      uint32       `json:"level"`      // of records that it understands
-	Generation int          `json:"generation"` // of the log that it follows
-	Follows    bool         `json:"follows"`    // it reads that log, or may do so again
-	Whole      bool         `json:"whole"`      // it has all its shards
-	Lacks      int          `json:"lacks"`      // shards that it knows to be missing
-	Restored   bool         `json:"restored"`   // it was made from a backup and waits for a log
-	Ended      []int        `json:"ends"`       // indexes of Places: it has read them to the end of a closed log
-	Places     []meta.Place `json:"places"`     // of each partition, and after them of the control topic; nil if it reads the log
-	Undecided  []string     `json:"undecided"`  // see replica.Undecided
-	Configs    [][]byte     `json:"configs"`    // each CONFIG that has counted
-	Damaged    []int        `json:"damaged"`    // indexes of Places: the log has lost records that the node has applied
-	Unopened   []int        `json:"unopened"`   // indexes of Places: it has not read the CONFIG with which its log begins
-	Error      string       `json:"error"`      // why there is no answer
+	Level       uint32       `json:"level"`        // of records that it understands
+	Generation  int          `json:"generation"`   // of the log that it follows
+	Follows     bool         `json:"follows"`      // it reads that log, or may do so again
+	Whole       bool         `json:"whole"`        // it has all its shards
+	Lacks       int          `json:"lacks"`        // shards that it knows to be missing
+	Restored    bool         `json:"restored"`     // it was made from a backup and waits for a log
+	Ended       []int        `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
+	Places      []meta.Place `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
+	Undecided   []string     `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
+	UndecidedIn []string     `json:"undecided_in"` // the transaction of each
+	Configs     [][]byte     `json:"configs"`      // each CONFIG that has counted
+	Damaged     []int        `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
+	Unopened    []int        `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
+	Error       string       `json:"error"`        // why there is no answer
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
 	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
@@ -195,8 +196,11 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 	}
 	signed := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
 	if q.Author != auth.Operator {
-		if s.JudgeAdmin == nil || q.Want != wantBackup {
+		if q.Want != wantBackup {
 			return errors.New("this needs a key of the operator")
+		}
+		if s.JudgeAdmin == nil {
+			return errors.New("this node does not serve yet: dsvctl status says why")
 		}
 		return s.JudgeAdmin(q.Author, signed)
 	}
@@ -249,7 +253,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Follows { // a serving node is spared reading its whole state, which nobody needs then
 			return nil
 		}
-		if r.Undecided, err = replica.Undecided(tx); err != nil {
+		if r.Undecided, r.UndecidedIn, err = replica.Undecided(tx); err != nil {
 			return err
 		}
 		for p := range s.Partitions + 1 {

@@ -157,7 +157,7 @@ func TestAKeptWriteIsNotNamed(t *testing.T) {
 		if len(nodes[1].Undecided) != 1 {
 			t.Fatalf("n2 has staged %q", nodes[1].Undecided)
 		}
-		nodes[1].Undecided = append(nodes[1].Undecided, "app:OPEN "+dsv.TxID{}.String())
+		nodes[1].Undecided = append(nodes[1].Undecided, "app:OPEN")
 		a.tool.trust = []string{"n1"}
 		a.rebuild(nodes)
 		if said := a.said.String(); a.read(1, k) != "v" || strings.Contains(said, "KEPT") || !strings.Contains(said, "app:OPEN") {

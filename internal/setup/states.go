@@ -204,7 +204,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			staged = have
 			_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, dsv.Partition(p), kept.Add) }) // else more is named
 		}
-		for _, path := range r.undecided(staged, p, kept.Decided) {
+		for _, path := range r.undecided(staged, p, kept.Committed) {
 			if c.closed && c.changes == nil && c.rivals == nil { // these nodes have all that ever took effect
 				r.say("took no effect: a change of %s that was under way when the log was closed", path)
 			} else {
@@ -235,13 +235,13 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	return places, from, nil
 }
 
-// undecided returns the secrets of a partition with a change that one of nodes has staged, and that is not decided.
-func (r *Runner) undecided(nodes []*reported, p int, decided map[string]bool) (paths []string) {
+// undecided returns the secrets of a partition with a change that one of nodes has staged, and that is not among the committed ones.
+func (r *Runner) undecided(nodes []*reported, p int, committed map[string]bool) (paths []string) {
 	for _, n := range nodes {
-		for _, change := range n.Undecided {
-			path, tx, _ := strings.Cut(change, " ")
+		for i, path := range n.Undecided {
+			kept := i < len(n.UndecidedIn) && committed[n.UndecidedIn[i]]
 			ns, key, _ := strings.Cut(path, ":")
-			if at, err := dsv.ParsePath(ns, key); err == nil && !decided[tx] && int(meta.PartitionOf(at.NS, r.t.Log.Partitions)) == p {
+			if at, err := dsv.ParsePath(ns, key); err == nil && !kept && int(meta.PartitionOf(at.NS, r.t.Log.Partitions)) == p {
 				paths = append(paths, path)
 			}
 		}
