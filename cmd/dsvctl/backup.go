@@ -13,7 +13,7 @@ import (
 )
 
 func backupCommand(a *app) *cobra.Command {
-	var cluster string
+	var cluster, sum string
 	var warned error
 	o := backup.Options{Note: a.note, Warn: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
 	c := &cobra.Command{
@@ -51,15 +51,16 @@ func backupCommand(a *app) *cobra.Command {
 	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of so many nodes in one directory or bucket that they open every secret")
 	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept")
 	get := &cobra.Command{
-		Use: "get BACKUP --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
+		Use: "get BACKUP --sha256 HEX --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
-			if o.Out == "" {
-				return usage("--out is missing: it names the data directory of the node")
+			if o.Out == "" || sum == "" {
+				return usage("--out and --sha256 are needed: the data directory of the node, and the sum that dsvctl restore has printed for this backup")
 			}
-			return backup.Get(cmd.Context(), list[0], o.Out)
+			return backup.Get(cmd.Context(), list[0], sum, o.Out)
 		},
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
+	get.Flags().StringVar(&sum, "sha256", "", "what dsvctl restore has printed for this backup: no other file is taken")
 	verify := &cobra.Command{
 		Use: "verify BACKUP --cluster cluster.yaml", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
@@ -70,7 +71,7 @@ func backupCommand(a *app) *cobra.Command {
 			if err != nil {
 				return usage(err.Error())
 			}
-			b, err := backup.Verify(cmd.Context(), list[0], info.Fingerprint)
+			b, err := backup.Verify(cmd.Context(), list[0], cmp.Or(info.Fingerprint, info.ID))
 			if err != nil {
 				return err
 			}
@@ -94,6 +95,6 @@ func restoreCommand(a *app) *cobra.Command {
 			"They need the old keys of enough people, and one of the operator.",
 		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
 	})
-	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "tells your backups from forged ones: the one that dsvctl operator replace has printed last, else the one in a person's key file")
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "tells your backups from forged ones: the one that dsvctl operator replace has printed last, else the cluster's id in a person's key file")
 	return c
 }

@@ -40,7 +40,7 @@ func initCommand(a *app) *cobra.Command {
 func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	c.RunE = func(cmd *cobra.Command, backups []string) error {
 		err := f.topology(len(backups) > 0, slices.ContainsFunc([]string{"cluster", "nodes", "keepers", "quorum", "brokers", "partitions", "broker-plaintext"}, cmd.Flags().Changed))
-		f.Restore, f.Topology.Fingerprint = make([]setup.Backup, len(backups)), f.fingerprint
+		f.Restore = make([]setup.Backup, len(backups))
 		for i := 0; i < len(backups) && err == nil; i++ {
 			f.Restore[i], err = backup.Verify(cmd.Context(), backups[i], f.fingerprint)
 		}
@@ -72,7 +72,7 @@ func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 	case f.Dir == "":
 		return usage("--dir is missing: it names the directory of the cluster")
 	case restoring && f.fingerprint == "":
-		return usage("--fingerprint is missing: without it, anybody's backups would pass for yours. Give the one that dsvctl operator replace has printed last, else the one in a person's key file or in people/cluster.yaml")
+		return usage("--fingerprint is missing: without it, anybody's backups would pass for yours. Give the one that dsvctl operator replace has printed last, else the fingerprint in people/cluster.yaml or a person's key file, or the id there if it has none")
 	case f.file != "" && byFlags:
 		return usage("--file stands for the flags that describe the cluster: give one or the other")
 	case f.file != "":

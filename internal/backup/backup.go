@@ -3,8 +3,10 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -66,8 +68,8 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 	}
 	var file string
 	if err := ask(ctx, func(r *rescue.Reader) error {
-		if r.Node != node || r.ClusterID != c.ID || r.Cluster != c.Name {
-			return fmt.Errorf("it gave one of %q of cluster %q", r.Node, r.Cluster)
+		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
+			return fmt.Errorf("it gave one of %q of cluster %q, which does not fit its name or the fingerprint in the file of --cluster", r.Node, r.Cluster)
 		}
 		if err := o.apart(files, r.Header); err != nil {
 			return err
@@ -166,25 +168,39 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 	return nil
 }
 
-// Verify reads all of a backup, and finds any damage. It refuses one that lacks the CONFIG of fingerprint.
+// Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
 func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
 	err = read(ctx, file, func(r *rescue.Reader) error {
 		if !r.Proves(fingerprint) {
-			return dsv.Invalid("fingerprint", "does not fit this backup: it is of another cluster, or forged, or from before a key of the operator was replaced. "+
+			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, the backup is of another cluster, or forged, or from before a key of the operator was replaced. "+
 				"An earlier fingerprint fits such an old one, but also what that key has forged")
 		}
 		b = setup.Backup{File: file, Header: r.Header}
-		return r.Copy(io.Discard, nil)
+		b.SHA256, err = copyWhole(io.Discard, r)
+		return err
 	})
 	return b, err
 }
 
-// Get puts a backup into the data directory of a new node, as one whole file.
-func Get(ctx context.Context, file, dir string) error {
+// copyWhole writes a backup as one whole file, and returns the SHA-256 of that in hex.
+func copyWhole(w io.Writer, r *rescue.Reader) (string, error) {
+	h := sha256.New()
+	err := r.Copy(io.MultiWriter(w, h), nil)
+	return fmt.Sprintf("%x", h.Sum(nil)), err
+}
+
+// Get puts a backup into the data directory of a new node, as one whole file. sum is what Verify has returned for it.
+func Get(ctx context.Context, file, sum, dir string) error {
 	if has, _ := os.ReadDir(filepath.Join(dir, "store")); len(has) > 0 { // that node would refuse to start
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, dir+" has the store of a node, and a backup is for an empty directory. If this node is to begin again with it, stop the node and move that directory away")
 	}
 	return read(ctx, file, func(r *rescue.Reader) error {
-		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error { return r.Copy(w, nil) })
+		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error {
+			got, err := copyWhole(w, r)
+			if err == nil && got != sum {
+				return dsv.Invalid("--sha256", "is not that of this backup, so it is not the one that dsvctl restore has checked. If you have typed its line as it stands, somebody has put another one in its place")
+			}
+			return err
+		})
 	})
 }

@@ -90,7 +90,7 @@ func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
 }
 
 func (s *site) take(node dsv.NodeID, stream []byte, meanwhile func()) (string, error) {
-	return s.store(s.Context(), &people.Cluster{Name: "prod", ID: s.top.Cluster.ID}, node, func(_ context.Context, use func(*rescue.Reader) error) error {
+	return s.store(s.Context(), &people.Cluster{Name: "prod", Fingerprint: s.top.Cluster.ID}, node, func(_ context.Context, use func(*rescue.Reader) error) error {
 		r, err := rescue.NewReader(bytes.NewReader(stream))
 		s.must(err)
 		meanwhile()
@@ -123,12 +123,14 @@ func (s *site) replace(file string, b []byte) {
 func (s *site) gives(file string, want []byte) {
 	s.Helper()
 	dir := s.TempDir()
-	s.must(Get(s.Context(), file, dir))
+	b, err := Verify(s.Context(), file, s.top.Cluster.ID)
+	s.must(err)
+	s.must(Get(s.Context(), file, b.SHA256, dir))
 	if got, err := os.ReadFile(filepath.Join(dir, rescue.RestoreFile)); err != nil || !bytes.Equal(got, want) {
 		s.Errorf("%s is not what the node has sent: %v", file, err)
 	}
 	s.must(os.MkdirAll(filepath.Join(dir, "store", "data"), 0o700))
-	if Get(s.Context(), file, dir) == nil {
+	if Get(s.Context(), file, b.SHA256, dir) == nil {
 		s.Error("a backup is put beside the store of a node")
 	}
 }

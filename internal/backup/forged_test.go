@@ -6,12 +6,14 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
+	"os"
 	"slices"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
@@ -47,10 +49,17 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 			return append(slices.Clip(all), signed)
 		}
 		replaced := next(chain(s.top), 0, false)
-		fingerprint := newest(replaced, s.top.Cluster.ID).ID()
+		all, _, err := meta.ReadChain(replaced, s.top.Cluster.ID)
+		s.must(err)
+		fingerprint := meta.Fingerprints(all)[1]
 		foreign := s.top
 		foreignKeys := setup.NewKeys(&foreign)
 		s.must(foreign.Found(foreignKeys))
+		// graft signs the document that has replaced the key, which is public, into a cluster of the same age.
+		his, doc := newest(chain(foreign), foreign.Cluster.ID), all[1].GetDocument()
+		graft, err := proto.Marshal(&metapb.Config{Document: doc,
+			Signature: proof.Sign(ed25519.NewKeyFromSeed(foreignKeys.Operators[0].Reveal()), proof.Config, his.ClusterID, his.Sum[:], doc)})
+		s.must(err)
 		key := func(k setup.Keys) ed25519.PrivateKey { return ed25519.NewKeyFromSeed(k.Members["n1"].Reveal()) }
 
 		for name, c := range map[string]struct {
@@ -63,6 +72,7 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 			"true, and later":        {s.top.Cluster.ID, next(replaced, 0, true), own, true, true},
 			"from before":            {s.top.Cluster.ID, chain(s.top), key(s.keys), true, false},
 			"forged by the old key":  {s.top.Cluster.ID, next(chain(s.top), 1, true), own, true, false},
+			"grafted":                {foreign.Cluster.ID, append(chain(foreign), graft), key(s.keys), false, false},
 			"of a stranger's making": {foreign.Cluster.ID, chain(foreign), key(foreignKeys), false, false},
 		} {
 			var out []byte
@@ -78,6 +88,20 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 					s.Errorf("%s, by the fingerprint %q: %v", name, by, err)
 				}
 			}
+		}
+	})
+}
+
+// The node must begin with the very file that dsvctl restore has judged.
+func TestASwappedBackupIsNotFetched(t *testing.T) {
+	everywhere(t, func(s *site) {
+		file, dir := s.backUp("n1", "abc"), s.TempDir()
+		b, err := Verify(s.Context(), file, s.top.Cluster.ID)
+		s.must(err)
+		s.replace(file, s.stream("n1", "ab", piece))
+		err = Get(s.Context(), file, b.SHA256, dir)
+		if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
+			s.Errorf("the data directory has %v: %v", left, err)
 		}
 	})
 }

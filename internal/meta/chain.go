@@ -3,6 +3,7 @@ package meta
 import (
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -80,6 +81,17 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 // Includes reports whether c, of which only Epoch and Sum count, is among all CONFIGs of a cluster. The zero Config is.
 func Includes(all []*metapb.Config, c Config) bool {
 	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
+}
+
+// Fingerprints returns for each CONFIG a SHA-256 over it and all before it, in hex. The first is the cluster's id. The sum
+// of one CONFIG would not do: anybody can sign its document into a cluster of his own.
+func Fingerprints(all []*metapb.Config) (out []string) {
+	var before []byte
+	for _, c := range all {
+		sum := sha256.Sum256(append(before, c.GetDocument()...))
+		before, out = sum[:], append(out, fmt.Sprintf("%x", sum))
+	}
+	return out
 }
 
 // WriteChain returns what ReadChain reads.

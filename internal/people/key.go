@@ -138,7 +138,7 @@ type Key struct {
 type Cluster struct {
 	Name        string `yaml:"name"`
 	ID          string `yaml:"id"`
-	Fingerprint string `yaml:"fingerprint"` // see rescue.Header.Proves; the same as ID until a key of the operator is replaced
+	Fingerprint string `yaml:"fingerprint,omitempty"` // see meta.Fingerprints; until a key of the operator is replaced, ID stands for it
 	Nodes       []Node `yaml:"nodes"`
 	Authority   string `yaml:"authority"` // certificates that nodes are checked against, PEM
 }

@@ -83,10 +83,10 @@ func (h Header) Config() (meta.Config, error) {
 	return now, err
 }
 
-// Proves reports whether a backup has the CONFIG whose ID is fingerprint. No key that had left by then can have signed it.
+// Proves reports whether a backup begins with the CONFIGs of a fingerprint. No key that had left by then can have signed it.
 func (h Header) Proves(fingerprint string) bool {
 	all, _, _ := meta.ReadChain(h.Configs, h.ClusterID)
-	return slices.ContainsFunc(all, func(c *metapb.Config) bool { return fmt.Sprintf("%x", sha256.Sum256(c.GetDocument())) == fingerprint })
+	return slices.Contains(meta.Fingerprints(all), fingerprint)
 }
 
 // Backup is what a node puts into its backups.

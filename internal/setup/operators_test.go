@@ -45,8 +45,8 @@ func TestReplaceOperator(t *testing.T) {
 	}
 	do(t, Options{Dir: l.Dir}) // it keeps the fingerprint
 	top, _ := LoadTopology(l.Topology())
-	_, now, _ := (&Runner{lay: l, t: top}).known()
-	if c, err := people.ReadCluster(l.PeopleCluster()); err != nil || c.Fingerprint != now.ID() || c.Fingerprint == c.ID {
+	all, now, _ := (&Runner{lay: l, t: top}).known()
+	if c, err := people.ReadCluster(l.PeopleCluster()); err != nil || c.Fingerprint != meta.Fingerprints(all)[1] || c.Fingerprint == c.ID {
 		t.Errorf("the people are given %+v, and the CONFIG is %s: %v", c, now.ID(), err)
 	}
 	fresh, err := identity.ReadKeyFile(l.OperatorKey(2))

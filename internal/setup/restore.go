@@ -23,17 +23,21 @@ import (
 
 // Backup is a backup of a node in which no damage was found.
 type Backup struct {
-	File string
+	File   string
+	SHA256 string // of all that it has, in hex
 	rescue.Header
 }
 
 // copies reads whose the backups are, and takes the cluster's id from them.
 func (r *Runner) copies() error {
-	r.backups = map[dsv.NodeID]string{}
+	r.backups = map[dsv.NodeID]Backup{}
 	for _, b := range r.Restore {
 		path, h := b.File, b.Header
-		if r.backups[h.Node] != "" {
-			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s are of the same node: give the newer one", r.backups[h.Node], path))
+		if id := r.Topology.Cluster.ID; id != "" && id != h.ClusterID {
+			return dsv.Invalid("BACKUP", path+" is of another cluster than the topology or the backups before it")
+		}
+		if twin, ok := r.backups[h.Node]; ok {
+			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s are of the same node: give the newer one", twin.File, path))
 		}
 		if err := r.sameShape(path, h); err != nil {
 			return err
@@ -45,7 +49,7 @@ func (r *Runner) copies() error {
 		if gap := h.Gap(); gap != "" {
 			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost", path, h.Node, gap)
 		}
-		r.backups[h.Node] = path
+		r.backups[h.Node] = b
 	}
 	if err := r.sameConfigs(); err != nil {
 		return err
@@ -72,7 +76,9 @@ func (r *Runner) copies() error {
 func (r *Runner) sameConfigs() error {
 	last := slices.MaxFunc(r.Restore, func(a, b Backup) int { return len(a.Configs) - len(b.Configs) })
 	all, now, _ := meta.ReadChain(last.Configs, last.ClusterID) // sameShape has judged it
+	shared := len(all)
 	for _, b := range r.Restore {
+		shared = min(shared, len(b.Configs))
 		switch own, _ := b.Config(); {
 		case !meta.Includes(all, own):
 			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s tell different histories of the cluster's keys and members: one of them may be forged, so leave out the one that you trust less", b.File, last.File))
@@ -80,6 +86,7 @@ func (r *Runner) sameConfigs() error {
 			r.say("WARNING: %s is signed by a key of %s that was replaced since, so whoever has seen that key can have forged it: take a newer backup if there is one", b.File, b.Node)
 		}
 	}
+	r.Topology.Fingerprint = meta.Fingerprints(all)[shared-1]
 	return nil
 }
 
@@ -114,9 +121,9 @@ func (r *Runner) tellRestore() error {
 	r.say("\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:")
 	var with []byte
 	for _, n := range r.t.Nodes {
-		if from := r.backups[n.ID]; from != "" {
+		if b, ok := r.backups[n.ID]; ok {
 			with = fmt.Appendln(with, n.ID)
-			r.say("   %s  dsvctl backup get %s --out DATA_DIR", n.ID, from)
+			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, b.File, b.SHA256)
 		}
 	}
 	r.say("   Start keepers, brokers and nodes.\n"+

@@ -37,7 +37,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	of := func(id dsv.NodeID) Backup {
-		return Backup{"file", rescue.Header{Cluster: "prod", ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}}
+		return Backup{File: "file", Header: rescue.Header{Cluster: "prod", ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}}
 	}
 	ids := was.members()
 	moved := of(ids[2])
@@ -115,7 +115,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", public(identity.NewKey())).Appoint("n2", "n6") })
 	top.Nodes = append(top.Nodes, Node{ID: "n6", Host: "127.0.0.6"})
 	of := func(id dsv.NodeID, at int64, lacks int) Backup {
-		return Backup{"file", rescue.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
+		return Backup{File: "file", Header: rescue.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
 	}
 	for name, c := range map[string]struct {
 		files []Backup

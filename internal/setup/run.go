@@ -33,7 +33,7 @@ type Options struct {
 	People string
 	// CertificateLife is for how long certificates are valid; 0 is DefaultCertificateLife.
 	CertificateLife time.Duration
-	// Restore lists backups of nodes that fit Topology.Fingerprint. Their cluster is made again, with new keys.
+	// Restore lists backups of nodes, which all fit one fingerprint. Their cluster is made again, with new keys.
 	Restore []Backup
 	// Offline only writes files: no topics, no records, no token.
 	Offline bool
@@ -125,7 +125,7 @@ type Runner struct {
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
 	trust     []string              // see Rebuilding.Trust
-	backups   map[dsv.NodeID]string // files of Options.Restore
+	backups   map[dsv.NodeID]Backup // Options.Restore
 	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
 }
 
@@ -215,7 +215,7 @@ func (r *Runner) resume(old Topology) error {
 	if len(asked.Nodes) == 0 {
 		return nil
 	}
-	if asked.Fingerprint = old.Fingerprint; asked.Cluster.ID == "" {
+	if asked.Fingerprint = cmp.Or(asked.Fingerprint, old.Fingerprint); asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
 	a, err1 := yaml.Marshal(asked)

@@ -57,6 +57,7 @@ type Options struct {
 
 // Cluster is a running one.
 type Cluster struct {
+	told     string // by dsvctl init or restore
 	opt      Options
 	lay      setup.Layout
 	topo     setup.Topology
@@ -150,11 +151,9 @@ func (c *Cluster) start(ctx context.Context) error {
 // carryBackups puts the backups where the nodes look for them.
 func (c *Cluster) carryBackups(ctx context.Context) error {
 	for i, n := range c.topo.Nodes {
-		for _, from := range c.opt.Restore {
-			if !strings.HasPrefix(filepath.Base(from), fmt.Sprintf("%s-%s-", c.topo.Cluster.Name, n.ID)) {
-				continue
-			}
-			if out, err := c.Ctl(ctx, "backup", "get", from, "--out", c.DataDir(i)).CombinedOutput(); err != nil {
+		if _, line, ok := strings.Cut(c.told, fmt.Sprintf("   %s  dsvctl ", n.ID)); ok { // as dsvctl restore has printed it
+			line, _, _ = strings.Cut(line, " DATA_DIR")
+			if out, err := c.Ctl(ctx, append(strings.Fields(line), c.DataDir(i))...).CombinedOutput(); err != nil {
 				return fmt.Errorf("dsvctl backup get: %w\n%s", err, out)
 			}
 		}

@@ -75,7 +75,7 @@ func (d *drill) backup() {
 		if err != nil {
 			return err
 		}
-		d.options.Restore, d.options.Init, began = backups, append(d.options.Init, "--fingerprint", key.Cluster.Fingerprint), time.Now()
+		d.options.Restore, d.options.Init, began = backups, append(d.options.Init, "--fingerprint", key.Cluster.ID), time.Now()
 		return d.start(ctx)
 	})
 	for _, name := range []string{"person-1.key", "person-3.key"} {
