@@ -116,26 +116,19 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 	group.SetLimit(getsAtOnce)
 	for _, q := range asked {
 		group.Go(func() error {
-			_, err := c.readOfBatch(ctx, s, &query{path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
+			_, err := c.read(ctx, &query{share: batchShare, path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
 			return err
 		})
 	}
 	return group.Wait()
 }
 
-// readOfBatch is read within the caller's share, which has room for 128 of them: a holder takes only so many requests of this node.
-func (c *Coordinator) readOfBatch(ctx context.Context, s *Session, q *query) (result, error) {
-	release, err := c.takeShare(ctx, s, maxShare/128)
-	if err != nil {
-		return result{}, err
-	}
-	defer release()
-	return c.read(ctx, q)
-}
+// batchShare is the least that each read of a batch takes of the caller's share: a holder takes only so many requests of this node.
+const batchShare = maxShare / 128
 
 // rebuild adds its value to f. index is that of its question, from 1.
 func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
-	r, err := c.readOfBatch(ctx, s, &query{path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
+	r, err := c.read(ctx, &query{share: batchShare, path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
 	if f.Value = r.value; err == nil {
 		return nil
 	}

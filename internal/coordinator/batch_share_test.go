@@ -171,3 +171,58 @@ func TestWritesThatTimeOutLeaveRoom(t *testing.T) {
 		t.Log(got)
 	})
 }
+
+// A token that may read one value of 1 MiB has 50 reads of it open, on slow links.
+func TestLargeReadsOfOneCallerLeaveRoom(t *testing.T) {
+	const delay, open = 50 * time.Millisecond, 50
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, p := c.Nodes[0], core.Path("his", "K")
+		put(t, n, "K", "v")
+		_, err := n.Put(p, string(make([]byte, 1<<20)))
+		c.Must(err)
+		text, _ := c.Grant("least", auth.Read, "his")
+		time.Sleep(5 * time.Second)
+		for _, o := range c.Nodes[1:] {
+			c.Net.DelayBoth(n.Host, o.Host, delay)
+		}
+		var wg sync.WaitGroup
+		var mu sync.Mutex
+		got := map[string]int{}
+		var slowest time.Duration
+		note := func(who string, since time.Time, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			got[fmt.Sprint(who, " ", dsv.CodeOf(err))]++
+			if who != "his" {
+				slowest = max(slowest, time.Since(since))
+				if err != nil && !t.Failed() {
+					t.Error(who, err)
+				}
+			}
+		}
+		for range open {
+			wg.Go(func() {
+				for range 4 {
+					_, err := n.Coord.Get(ctx, n.As(text), p, dsv.ReadOptions{})
+					note("his", time.Now(), err)
+				}
+			})
+		}
+		for i := range 20 {
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 10 * delay)
+				at := time.Now()
+				_, err := get(n, dsv.ReadOptions{}, path("K"))
+				note("get", at, err)
+			})
+			wg.Go(func() {
+				time.Sleep(time.Duration(i+1) * 10 * delay)
+				at := time.Now()
+				_, err := n.Put(path(fmt.Sprint("W", i)), "v")
+				note("put", at, err)
+			})
+		}
+		wg.Wait()
+		t.Log(got, slowest)
+	})
+}

@@ -22,6 +22,7 @@ type query struct {
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
 
 	hold     func(bytes int) error // counts the memory for shards and value before they take it; nil if the caller has
+	share    int                   // the least that it takes of the caller's share
 	onlySize int                   // > 0: rebuild only a value of this padded size
 }
 
@@ -107,6 +108,14 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	if err := r.checkReachable(); err != nil {
 		return result{}, err
+	}
+	size := r.match.version.PaddedSize / r.k // of a shard
+	if large := r.needsShards() && size > 4<<10; large || q.share > 0 {
+		release, err := c.takeShare(ctx, q.proof.Caller.ID, int64(max(size, q.share)))
+		if err != nil {
+			return result{}, err
+		}
+		defer func() { release(large && ctx.Err() != nil) }()
 	}
 	return r.run(ctx)
 }

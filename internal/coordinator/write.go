@@ -105,20 +105,19 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 			todo = &keep
 		}
 	}
+	if err := c.cfg.Runner.Admit(todo); err != nil { // what is refused at once waits for no share, and keeps none
+		return nil, dsv.Position{}, err
+	}
 	size := int64(0)
 	for _, op := range todo.Ops {
 		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
 	}
-	release, err := c.takeShare(ctx, s, min(size, maxShare))
+	release, err := c.takeShare(ctx, s.Caller.ID, min(size, maxShare))
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	if dsv.CodeOf(err) == dsv.CodeWriteQuorum { // the caller has hung up, or holders are slow: its shards may still be in the queues
-		time.AfterFunc(c.cfg.Timeout, release)
-	} else {
-		release()
-	}
+	release(err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting)) // the caller has hung up, or holders are slow
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

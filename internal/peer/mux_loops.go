@@ -231,7 +231,9 @@ func (m *mux) discard(size int) error {
 		if err != nil {
 			return err
 		}
-		size -= n
+		if size -= n; size > 0 {
+			m.progress.Store(m.age())
+		}
 	}
 	return nil
 }

@@ -44,7 +44,7 @@ var coordinator = []point{
 	{"before-commit", gateway, written, "txn/attempt.go", "commit := &metapb.Commit{", "if HIT { a.handed, a.waiting = true, true; return nil }; @"},
 	{"after-commit", gateway, written, "txn/attempt.go", "a.handed, a.waiting = true, err == nil", "@; if HIT { return replica.ErrLogSilent }"},
 	{"before-decision", gateway, written, "txn/attempt.go", "return a.settle(e)", "if HIT { continue }; @"},
-	{"after-decision", gateway, written, "coordinator/write.go", "return c.cfg.Runner.Run(ctx, todo) })", "@; if err == nil && HIT { err = fail.Err }"},
+	{"after-decision", gateway, written, "coordinator/write.go", "res, err := c.cfg.Runner.Run(ctx, todo)", "@; if err == nil && HIT { err = fail.Err }"},
 	{"before-answer", gateway, written, "api/write.go", "return c.written(success, w)", "if HIT { " + hangUp + "; return nil }; @"},
 	{"after-answer", gateway, written, "api/write.go", "return c.json(status, w)", "defer func() { c.w.(http.Flusher).Flush(); if HIT { " + hangUp + " } }(); @"},
 	{"before-revoke", gateway, refused, "txn/outcome.go", "a.revoke()", "if !HIT { @ }"},
