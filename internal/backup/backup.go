@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
@@ -170,6 +171,9 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 
 // Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
 func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
+	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsPrint(r) }) { // it is printed, and could make up lines
+		return b, dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
+	}
 	err = read(ctx, file, func(r *rescue.Reader) error {
 		if !r.Proves(fingerprint) {
 			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, the backup is of another cluster, or forged, or from before a key of the operator was replaced. "+

@@ -8,10 +8,12 @@ import (
 	"encoding/json"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -102,6 +104,32 @@ func TestASwappedBackupIsNotFetched(t *testing.T) {
 		err = Get(s.Context(), file, b.SHA256, dir)
 		if left, _ := os.ReadDir(dir); err == nil || len(left) > 0 {
 			s.Errorf("the data directory has %v: %v", left, err)
+		}
+	})
+}
+
+// dsvctl restore prints names in lines for a shell, and whoever may write there chooses them.
+func TestANameThatATerminalObeys(t *testing.T) {
+	everywhere(t, func(s *site) {
+		name := func(text string) string {
+			s.replace(s.Out+"/"+text, s.stream("n1", "a", piece))
+			return s.Out + "/" + text
+		}
+		if _, err := Verify(s.Context(), name("a\u202eb"), s.top.Cluster.ID); err == nil {
+			s.Error("a name with a hidden character is taken")
+		}
+		var all []setup.Backup
+		for _, node := range []dsv.NodeID{"n1", "n2", "n3"} {
+			file := name(string(node) + "$(id)'")
+			s.replace(file, s.stream(node, "a", piece))
+			b, err := Verify(s.Context(), file, s.top.Cluster.ID)
+			s.must(err)
+			all = append(all, b)
+		}
+		said := new(strings.Builder)
+		s.must(setup.Run(s.Context(), setup.Options{Dir: s.TempDir(), Topology: s.top, Restore: all}, said))
+		if !strings.Contains(said.String(), `get '`+s.Out+`/n1$(id)'\'`+`'' --sha256`) {
+			s.Error(said)
 		}
 	})
 }

@@ -17,7 +17,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -244,9 +243,9 @@ func (c *Cluster) Endpoints() []string {
 func (c *Cluster) Exports() []string {
 	var caFile, caPEM, tokenFile, token, adminFile string
 	if c.mem != nil {
-		caPEM, token = word(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
+		caPEM, token = setup.ShellWord(string(c.mem.ca.PEM())), string(c.mem.token.Reveal())
 	} else {
-		caFile, tokenFile, adminFile = word(c.lay.CACert()), word(c.lay.Token()), word(c.lay.AdminToken())
+		caFile, tokenFile, adminFile = setup.ShellWord(c.lay.CACert()), setup.ShellWord(c.lay.Token()), setup.ShellWord(c.lay.AdminToken())
 	}
 	return []string{
 		"export DSV_ADDR=" + strings.Join(c.Endpoints(), ","),
@@ -257,14 +256,4 @@ func (c *Cluster) Exports() []string {
 		"export DSV_ADMIN_TOKEN_FILE=" + adminFile,
 		"export DSV_NAMESPACE=dev",
 	}
-}
-
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
-
-// word quotes s for a shell, if it has to.
-func word(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

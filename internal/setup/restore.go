@@ -123,7 +123,7 @@ func (r *Runner) tellRestore() error {
 	for _, n := range r.t.Nodes {
 		if b, ok := r.backups[n.ID]; ok {
 			with = fmt.Appendln(with, n.ID)
-			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, b.File, b.SHA256)
+			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, ShellWord(b.File), b.SHA256)
 		}
 	}
 	r.say("   Start keepers, brokers and nodes.\n"+

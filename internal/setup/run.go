@@ -12,6 +12,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -130,6 +131,16 @@ type Runner struct {
 }
 
 func (r *Runner) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }
+
+var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
+
+// ShellWord quotes s for a shell, if it has to.
+func ShellWord(s string) string {
+	if plainWord.MatchString(s) {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
 
 // note reports a file or folder that was made.
 func (r *Runner) note(path string) {
