@@ -13,7 +13,7 @@ import (
 )
 
 func backupCommand(a *app) *cobra.Command {
-	var cluster, sum string
+	var cluster, sum, fingerprint string
 	var warned error
 	o := backup.Options{Note: a.note, Warn: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
 	c := &cobra.Command{
@@ -71,7 +71,7 @@ func backupCommand(a *app) *cobra.Command {
 			if err != nil {
 				return usage(err.Error())
 			}
-			b, err := backup.Verify(cmd.Context(), list[0], cmp.Or(info.Fingerprint, info.ID))
+			b, err := backup.Verify(cmd.Context(), list[0], cmp.Or(fingerprint, info.Fingerprint, info.ID))
 			if err != nil {
 				return err
 			}
@@ -79,6 +79,7 @@ func backupCommand(a *app) *cobra.Command {
 			return nil
 		},
 	}
+	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "an earlier one than that of --cluster, for a backup from before a key of the operator was replaced")
 	for _, cmd := range []*cobra.Command{c, verify} {
 		cmd.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
 	}

@@ -175,7 +175,7 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 		return b, dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
 	}
 	err = read(ctx, file, func(r *rescue.Reader) error {
-		if !r.Proves(fingerprint) {
+		if !r.Proves(strings.ToLower(fingerprint)) {
 			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, the backup is of another cluster, or forged, or from before a key of the operator was replaced. "+
 				"An earlier fingerprint fits such an old one, but also what that key has forged")
 		}
@@ -201,7 +201,7 @@ func Get(ctx context.Context, file, sum, dir string) error {
 	return read(ctx, file, func(r *rescue.Reader) error {
 		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error {
 			got, err := copyWhole(w, r)
-			if err == nil && got != sum {
+			if err == nil && !strings.EqualFold(got, sum) {
 				return dsv.Invalid("--sha256", "is not that of this backup, so it is not the one that dsvctl restore has checked. If you have typed its line as it stands, somebody has put another one in its place")
 			}
 			return err

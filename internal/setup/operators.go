@@ -138,6 +138,19 @@ func OperatorKey(path string) (ed25519.PrivateKey, error) {
 	return signer(seed), nil
 }
 
+// fingerprint returns that of the last CONFIG which has replaced a key of the operator, "" if none has.
+func fingerprint(all []*metapb.Config) (last string) {
+	var before meta.Config
+	for i, sum := range meta.Fingerprints(all) {
+		now, _ := meta.Accept(before, all[i])
+		if i > 0 && !slices.EqualFunc(now.Operators, before.Operators, bytes.Equal) {
+			last = sum
+		}
+		before = now
+	}
+	return last
+}
+
 // ReplaceKey makes a new key for a node, whose old one somebody has seen, and puts it in force. Without a node it
 // does so for the operator's other key. After an error it can be run again and goes on.
 func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node dsv.NodeID) error {
@@ -178,7 +191,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		err = l.agree(ctx)
 	}
 	if err == nil && node == "" {
-		r.t.Fingerprint = meta.Fingerprints(l.found.configs)[len(l.found.configs)-1]
+		r.t.Fingerprint = fingerprint(l.found.configs)
 		_, err = r.writePeopleCluster()
 		err = cmp.Or(err, r.writeTopology())
 	}

@@ -86,7 +86,7 @@ func (r *Runner) sameConfigs() error {
 			r.say("WARNING: %s is signed by a key of %s that was replaced since, so whoever has seen that key can have forged it: take a newer backup if there is one", b.File, b.Node)
 		}
 	}
-	r.Topology.Fingerprint = meta.Fingerprints(all)[shared-1]
+	r.Topology.Fingerprint = fingerprint(all[:shared])
 	return nil
 }
 

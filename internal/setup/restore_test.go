@@ -79,6 +79,11 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	if err := r.copies(); err != nil || strings.Count(out.String(), "WARNING") != 1 || !strings.Contains(out.String(), "a key of "+string(ids[1])) {
 		t.Errorf("with a key that was replaced: %v\n%s", err, out)
 	}
+	r.Restore = []Backup{rekeyed(of(ids[0]), 4), of(ids[1]), of(ids[2])}
+	r.Restore[1].Configs, r.Restore[2].Configs = r.Restore[0].Configs, r.Restore[0].Configs
+	if err := r.copies(); err != nil || r.Topology.Fingerprint != "" {
+		t.Errorf("a new key of a member has made the fingerprint %q: %v", r.Topology.Fingerprint, err)
+	}
 	r.Restore[2] = rekeyed(of(ids[2]), 2)
 	if err := r.copies(); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with two histories: %v", err)

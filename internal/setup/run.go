@@ -226,7 +226,10 @@ func (r *Runner) resume(old Topology) error {
 	if len(asked.Nodes) == 0 {
 		return nil
 	}
-	if asked.Fingerprint = cmp.Or(asked.Fingerprint, old.Fingerprint); asked.Cluster.ID == "" {
+	if len(r.Restore) == 0 {
+		asked.Fingerprint = old.Fingerprint
+	}
+	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
 	a, err1 := yaml.Marshal(asked)
