@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -35,7 +36,7 @@ func TestShardOfAnotherPath(t *testing.T) {
 			defer g.Close()
 			g.More(5)
 			shards := map[int][]byte{}
-			for r, ok := g.Next(context.Background(), 0); ok; r, ok = g.Next(context.Background(), 0) {
+			for r, ok := g.Next(context.Background(), time.Hour); ok; r, ok = g.Next(context.Background(), time.Hour) {
 				if r.Err != nil {
 					t.Errorf("%s refused: %v", r.Node, r.Err)
 				}

@@ -27,8 +27,7 @@ type Gathering struct {
 	proof   Proof
 	holders []dsv.NodeID
 	queue   []int // ranks not asked yet, in the order of asking
-	asked   int
-	got     int
+	open    int   // holders that were asked and have not replied
 	replies chan Reply
 	cancels []func()
 	closed  atomic.Bool
@@ -78,7 +77,7 @@ func (g *Gathering) More(n int) {
 	n = min(n, len(g.queue))
 	now := g.queue[:n]
 	g.queue = g.queue[n:]
-	g.asked += n
+	g.open += n
 	local := -1
 	for _, rank := range now { // remote ones first: they answer while this node reads its own
 		if g.holders[rank] == g.peers.self {
@@ -123,32 +122,28 @@ func (g *Gathering) askRemote(rank int) {
 }
 
 // Outstanding is how many asked holders have not replied.
-func (g *Gathering) Outstanding() int { return g.asked - g.got }
+func (g *Gathering) Outstanding() int { return g.open }
 
 // Left is how many holders were not asked.
 func (g *Gathering) Left() int { return len(g.queue) }
 
-// Next waits for a reply, at most for hedge if that is not 0. ok is false if none
+// Next waits for a reply, at most for hedge. ok is false if none
 // came, none is outstanding or ctx ended.
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
 	select { // a reply that is already here needs no timer
 	case r := <-g.replies:
-		g.got++
+		g.open--
 		return r, true
 	default:
 	}
 	if g.Outstanding() == 0 {
 		return Reply{}, false
 	}
-	var timer <-chan time.Time
-	if hedge > 0 {
-		timer = time.After(hedge)
-	}
 	select {
 	case r := <-g.replies:
-		g.got++
+		g.open--
 		return r, true
-	case <-timer:
+	case <-time.After(hedge):
 	case <-ctx.Done():
 	}
 	return Reply{}, false
