@@ -92,9 +92,13 @@ func (l *Log) Append(p dsv.Partition, body []byte, done func(offset int64, err e
 func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error)) error {
 	w := &waiting{to: to, since: time.Now(), size: len(r.Value), done: done}
 	p.mu.Lock()
-	if err := p.admit(w.size); err != nil {
+	switch {
+	case p.closed:
 		p.mu.Unlock()
-		return err
+		return ErrClosed
+	case p.waiting.Len() >= maxWaiting || p.size+w.size > maxWaitingSize:
+		p.mu.Unlock()
+		return ErrBusy
 	}
 	p.size += w.size
 	p.undone.Add(1)
@@ -108,17 +112,6 @@ func (p *producer) add(to dsv.Partition, r *kgo.Record, done func(int64, error))
 		p.settle(at, p.first+r.Offset, err)
 	})
 	p.unlock(p.sent < company)
-	return nil
-}
-
-// admit refuses what must not be handed over. Called locked.
-func (p *producer) admit(size int) error {
-	switch {
-	case p.closed:
-		return ErrClosed
-	case p.waiting.Len() >= maxWaiting || p.size+size > maxWaitingSize:
-		return ErrBusy
-	}
 	return nil
 }
 
