@@ -43,7 +43,7 @@ func (c *call) checks() []Check {
 	seal := Check{Name: "seal", OK: true}
 	if sealed, reason := c.s.cfg.State(); sealed {
 		seal.OK, seal.Reason = false, reason
-	} else if c.s.coord.Load() == nil {
+	} else if *c.s.coord.Load() == nil {
 		seal.OK, seal.Reason = false, "the vault is not open yet"
 	}
 	checks := []Check{seal}

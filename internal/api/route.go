@@ -86,7 +86,7 @@ func (s *Server) register() {
 // serve answers one request of the route rt.
 func (s *Server) serve(rt *Route, w http.ResponseWriter, r *http.Request) {
 	start := time.Now()
-	c := &call{s: s, route: rt, w: w, r: r, id: requestID(r)}
+	c := &call{s: s, route: rt, w: w, r: r, id: requestID(r), cancel: func() {}}
 	defer func() {
 		if p := recover(); p != nil {
 			s.cfg.Log.Error("handler panicked", "request_id", c.id, "route", rt.Pattern, "stack", string(debug.Stack()))
@@ -152,9 +152,7 @@ func (c *call) run() error {
 
 // restart gives the request its whole time (again).
 func (c *call) restart() {
-	if c.cancel != nil {
-		c.cancel()
-	}
+	c.cancel()
 	c.ctx, c.cancel = context.WithTimeout(c.r.Context(), c.s.cfg.RequestTimeout)
 }
 
@@ -163,11 +161,11 @@ func (c *call) open() error {
 	if sealed, reason := c.s.cfg.State(); sealed {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "the node is sealed: " + reason, RetryAfter: time.Second}
 	}
-	v := c.s.coord.Load()
+	v := *c.s.coord.Load()
 	if v == nil {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "the node is starting", RetryAfter: time.Second}
 	}
-	c.coord = *v
+	c.coord = v
 	return nil
 }
 

@@ -83,6 +83,7 @@ type Server struct {
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, router: chi.NewRouter(), mostHeld: maxHeld}
+	s.SetCoordinator(nil)
 	s.registerMetrics()
 	s.register()
 	s.http = &http.Server{
@@ -110,13 +111,7 @@ func New(cfg Config) *Server {
 
 // SetCoordinator gives the server the coordinator of an opened node, or nil when
 // the node closes. It may be called at any time.
-func (s *Server) SetCoordinator(c Coordinator) {
-	if c == nil {
-		s.coord.Store(nil)
-		return
-	}
-	s.coord.Store(&c)
-}
+func (s *Server) SetCoordinator(c Coordinator) { s.coord.Store(&c) }
 
 // Handler is the whole API, for a server of the caller's own.
 func (s *Server) Handler() http.Handler { return s.router }
