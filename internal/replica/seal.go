@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/crypt"
 )
 
-// errSealed means that a shard row is damaged, was moved, or belongs to another path.
+// errSealed means that a row does not have the form of a sealed shard.
 var errSealed = errors.New("replica: a shard cannot be decrypted")
 
 // sealer encrypts shard rows with AES-256-GCM. Each row has its own key,
@@ -49,14 +49,11 @@ func (s *sealer) seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) [
 	return gcm.Seal(row, zeroNonce[:], shard, aad)
 }
 
+// open fails for a row that is damaged, was moved, or belongs to another path.
 func (s *sealer) open(path dsv.Path, set dsv.ShareSet, rank int, row []byte) ([]byte, error) {
 	if len(row) < 1+saltSize+16 || row[0] != 1 {
 		return nil, errSealed
 	}
 	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
-	b, err := gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)
-	if err != nil {
-		return nil, errSealed
-	}
-	return b, nil
+	return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)
 }
