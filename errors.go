@@ -61,14 +61,7 @@ func (k Kind) Status() int {
 }
 
 // KindOfStatus is the inverse of Status; an unknown status is KindInternal.
-func KindOfStatus(status int) Kind {
-	for k, s := range statuses {
-		if s == status {
-			return Kind(k)
-		}
-	}
-	return KindInternal
-}
+func KindOfStatus(status int) Kind { return Kind(max(slices.Index(statuses[:], status), 0)) }
 
 // Code is the stable word of an error, `code` in a problem document.
 type Code string
@@ -181,20 +174,10 @@ func AsError(err error) *Error {
 }
 
 // CodeOf is AsError(err).Code, "" for nil.
-func CodeOf(err error) Code {
-	if e := AsError(err); e != nil {
-		return e.Code
-	}
-	return ""
-}
+func CodeOf(err error) Code { return cmp.Or(AsError(err), &Error{}).Code }
 
 // KindOf is AsError(err).Kind; ask it only of a non-nil error.
-func KindOf(err error) Kind {
-	if e := AsError(err); e != nil {
-		return e.Kind
-	}
-	return KindInternal
-}
+func KindOf(err error) Kind { return cmp.Or(AsError(err), &Error{}).Kind }
 
 // ErrBootstrapKeeperUnreachable: a node without a root key did not reach all of its
 // keepers in time, so it did not make one. `dsvnode` then ends with exit code 2.
