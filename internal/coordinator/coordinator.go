@@ -39,12 +39,12 @@ type Config struct {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg    Config
-	rep    *replica.Replica
-	peers  *peer.Peers
-	turns  sync.Map // caller -> chan struct{}, see Turn
-	shares sync.Map // caller -> *semaphore.Weighted, see takeShare
-	clean  sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	cfg           Config
+	rep           *replica.Replica
+	peers         *peer.Peers
+	turns         sync.Map // caller -> chan struct{}, see Turn
+	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
+	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -74,20 +74,13 @@ func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error
 
 const maxShare = 8 << 20 // bytes that one caller may have under way to and from each holder: half of what the queue of a connection takes
 
-// takeShare waits until a caller's share has room for so many bytes. release gives them back: later, if shards may
-// still be in the queues.
-func (c *Coordinator) takeShare(ctx context.Context, caller string, bytes int64) (release func(queued bool), _ error) {
-	own, _ := c.shares.LoadOrStore(caller, semaphore.NewWeighted(maxShare))
+// takeShare waits until a caller's share has room for so many bytes. release gives them back.
+func takeShare(ctx context.Context, shares *sync.Map, caller string, bytes int64) (release func(), _ error) {
+	own, _ := shares.LoadOrStore(caller, semaphore.NewWeighted(maxShare))
 	if own.(*semaphore.Weighted).Acquire(ctx, bytes) != nil {
-		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node; nothing took effect", RetryAfter: time.Second}
+		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node: send the same request again", RetryAfter: time.Second}
 	}
-	return func(queued bool) {
-		if queued {
-			time.AfterFunc(c.cfg.Timeout, func() { own.(*semaphore.Weighted).Release(bytes) })
-		} else {
-			own.(*semaphore.Weighted).Release(bytes)
-		}
-	}, nil
+	return func() { own.(*semaphore.Weighted).Release(bytes) }, nil
 }
 
 func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.CancelFunc) {

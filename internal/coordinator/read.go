@@ -109,13 +109,12 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err := r.checkReachable(); err != nil {
 		return result{}, err
 	}
-	size := r.match.version.PaddedSize / r.k // of a shard
-	if large := r.needsShards() && size > 4<<10; large || q.share > 0 {
-		release, err := c.takeShare(ctx, q.proof.Caller.ID, int64(max(size, q.share)))
+	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones
+		release, err := takeShare(ctx, &c.reads, q.proof.Caller.ID, int64(size))
 		if err != nil {
 			return result{}, err
 		}
-		defer func() { release(large && ctx.Err() != nil) }()
+		defer release()
 	}
 	return r.run(ctx)
 }
@@ -150,6 +149,14 @@ func (r *quorumRead) look() error {
 // needsShards reports whether the answer has a value to rebuild.
 func (r *quorumRead) needsShards() bool {
 	return r.wantsValue() && !r.match.shareSet().IsZero()
+}
+
+// shardSize is about how many bytes of shard each holder sends.
+func (r *quorumRead) shardSize() int {
+	if !r.needsShards() {
+		return 0
+	}
+	return r.match.version.PaddedSize / r.k
 }
 
 func (r *quorumRead) wantsValue() bool {

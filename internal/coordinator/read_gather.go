@@ -28,6 +28,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 		req.Set, req.Version = r.match.shareSet(), r.match.version.Number
 	}
 	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.proof)
+	r.gathering.ShardSize = r.shardSize()
 	r.preferUnacknowledged()
 	r.gathering.More(r.k + 1)
 }

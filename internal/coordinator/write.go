@@ -112,12 +112,16 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	for _, op := range todo.Ops {
 		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
 	}
-	release, err := c.takeShare(ctx, s.Caller.ID, min(size, maxShare))
+	release, err := takeShare(ctx, &c.writes, s.Caller.ID, min(size, maxShare))
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	release(err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting)) // the caller has hung up, or holders are slow
+	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) { // its shards may still be in the queues
+		time.AfterFunc(c.cfg.Timeout, release)
+	} else {
+		release()
+	}
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

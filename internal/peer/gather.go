@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -21,6 +20,8 @@ type Reply struct {
 // Gathering asks the holders of one key. More sends the requests, Next returns the
 // replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
+	ShardSize int // bytes of the shard that is asked for; set it before More
+
 	peers   *Peers
 	ctx     context.Context
 	req     replica.FetchRequest
@@ -29,14 +30,34 @@ type Gathering struct {
 	queue   []int // ranks not asked yet, in the order of asking
 	open    int   // holders that were asked and have not replied
 	replies chan Reply
-	cancels []func()
-	closed  atomic.Bool
+	awaited []bool // by rank; this and closed are guarded by peers.owedMu
+	closed  bool
+}
+
+// A read ends with k answers, or when its caller hangs up, and the others are still on their way. A holder that
+// owes one caller more than maxOwed bytes of those is not asked for him until they have come. Else they would
+// fill a slow link, on which the writes of everybody wait.
+const (
+	maxOwed    = 1 << 20
+	answerSize = 1 << 10 // counted for each answer, beside its shard
+)
+
+type debt struct {
+	holder dsv.NodeID
+	caller string
+}
+
+func (g *Gathering) debt(rank int) debt {
+	if g.proof.Caller == nil {
+		return debt{holder: g.holders[rank]}
+	}
+	return debt{g.holders[rank], g.proof.Caller.ID}
 }
 
 // Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
-	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders,
+	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, awaited: make([]bool, len(holders)),
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
 	for i, h := range holders {
@@ -72,12 +93,18 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 	g.queue = append(front, back...)
 }
 
-// More asks up to n further holders.
+// More asks up to n further holders. Those that owe too much are left for later.
 func (g *Gathering) More(n int) {
-	n = min(n, len(g.queue))
-	now := g.queue[:n]
-	g.queue = g.queue[n:]
-	g.open += n
+	now := make([]int, 0, n)
+	g.peers.owedMu.Lock()
+	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
+		if len(now) < n && g.peers.owed[g.debt(rank)] <= maxOwed {
+			now, g.awaited[rank] = append(now, rank), true
+		}
+		return g.awaited[rank]
+	})
+	g.peers.owedMu.Unlock()
+	g.open += len(now)
 	local := -1
 	for _, rank := range now { // remote ones first: they answer while this node reads its own
 		if g.holders[rank] == g.peers.self {
@@ -98,27 +125,38 @@ func (g *Gathering) askLocal(rank int) {
 	} else {
 		r.Err = errSealed
 	}
-	g.replies <- r
+	g.deliver(r)
 }
 
 func (g *Gathering) askRemote(rank int) {
 	node := g.holders[rank]
 	signed, err := g.peers.proof(g.proof, g.req.Path.NS, node)
 	if err != nil {
-		g.replies <- Reply{Node: node, Rank: rank, Err: err}
+		g.deliver(Reply{Node: node, Rank: rank, Err: err})
 		return
 	}
-	cancel := g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
+	g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp)
 		}
-		g.replies <- r // room for each holder
-		if g.closed.Load() {
-			g.wipe()
-		}
+		g.deliver(r)
 	})
-	g.cancels = append(g.cancels, cancel)
+}
+
+// deliver hands a reply to Next, or wipes it if the gathering is closed.
+func (g *Gathering) deliver(r Reply) {
+	g.peers.owedMu.Lock()
+	defer g.peers.owedMu.Unlock()
+	if g.awaited[r.Rank] = false; !g.closed {
+		g.replies <- r // room for each holder
+		return
+	}
+	clear(r.Answer.Shard)
+	d := g.debt(r.Rank)
+	if g.peers.owed[d] -= answerSize + g.ShardSize; g.peers.owed[d] == 0 {
+		delete(g.peers.owed, d)
+	}
 }
 
 // Outstanding is how many asked holders have not replied.
@@ -128,7 +166,7 @@ func (g *Gathering) Outstanding() int { return g.open }
 func (g *Gathering) Left() int { return len(g.queue) }
 
 // Next waits for a reply, at most for hedge. ok is false if none
-// came, none is outstanding or ctx ended.
+// came, all have come or ctx ended.
 func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool) {
 	select { // a reply that is already here needs no timer
 	case r := <-g.replies:
@@ -136,7 +174,7 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 		return r, true
 	default:
 	}
-	if g.Outstanding() == 0 {
+	if g.Outstanding()+g.Left() == 0 {
 		return Reply{}, false
 	}
 	select {
@@ -149,23 +187,16 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	return Reply{}, false
 }
 
-// wipe overwrites the shards of the replies that nobody has taken.
-func (g *Gathering) wipe() {
-	for {
-		select {
-		case r := <-g.replies:
-			clear(r.Answer.Shard)
-		default:
-			return
+// Close wipes the replies that nobody has taken. Those that still come are owed to the caller.
+func (g *Gathering) Close() {
+	g.peers.owedMu.Lock()
+	defer g.peers.owedMu.Unlock()
+	for rank, awaited := range g.awaited {
+		if awaited && !g.closed {
+			g.peers.owed[g.debt(rank)] += answerSize + g.ShardSize
 		}
 	}
-}
-
-// Close cancels the requests that are outstanding. A reply that still comes is wiped.
-func (g *Gathering) Close() {
-	for _, c := range g.cancels {
-		c()
+	for g.closed = true; len(g.replies) > 0; {
+		clear((<-g.replies).Answer.Shard)
 	}
-	g.closed.Store(true)
-	g.wipe()
 }

@@ -16,6 +16,9 @@ import (
 // Peers sends requests to the members of the cluster and serves theirs. Requests
 // to this node itself go to the replica directly.
 type Peers struct {
+	owedMu sync.Mutex
+	owed   map[debt]int // bytes: see maxOwed
+
 	// Describe adds to the answer of Info what the replica does not know. Set it before Open;
 	// nil adds nothing.
 	Describe func(*wire.Info)
@@ -32,7 +35,7 @@ type Peers struct {
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's
 // Handler is Serve.
-func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
+func NewPeers(self dsv.NodeID) *Peers { return &Peers{owed: map[debt]int{}, self: self} }
 
 // Use sets the pool, before the first request.
 func (p *Peers) Use(pool *Pool) { p.pool = pool }
