@@ -79,7 +79,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 			o.Warn("%s %s: back up all other nodes too, and this one again when dsvctl status says HEALTHY", node, gap)
 		}
 		var base rescue.Index
-		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Shares)
+		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Header)
 		return p.put(ctx, file, func(w io.Writer) error {
 			if err := r.Copy(w, base); err != nil {
 				return err
@@ -98,15 +98,15 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 
 // plan returns the name of a new backup that begins with stem, and what it builds on. The time in
 // it is that of this machine: else a node could have its older backups overwritten.
-func (o Options) plan(ctx context.Context, files []string, stem string, shares []byte) (file string, base rescue.Index) {
+func (o Options) plan(ctx context.Context, files []string, stem string, h rescue.Header) (file string, base rescue.Index) {
 	now := time.Now().UTC().Format(stamp)
 	for _, f := range slices.Backward(files) {
 		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" {
 			continue
 		}
 		err := read(ctx, f, func(r *rescue.Reader) (err error) {
-			if !bytes.Equal(r.Shares, shares) { // the operator will delete that one
-				return errors.New("it is under another root key, or other people open it")
+			if !bytes.Equal(r.Shares, h.Shares) || len(r.Configs) != len(h.Configs) { // the operator will delete that one
+				return errors.New("the root key, the people, or the cluster's keys, members or log have changed since")
 			}
 			base, err = r.Index()
 			return err
@@ -171,7 +171,7 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 
 // Verify reads all of a backup, and finds any damage. It refuses one that does not fit fingerprint.
 func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err error) {
-	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsPrint(r) }) { // it is printed, and could make up lines
+	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar || r == '\\' }) { // it is printed, and could make up lines
 		return b, dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
 	}
 	err = read(ctx, file, func(r *rescue.Reader) error {

@@ -115,8 +115,10 @@ func TestANameThatATerminalObeys(t *testing.T) {
 			s.replace(s.Out+"/"+text, s.stream("n1", "a", piece))
 			return s.Out + "/" + text
 		}
-		if _, err := Verify(s.Context(), name("a\u202eb"), s.top.Cluster.ID); err == nil {
-			s.Error("a name with a hidden character is taken")
+		for _, bad := range []string{"a\u202eb", "a\x9bb", `a\'b`} { // in fish, the last one ends the quotes
+			if _, err := Verify(s.Context(), s.Out+"/"+bad, s.top.Cluster.ID); err == nil || !strings.Contains(err.Error(), "renamed") {
+				s.Errorf("the name %q: %v", bad, err)
+			}
 		}
 		var all []setup.Backup
 		for _, node := range []dsv.NodeID{"n1", "n2", "n3"} {

@@ -88,7 +88,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 		t, ok := md.Topics[name]
 		if !ok || errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
 			st.missing = append(st.missing, name)
-			st.wrong = append(st.wrong, Setting{name, "the topic", "missing", "there: run `dsvctl init` first"})
+			st.wrong = append(st.wrong, Setting{name, "the topic", "missing", "there: run `dsvctl init` first, or `dsvctl log rebuild` if the cluster has lived"})
 			continue
 		}
 		if t.Err != nil {

@@ -143,7 +143,7 @@ func (r *Runner) allBackups(have []*reported) error {
 	}
 	for id := range strings.FieldsSeq(string(with)) {
 		if !slices.ContainsFunc(have, func(n *reported) bool { return string(n.ID) == id && n.Restored }) {
-			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, id+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. "+
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, id+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. If it has refused the key above, use one that was in force in all the backups. "+
 				"With --newest the command goes on without it, and the secrets may be older than dsvctl restore has said. "+
 				"With --trust, name the older backups too then: else the newest versions have too few shards")
 		}
