@@ -98,6 +98,12 @@ func (l *configLog) read(ctx context.Context) error {
 	case found.config.Epoch > known.Epoch:
 		l.w.known, err = found.config, l.r.remember(found.configs)
 	}
+	if now := fingerprint(found.configs); err == nil && now != "" && now != l.r.t.Fingerprint {
+		l.r.t.Fingerprint = now
+		if _, err = l.r.writePeopleCluster(); err == nil {
+			err = l.r.writeTopology()
+		}
+	}
 	return err
 }
 

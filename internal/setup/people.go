@@ -160,11 +160,7 @@ func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
 	if err != nil {
 		return nil, local(r.lay.CACert(), err)
 	}
-	known, _, err := r.known()
-	if err != nil {
-		return nil, err
-	}
-	c := &people.Cluster{Name: r.t.Cluster.Name, ID: r.t.Cluster.ID, Fingerprint: cmp.Or(fingerprint(known), r.t.Fingerprint), Authority: string(authority)}
+	c := &people.Cluster{Name: r.t.Cluster.Name, ID: r.t.Cluster.ID, Fingerprint: r.t.Fingerprint, Authority: string(authority)}
 	for _, n := range r.t.Nodes {
 		c.Nodes = append(c.Nodes, people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)})
 	}

@@ -30,7 +30,7 @@ type Topology struct {
 	Cluster node.ClusterConfig `yaml:"cluster"`
 	// The first CONFIG, from which the id follows, signed. Left out at first.
 	Config string `yaml:"config,omitempty"`
-	// That of the backups from which the cluster was restored: see people.Cluster. Left out at first.
+	// See people.Cluster. Left out until a key of the operator is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
 	// By default init takes what suits the number of nodes.
 	Quorum dsv.Quorum `yaml:"quorum"`

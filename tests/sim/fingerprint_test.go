@@ -1,0 +1,43 @@
+package sim
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// A key of the operator was replaced long ago. Then log.config is deleted, as log rebuild and OPERATIONS.md ask in some cases.
+func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
+	withTLS(t, func(w *world) {
+		var said strings.Builder
+		w.put(0, core.Path("app", "K"), "v")
+		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+		w.must(err)
+		tool, err := setup.Open(w.lay.Dir, &said)
+		w.must(err)
+		tool.Dial = w.net.DialFrom("operator")
+		w.must(tool.ReplaceKey(context.Background(), key, ""))
+		w.must(tool.Close())
+		before, err := people.ReadCluster(w.lay.PeopleCluster())
+		w.must(err)
+		time.Sleep(30 * time.Second)
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		time.Sleep(30 * time.Second)
+		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config")))
+		said.Reset()
+		w.must(w.rebuildLog(&said, setup.Rebuilding{}))
+		after, err := people.ReadCluster(w.lay.PeopleCluster())
+		w.must(err)
+		if after.Fingerprint != before.Fingerprint || after.Fingerprint == "" {
+			w.t.Errorf("people/cluster.yaml had %q, and has %q after a rebuild that said:\n%s", before.Fingerprint, after.Fingerprint, &said)
+		}
+	})
+}
