@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"io"
@@ -116,8 +117,13 @@ func secretDestroy(a *app) *cobra.Command {
 		for _, v := range slices.Compact(versions) {
 			numbers = append(numbers, uint64(v))
 		}
-		if err := a.confirm(cmd.Context(), yes, "destroy", p.String()); err != nil {
-			return dsv.Written{}, err
+		if !yes {
+			if !terminal(a.stdin) {
+				return dsv.Written{}, usage("destroy cannot be undone: give --yes")
+			}
+			if answer, err := a.line(cmd.Context(), "destroy cannot be undone. Type "+p.String()+" to go on: "); err != nil || answer != p.String() {
+				return dsv.Written{}, cmp.Or(err, usage("not confirmed"))
+			}
 		}
 		if all {
 			return c.DestroyAll(cmd.Context(), p, o)

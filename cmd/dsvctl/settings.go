@@ -198,10 +198,7 @@ func (a *app) path(arg string) (dsv.Path, error) {
 	if i := strings.LastIndexByte(arg, '/'); i >= 0 {
 		return dsv.Path{}, usage("a key has no /: write NAMESPACE:KEY, like " + arg[:i] + ":" + arg[i+1:])
 	}
-	ns, err := a.namespace()
-	if err != nil {
-		return dsv.Path{}, err
-	}
-	key, err := dsv.ParseKey(arg)
-	return dsv.Path{NS: ns, Key: key}, err
+	ns, err1 := a.namespace()
+	key, err2 := dsv.ParseKey(arg)
+	return dsv.Path{NS: ns, Key: key}, cmp.Or(err1, err2)
 }

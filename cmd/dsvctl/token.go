@@ -199,18 +199,13 @@ func tokenList(a *app) *cobra.Command {
 			return a.print(map[string]any{"tokens": list}, func(w io.Writer) {
 				row(w, "ID", "NAME", "PREFIXES", "VERBS", "CREATED", "BY", "EXPIRES")
 				for _, t := range list {
-					row(w, t.ID, t.Name, prefixText(t.Prefixes), strings.Join(t.Verbs, ","), when(t.Created), t.CreatedBy, when(t.Expires))
+					for i, p := range t.Prefixes {
+						t.Prefixes[i] = cmp.Or(p, "(all)")
+					}
+					row(w, t.ID, t.Name, strings.Join(t.Prefixes, ","), strings.Join(t.Verbs, ","), when(t.Created), t.CreatedBy, when(t.Expires))
 				}
 			})
 		})
-}
-
-func prefixText(list []string) string {
-	out := make([]string, len(list))
-	for i, p := range list {
-		out[i] = cmp.Or(p, "(all)")
-	}
-	return strings.Join(out, ",")
 }
 
 func tokenRevoke(a *app) *cobra.Command {

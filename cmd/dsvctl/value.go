@@ -265,21 +265,6 @@ func typed(keys io.Reader, instead string) (dsv.Secret, error) {
 	}
 }
 
-// confirm asks for the name to be typed, unless yes.
-func (a *app) confirm(ctx context.Context, yes bool, what, name string) error {
-	if yes {
-		return nil
-	}
-	if !terminal(a.stdin) {
-		return usage(what + " cannot be undone: give --yes")
-	}
-	answer, err := a.line(ctx, what+" cannot be undone. Type "+name+" to go on: ")
-	if err == nil && answer != name {
-		err = usage("not confirmed")
-	}
-	return err
-}
-
 // line asks on the terminal for an answer that is no secret.
 func (a *app) line(ctx context.Context, question string) (string, error) {
 	io.WriteString(a.stderr, question)

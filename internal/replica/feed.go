@@ -43,8 +43,13 @@ func (f *feed) next(ctx context.Context) ([]entry, error) {
 		}
 	}
 	if left := time.Until(f.pauseUntil); left > 0 && len(f.records) == 0 {
-		if err := f.pause(ctx, left); err != nil {
-			return nil, err
+		if !sleep.For(ctx, left) {
+			return nil, ctx.Err()
+		}
+		for range 2 { // what came meanwhile: the answer of the fetch that was under way, and that of the next one
+			if err := f.poll(ctx, lastPoll); err != nil {
+				return nil, err
+			}
 		}
 	}
 	out := f.entries
@@ -63,20 +68,6 @@ func (f *feed) decode() {
 	}
 	clear(f.records[:n])
 	f.records = f.records[n:]
-}
-
-// pause waits for d and then reads what came meanwhile: the answer of the fetch that was
-// under way, and that of the next one.
-func (f *feed) pause(ctx context.Context, d time.Duration) error {
-	if !sleep.For(ctx, d) {
-		return ctx.Err()
-	}
-	for range 2 {
-		if err := f.poll(ctx, lastPoll); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // poll adds the records of one fetch. It waits at most d, or without limit if d is 0.

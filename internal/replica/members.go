@@ -74,7 +74,7 @@ func (r *Replica) checkMemberKey(c meta.Config) error {
 }
 
 // configured follows a CONFIG that has come into force in a partition.
-func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *applied) (err error) {
 	if err := r.checkConfig(*eff.Config); err != nil {
 		return err
 	}
@@ -83,17 +83,11 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 	}
 	out.confs[rec.Partition] = *eff.Config
 	out.joins = append(out.joins, rec.Partition)
-	return errors.Join(r.noteWalk(tx, rec.Partition, eff, out), putMessage(tx, configKey(seenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
-}
-
-// noteWalk notes that this node gets a rank in a partition and has to look which shards it lacks. A
-// partition without CONFIG has no versions.
-func (r *Replica) noteWalk(tx store.Txn, p dsv.Partition, eff meta.Effects, out *applied) error {
-	if eff.Before.Epoch == 0 || eff.Before.Rank(p, r.cfg.Node) >= 0 || eff.Config.Rank(p, r.cfg.Node) < 0 {
-		return nil
+	// With a new rank this node has to look which shards it lacks. A partition without CONFIG has no versions.
+	if p := rec.Partition; eff.Before.Epoch > 0 && eff.Before.Rank(p, r.cfg.Node) < 0 && eff.Config.Rank(p, r.cfg.Node) >= 0 {
+		out.walks, err = append(out.walks, p), tx.Put(walkKey(p), nil)
 	}
-	out.walks = append(out.walks, p)
-	return tx.Put(walkKey(p), nil)
+	return errors.Join(err, putMessage(tx, configKey(seenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
 }
 
 // settled reports whether each partition has the newest CONFIG, and this node knows which shards it
