@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -72,7 +73,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		m.checks = nil
 	}
 	return &txn.Request{NS: ns, Ops: list, Checks: m.checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
-		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt}
+		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt, Sent: new(sync.WaitGroup)}
 }
 
 // run runs a transaction, unless its idempotency key is answered already. With compare, an update
@@ -105,9 +106,6 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 			todo = &keep
 		}
 	}
-	if err := c.cfg.Runner.Admit(todo); err != nil { // what is refused at once waits for no share, and keeps none
-		return nil, dsv.Position{}, err
-	}
 	size := int64(0)
 	for _, op := range todo.Ops {
 		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
@@ -117,11 +115,7 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 		return nil, dsv.Position{}, err
 	}
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) { // its shards may still be in the queues
-		time.AfterFunc(c.cfg.Timeout, release)
-	} else {
-		release()
-	}
+	go func(sent *sync.WaitGroup) { sent.Wait(); release() }(todo.Sent)
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -20,7 +21,7 @@ type Reply struct {
 // Gathering asks the holders of one key. More sends the requests, Next returns the
 // replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
-	ShardSize int // bytes of the shard that is asked for; set it before More
+	ShardSize int // bytes of the shard that is asked for
 
 	peers   *Peers
 	ctx     context.Context
@@ -30,8 +31,8 @@ type Gathering struct {
 	queue   []int // ranks not asked yet, in the order of asking
 	open    int   // holders that were asked and have not replied
 	replies chan Reply
-	awaited []bool // by rank; this and closed are guarded by peers.owedMu
-	closed  bool
+	giveUp  map[debt]GiveUp
+	closed  atomic.Bool
 }
 
 // A read ends with k answers, or when its caller hangs up, and the others are still on their way. A holder that
@@ -54,10 +55,20 @@ func (g *Gathering) debt(rank int) debt {
 	return debt{g.holders[rank], g.proof.Caller.ID}
 }
 
+// owe adds to a debt, and returns it.
+func (p *Peers) owe(d debt, bytes int) int {
+	p.owedMu.Lock()
+	defer p.owedMu.Unlock()
+	if p.owed[d] += bytes; p.owed[d] == 0 {
+		delete(p.owed, d)
+	}
+	return p.owed[d]
+}
+
 // Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
-	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, awaited: make([]bool, len(holders)),
+	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: map[debt]GiveUp{},
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
 	for i, h := range holders {
@@ -93,17 +104,15 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 	g.queue = append(front, back...)
 }
 
-// More asks up to n further holders. Those that owe too much are left for later.
+// More asks up to n further holders. Those that owe too much are left for later, unless it is a probe.
 func (g *Gathering) More(n int) {
 	now := make([]int, 0, n)
-	g.peers.owedMu.Lock()
 	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
-		if len(now) < n && g.peers.owed[g.debt(rank)] <= maxOwed {
-			now, g.awaited[rank] = append(now, rank), true
+		if len(now) < n && (g.req.Probe || g.peers.owe(g.debt(rank), 0) <= maxOwed) {
+			now = append(now, rank)
 		}
-		return g.awaited[rank]
+		return slices.Contains(now, rank)
 	})
-	g.peers.owedMu.Unlock()
 	g.open += len(now)
 	local := -1
 	for _, rank := range now { // remote ones first: they answer while this node reads its own
@@ -125,38 +134,26 @@ func (g *Gathering) askLocal(rank int) {
 	} else {
 		r.Err = errSealed
 	}
-	g.deliver(r)
+	g.replies <- r
 }
 
 func (g *Gathering) askRemote(rank int) {
 	node := g.holders[rank]
 	signed, err := g.peers.proof(g.proof, g.req.Path.NS, node)
 	if err != nil {
-		g.deliver(Reply{Node: node, Rank: rank, Err: err})
+		g.replies <- Reply{Node: node, Rank: rank, Err: err}
 		return
 	}
-	g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
+	g.giveUp[g.debt(rank)] = g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
 			r.Answer, r.Err = decodeAnswer(resp)
 		}
-		g.deliver(r)
-	})
-}
-
-// deliver hands a reply to Next, or wipes it if the gathering is closed.
-func (g *Gathering) deliver(r Reply) {
-	g.peers.owedMu.Lock()
-	defer g.peers.owedMu.Unlock()
-	if g.awaited[r.Rank] = false; !g.closed {
 		g.replies <- r // room for each holder
-		return
-	}
-	clear(r.Answer.Shard)
-	d := g.debt(r.Rank)
-	if g.peers.owed[d] -= answerSize + g.ShardSize; g.peers.owed[d] == 0 {
-		delete(g.peers.owed, d)
-	}
+		if g.closed.Load() {
+			g.wipe()
+		}
+	})
 }
 
 // Outstanding is how many asked holders have not replied.
@@ -187,16 +184,26 @@ func (g *Gathering) Next(ctx context.Context, hedge time.Duration) (Reply, bool)
 	return Reply{}, false
 }
 
-// Close wipes the replies that nobody has taken. Those that still come are owed to the caller.
-func (g *Gathering) Close() {
-	g.peers.owedMu.Lock()
-	defer g.peers.owedMu.Unlock()
-	for rank, awaited := range g.awaited {
-		if awaited && !g.closed {
-			g.peers.owed[g.debt(rank)] += answerSize + g.ShardSize
+// wipe overwrites the shards of the replies that nobody has taken.
+func (g *Gathering) wipe() {
+	for {
+		select {
+		case r := <-g.replies:
+			clear(r.Answer.Shard)
+		default:
+			return
 		}
 	}
-	for g.closed = true; len(g.replies) > 0; {
-		clear((<-g.replies).Answer.Shard)
+}
+
+// Close gives up the requests that are outstanding. A reply that still comes is wiped.
+func (g *Gathering) Close() {
+	p, size := g.peers, answerSize+g.ShardSize // g must not stay in memory: it has the caller's key
+	for d, giveUp := range g.giveUp {
+		p.owe(d, size)
+		giveUp(func() { p.owe(d, -size) })
 	}
+	clear(g.giveUp)
+	g.closed.Store(true)
+	g.wipe()
 }

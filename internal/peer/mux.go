@@ -166,6 +166,22 @@ func (m *mux) forget(id uint64) func([]byte, error) {
 	return done
 }
 
+// giveUp puts another done in the place of a request's: see GiveUp.
+func (m *mux) giveUp(id uint64, gone func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.pending[id] == nil {
+		gone()
+		return
+	}
+	limit := time.AfterFunc(5*time.Second, func() {
+		if m.forget(id) != nil {
+			gone()
+		}
+	})
+	m.pending[id] = func(resp []byte, _ error) { limit.Stop(); clear(resp); gone() }
+}
+
 func (m *mux) waiting(id uint64) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -60,20 +60,20 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 // Stage asks one holder to store its part. done is called once, with the
 // holder's acknowledgement when the part is durable there; for this node itself that
 // is before Stage returns.
-// Another node may never answer: done stays in memory until then, or until forget is called.
-func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) (forget func()) {
+// Another node may never answer: done stays in memory until then, or until GiveUp is called.
+func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
 			done(rep.Stage(ctx, q))
 		} else {
 			done(nil, errSealed)
 		}
-		return func() {}
+		return answered
 	}
 	signed, err := p.proof(proof, q.NS, to)
 	if err != nil {
 		done(nil, err)
-		return func() {}
+		return answered
 	}
 	frame := encodeStage(q, signed)
 	defer clear(frame) // Go copies it
@@ -113,8 +113,8 @@ func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 		}
 		return
 	}
-	forget := p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
-	forget()
+	giveUp := p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
+	giveUp(func() {})
 }
 
 // Info asks another member about its copy.

@@ -246,8 +246,8 @@ func (p *Pool) Call(ctx context.Context, to dsv.NodeID, kind byte, req []byte) (
 // Go sends a request without a deadline and returns; done gets the result, once.
 // done runs on a goroutine of the connection, or before Go returns if nothing
 // could be sent. It must not block, and the caller must hold no lock that done
-// takes. After cancel, done does not start any more.
-func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, err error)) (cancel func()) {
+// takes. After GiveUp, done does not start any more.
+func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, err error)) GiveUp {
 	m, err := p.mux(to)
 	var id uint64
 	if err == nil {
@@ -255,10 +255,16 @@ func (p *Pool) Go(to dsv.NodeID, kind byte, req []byte, done func(resp []byte, e
 	}
 	if err != nil {
 		done(nil, err)
-		return func() {}
+		return answered
 	}
-	return func() { m.forget(id) }
+	return func(gone func()) { m.giveUp(id, gone) }
 }
+
+// GiveUp ends the waiting for an answer. It calls gone once the request takes no more room on the link: when the
+// answer is there, the connection has ended, or 5 s later. gone must not block.
+type GiveUp func(gone func())
+
+func answered(gone func()) { gone() }
 
 func (p *Pool) mux(to dsv.NodeID) (*mux, error) {
 	if r := p.remote(to); r != nil {

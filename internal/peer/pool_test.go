@@ -114,7 +114,7 @@ func TestNotConnectedAtOnce(t *testing.T) {
 				if called++; !errors.Is(err, ErrNotConnected) {
 					t.Errorf("%s: %v", to, err)
 				}
-			})()
+			})(func() {})
 			if called != 1 {
 				t.Errorf("%s: done ran %d times", to, called)
 			}
@@ -269,7 +269,9 @@ func TestContextEnds(t *testing.T) {
 		if _, err := p.Call(gone, "n2", 0, nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("cancelled before: %v", err)
 		}
-		p.Go("n2", 0, nil, func([]byte, error) { t.Error("done ran after cancel") })()
+		over := make(chan bool)
+		p.Go("n2", 0, nil, func([]byte, error) { t.Error("done ran after it was given up") })(func() { close(over) })
+		<-over
 		m := p.remote("n2").cur.Load()
 		m.mu.Lock()
 		if n := len(m.pending); n != 0 {

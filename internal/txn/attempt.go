@@ -30,8 +30,8 @@ type attempt struct {
 	holders  []dsv.NodeID
 	heirs    []dsv.NodeID // by rank: who is to take over; their acknowledgements do not count
 	need     int
-	shards   [][][]byte // by operation and rank
-	forget   []func()   // gives up the answers of other nodes
+	shards   [][][]byte    // by operation and rank
+	giveUps  []peer.GiveUp // of the stages at other nodes
 
 	acks    chan ackMsg   // has room for each holder, since holders can answer after the end
 	log     chan error    // what it said of the TICK of askLog
@@ -56,8 +56,9 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 	}
 	a.stageAll()
 	defer func() {
-		for _, forget := range a.forget {
-			forget()
+		for _, giveUp := range a.giveUps {
+			a.req.Sent.Add(1)
+			giveUp(a.req.Sent.Done)
 		}
 	}()
 	watch := time.NewTicker(silenceCheck)

@@ -24,7 +24,7 @@ func bubble(t *testing.T, opt core.Options, f func(*testing.T, *core.Cluster)) {
 func request(c *core.Cluster, key, value string) *txn.Request {
 	p := core.Path("app", key)
 	caller := c.Signer(c.Token)
-	return &txn.Request{NS: p.NS, Caller: "token:" + caller.ID, Proof: peer.Proof{Caller: caller}, RequestedAt: time.Now(),
+	return &txn.Request{Sent: new(sync.WaitGroup), NS: p.NS, Caller: "token:" + caller.ID, Proof: peer.Proof{Caller: caller}, RequestedAt: time.Now(),
 		Ops: []txn.Op{{Kind: metapb.OpKind_PUT, Key: p.Key, Value: dsv.SecretOf([]byte(value))}}}
 }
 

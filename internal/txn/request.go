@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -31,6 +32,7 @@ type Request struct {
 	RequestID      string
 	IdempotencyKey string
 	RequestedAt    time.Time
+	Sent           *sync.WaitGroup // after Run, it counts the stages that still take room on links
 }
 
 // Result of a transaction that committed, or that repeats an earlier one.

@@ -165,12 +165,12 @@ func (a *attempt) stage(to dsv.NodeID, rank int, done func(*metapb.Ack, error)) 
 			q.Shards[i] = bytes.Clone(shards[rank]) // the stage at this node can outlast the attempt
 		}
 	}
-	send := func() (forget func()) {
+	send := func() peer.GiveUp {
 		defer crypt.Wipe(q.Shards)
 		return r.peers.Stage(r.tasks.Ctx, to, q, a.req.Proof, done)
 	}
 	if to != r.rep.Node() {
-		a.forget = append(a.forget, send())
+		a.giveUps = append(a.giveUps, send())
 	} else if !r.tasks.Go(func() { send() }) {
 		crypt.Wipe(q.Shards)
 		done(nil, replica.ErrStopped)
