@@ -115,7 +115,11 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 		return nil, dsv.Position{}, err
 	}
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	go func(sent *sync.WaitGroup) { sent.Wait(); release() }(todo.Sent)
+	if err == nil { // it must not wait for the last holder: that one may be away
+		release()
+	} else {
+		go func(sent *sync.WaitGroup) { sent.Wait(); release() }(todo.Sent)
+	}
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err

@@ -104,7 +104,8 @@ func (a *attempt) askLog() error {
 		return nil
 	}
 	a.probed = true
-	return a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}, func(_ int64, err error) { a.log <- err })
+	log := a.log // the log keeps the function for as long as it is away, and a has the caller's key
+	return a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}, func(_ int64, err error) { log <- err })
 }
 
 // stageAll sends every holder its part. An heir gets the same as the holder.
