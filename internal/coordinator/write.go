@@ -115,10 +115,10 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 		return nil, dsv.Position{}, err
 	}
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	if err == nil { // it must not wait for the last holder: that one may be away
-		release()
-	} else {
+	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
 		go func(sent *sync.WaitGroup) { sent.Wait(); release() }(todo.Sent)
+	} else { // what the log has decided must not wait for the last holder: that one may be away
+		release()
 	}
 	switch {
 	case err != nil:
