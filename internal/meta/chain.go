@@ -78,11 +78,6 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 	return out, now, nil
 }
 
-// Includes reports whether c, of which only Epoch and Sum count, is among all CONFIGs of a cluster. The zero Config is.
-func Includes(all []*metapb.Config, c Config) bool {
-	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
-}
-
 // Fingerprints returns for each CONFIG a SHA-256 over it and all before it, in hex. The first is the cluster's id. The sum
 // of one CONFIG would not do: anybody can sign its document into a cluster of his own.
 func Fingerprints(all []*metapb.Config) (out []string) {

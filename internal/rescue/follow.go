@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -117,7 +118,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		}
 		return rec.Offset+1 >= end, nil
 	})
-	if _, all := chain.Now(); err == nil && uint64(len(all)) >= own.Epoch && !meta.Includes(all, own) {
+	if _, all := chain.Now(); err == nil && own.Epoch > 0 && uint64(len(all)) >= own.Epoch && sha256.Sum256(all[own.Epoch-1].GetDocument()) != own.Sum {
 		err = errForeign
 	}
 	return c, err

@@ -45,6 +45,12 @@ func (r *Runner) known() (all []*metapb.Config, now meta.Config, err error) {
 	return all, now, nil
 }
 
+// continues reports whether all begins with the CONFIGs of first. It compares each: the thief of a replaced key can
+// sign a later one behind his own.
+func continues(all, first []*metapb.Config) bool {
+	return len(all) >= len(first) && slices.Equal(meta.Fingerprints(all[:len(first)]), meta.Fingerprints(first))
+}
+
 // remember stores what known returns.
 func (r *Runner) remember(all []*metapb.Config) error {
 	list, err := meta.WriteChain(all)
@@ -88,18 +94,19 @@ func (l *configLog) read(ctx context.Context) error {
 	}
 	_ = l.Log.Close()
 	l.Log, l.found = log, found
-	chain, _, _ := l.r.known() // without it, no claim helps
-	switch known, stored := l.w.known, l.r.t.Fingerprint; {
+	chain, known, err := l.r.known()
+	switch stored := l.r.t.Fingerprint; {
+	case err != nil:
 	case found.config.Closed:
 		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it")
 	case stored != "" && !slices.Contains(meta.Fingerprints(found.configs), stored):
 		err = conflict("the log", "lacks the replacement of a key that the fingerprint in "+l.r.lay.Topology()+" stands for, so nothing was done. Kafka has lost it, or the thief of that key has written this log: "+
 			"run dsvctl log rebuild --close. Only if you have given that replacement up, delete the line there, and replace the key again")
-	case bytes.Equal(found.claim.GetValue(), known.Sum[:]) && found.config.Epoch+1 == known.Epoch && meta.Includes(chain, found.config): // the command that sends it has not come so far yet
-	case !meta.Includes(found.configs, known):
+	case bytes.Equal(found.claim.GetValue(), known.Sum[:]) && found.config.Epoch+1 == known.Epoch && continues(chain, found.configs): // the command that sends it has not come so far yet
+	case !continues(found.configs, chain):
 		err = conflict("the log", fmt.Sprintf("lacks the CONFIG of epoch %d that %s names, so nothing was done. Kafka has lost it, or a command that closes the log was interrupted: "+
-			"run dsvctl log rebuild --close first. If another copy of this directory has done that, use that copy", known.Epoch, l.r.lay.known()))
-	case found.config.Epoch > known.Epoch:
+			"run dsvctl log rebuild --close first, once no stranger can write to Kafka. If another copy of this directory has done that, use that copy", known.Epoch, l.r.lay.known()))
+	case found.config.Epoch > l.w.known.Epoch:
 		l.w.known, err = found.config, l.r.remember(found.configs)
 	}
 	if now := fingerprint(found.configs); err == nil && now != l.r.t.Fingerprint {

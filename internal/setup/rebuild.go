@@ -260,8 +260,8 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 	switch err = cmp.Or(err, err2, r.sameLog(nodes)); {
 	case err != nil || len(configs) == 0:
 		return nil, now, err
-	case meta.Includes(configs, newest):
-	case !meta.Includes(known, now), newest.Generation != now.Generation, !newest.SameMembers(now): // nothing here checks that a change of members is still safe
+	case continues(configs, known):
+	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now): // nothing here checks that a change of members is still safe
 		return nil, now, conflict(r.lay.known(), "has a new log, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
 			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file, which gives it up, and repeat those commands when the new log is there")
 	case !newest.HasOperator(key):

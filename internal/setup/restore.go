@@ -79,8 +79,8 @@ func (r *Runner) sameConfigs() error {
 	shared := len(all)
 	for _, b := range r.Restore {
 		shared = min(shared, len(b.Configs))
-		switch own, _ := b.Config(); {
-		case !meta.Includes(all, own):
+		switch chain, own, _ := meta.ReadChain(b.Configs, b.ClusterID); {
+		case !continues(all, chain):
 			return dsv.Invalid("BACKUP", fmt.Sprintf("%s and %s tell different histories of the cluster's keys and members: one of them may be forged, so leave out the one that you trust less", b.File, last.File))
 		case !bytes.Equal(own.KeyOf(b.Node), now.KeyOf(b.Node)):
 			r.say("WARNING: %s is signed by a key of %s that was replaced since, so whoever has seen that key can have forged it: take a newer backup if there is one", b.File, b.Node)
