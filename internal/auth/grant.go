@@ -40,16 +40,8 @@ func ParsePrefix(s string) (Prefix, error) {
 
 // Covers reports whether ns lies under the prefix; false for the zero ns.
 func (p Prefix) Covers(ns dsv.Namespace) bool {
-	s, under := ns.String(), p.ns.String()
-	switch {
-	case s == "":
-		return false
-	case p.all:
-		return true
-	case under == "" || !strings.HasPrefix(s, under):
-		return false
-	}
-	return len(s) == len(under) || s[len(under)] == '/'
+	rest, begins := strings.CutPrefix(ns.String(), p.ns.String()) // no namespace begins with a /, so the zero Prefix covers none
+	return !ns.IsZero() && (p.all || begins && (rest == "" || rest[0] == '/'))
 }
 
 // String is the form ParsePrefix reads.
