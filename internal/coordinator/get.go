@@ -12,22 +12,21 @@ import (
 
 // Get reads one version with its value.
 func (c *Coordinator) Get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
-	f, err := c.get(ctx, s, path, o, true)
-	return f, withOp(err, "get", path.String())
+	return c.get(ctx, s, path, o, true)
 }
 
 // Head reads one version without its value. With dsv.Local this node answers
 // alone.
 func (c *Coordinator) Head(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
-	f, err := c.get(ctx, s, path, o, false)
-	return f, withOp(err, "get", path.String())
+	return c.get(ctx, s, path, o, false)
 }
 
 // clockEvery is how often questions about an instant may move the clock of a partition that
 // gets no records. However many ask, the log grows no faster.
 const clockEvery = time.Second
 
-func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool) (dsv.Found, error) {
+func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool) (_ dsv.Found, err error) {
+	defer func() { err = withOp(err, "get", path.String()) }()
 	if err := s.Caller.Allow(auth.Read, path.NS, path.Key); err != nil {
 		return dsv.Found{}, err
 	}

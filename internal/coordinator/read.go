@@ -121,7 +121,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 
 func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 	return &quorumRead{c: c, q: q, partition: c.rep.PartitionOf(q.path.NS), holders: holders, k: c.rep.Quorum().K, decided: -1,
-		shards: make(map[int][]byte, 4), states: make(map[int]replica.ShardState, 5), confirmed: q.fresh}
+		shards: make(map[int][]byte, 4), states: make(map[int]replica.ShardState, 5), staged: map[dsv.TxID]struct{}{}, confirmed: q.fresh}
 }
 
 func (r *quorumRead) close() {

@@ -20,9 +20,6 @@ func (r *quorumRead) count(a replica.Answer) {
 	r.replies++
 	r.unnamed = r.unnamed || len(a.Staged) >= replica.MaxStaged
 	for _, t := range a.Staged {
-		if r.staged == nil {
-			r.staged = map[dsv.TxID]struct{}{}
-		}
 		r.staged[t] = struct{}{}
 	}
 }
