@@ -16,8 +16,12 @@ import (
 // never counted. So Chain keeps every valid sequence, until one reaches the CONFIG that starts this log.
 type Chain struct {
 	ClusterID  string
-	Generation int // of the log
-	ends       []chainEnd
+	Generation int    // of the log
+	Known      Config // the newest that the reader knows, if any
+	// TooOld is set at the end of the topic if it goes on with a CONFIG that only a later version understands. One that
+	// leaves out Known, or the beginning of this log, does not count: a key that was replaced can sign such a one.
+	TooOld error
+	ends   []chainEnd
 }
 
 type chainEnd struct {
@@ -26,7 +30,7 @@ type chainEnd struct {
 }
 
 // Add takes the next CONFIG of the topic, and reports whether it can count.
-func (c *Chain) Add(pb *metapb.Config) (bool, error) {
+func (c *Chain) Add(pb *metapb.Config) bool {
 	if c.ends == nil {
 		c.ends = []chainEnd{{}}
 	}
@@ -34,17 +38,20 @@ func (c *Chain) Add(pb *metapb.Config) (bool, error) {
 		next, void := Accept(e.now, pb)
 		switch {
 		case next.ClusterID != c.ClusterID || next.Generation > c.Generation:
-		case void == VoidTooOld:
-			return false, next.TooOld()
+		case void == VoidTooOld && Includes(e.all, c.Known):
+			c.TooOld = next.TooOld()
 		case void == "" && !slices.ContainsFunc(c.ends, func(e chainEnd) bool { return e.now.Sum == next.Sum }):
 			if next.Generation == c.Generation {
 				c.ends = nil
 			}
+			if next.Generation == c.Generation && next.Places != nil {
+				c.TooOld = nil
+			}
 			c.ends = append(c.ends, chainEnd{next, append(slices.Clip(e.all), pb)})
-			return true, nil
+			return true
 		}
 	}
-	return false, nil
+	return false
 }
 
 // Now returns the newest CONFIG, the zero Config before one, and all up to it.
@@ -76,6 +83,12 @@ func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, 
 		return nil, now, errors.New("it has no CONFIG")
 	}
 	return out, now, nil
+}
+
+// Includes reports whether c, of which only Epoch and Sum count, is among all CONFIGs of a cluster. The zero Config is.
+// What comes after it is then signed by its keys. It proves nothing of what comes before: see Fingerprints.
+func Includes(all []*metapb.Config, c Config) bool {
+	return c.Epoch == 0 || uint64(len(all)) >= c.Epoch && sha256.Sum256(all[c.Epoch-1].GetDocument()) == c.Sum
 }
 
 // Fingerprints returns for each CONFIG a SHA-256 over it and all before it, in hex. The first is the cluster's id. The sum

@@ -39,11 +39,11 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 	next, unused := cfg, 0
 	for _, g := range later {
 		next.Generation = g
-		c, err := readControl(ctx, next, meta.Config{})
+		c, err := readControl(ctx, next, now)
 		if lacksTopic(err) {
 			continue
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, errForeign) {
 			return nil, 0, err
 		}
 		l, err := commitlog.Open(ctx, next)

@@ -1,8 +1,8 @@
 package rescue
 
 import (
+	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -86,7 +86,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	if err := errors.Join(err1, err2); err != nil || end == begin {
 		return c, err
 	}
-	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation}
+	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: own}
 	var want []byte
 	filled := false // the operator has said so
 	err = Read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
@@ -96,12 +96,8 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		if s := m.GetSetting(); !c.whole && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark {
 			c.marks = append(c.marks, s)
 		}
-		if pb := m.GetConfig(); pb != nil {
-			counts, err := chain.Add(pb)
-			if err != nil {
-				return false, err
-			}
-			if c.now, _ = chain.Now(); counts && c.now.Places != nil && c.now.Generation == cfg.Generation {
+		if pb := m.GetConfig(); pb != nil && chain.Add(pb) {
+			if c.now, _ = chain.Now(); c.now.Places != nil && c.now.Generation == cfg.Generation {
 				c.made = c.now
 			}
 		}
@@ -118,10 +114,10 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		}
 		return rec.Offset+1 >= end, nil
 	})
-	if _, all := chain.Now(); err == nil && own.Epoch > 0 && uint64(len(all)) >= own.Epoch && sha256.Sum256(all[own.Epoch-1].GetDocument()) != own.Sum {
+	if _, all := chain.Now(); err == nil && uint64(len(all)) >= own.Epoch && !meta.Includes(all, own) {
 		err = errForeign
 	}
-	return c, err
+	return c, cmp.Or(err, chain.TooOld)
 }
 
 const (

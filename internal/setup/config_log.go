@@ -210,7 +210,7 @@ func (l *configLog) agree(ctx context.Context) error {
 			return false, nil
 		}
 		next, void := meta.Accept(before, m.GetConfig())
-		counts := void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
+		counts := void == meta.VoidTooOld || void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
 		if counts && next.Sum != l.found.config.Sum {
 			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
 				"Cut that person off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))

@@ -89,7 +89,7 @@ func (l *newLog) chain(ctx context.Context) error {
 	defer func() { _ = reader.Close() }()
 	return scan(ctx, reader, l.Partitions(), func(_ commitlog.Record, m *metapb.Record) (bool, error) {
 		for i := 2; i < len(all) && m.GetConfig() != nil; i++ {
-			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == "" && (c.Places == nil || c.Generation == l.cfg.Generation) && c.Sum != all[i].Sum {
+			if c, void := meta.Accept(all[i-1], m.GetConfig()); void == meta.VoidTooOld || void == "" && (c.Places == nil || c.Generation == l.cfg.Generation) && c.Sum != all[i].Sum {
 				return true, conflict("the new log", "somebody who has the log key has copied a CONFIG into it that does not count: keep him from Kafka, and run this again")
 			}
 		}

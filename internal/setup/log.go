@@ -233,10 +233,11 @@ func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv
 	first, _ := meta.Accept(meta.Config{}, want)
 	s := &surveyed{first: want, configured: map[dsv.Partition]bool{}, made: map[string]bool{},
 		chain: meta.Chain{ClusterID: first.ClusterID, Generation: int(l.First() / dsv.LogPlaces)}}
-	return s, scan(ctx, l, ps, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err := scan(ctx, l, ps, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		err := s.take(rec, m)
 		return s.configured[rec.Partition] && rec.Partition != commitlog.Control, err
 	})
+	return s, cmp.Or(err, s.chain.TooOld)
 }
 
 // scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
@@ -296,12 +297,11 @@ func (s *surveyed) take(rec commitlog.Record, m *metapb.Record) error {
 	if rec.Partition != commitlog.Control {
 		return nil
 	}
-	counts, err := s.chain.Add(c)
-	if counts {
+	if s.chain.Add(c) {
 		s.claim = nil
 	}
 	s.config, s.configs = s.chain.Now()
-	return err
+	return nil
 }
 
 // logError says what an error of the log means to the operator. It is nil for nil.

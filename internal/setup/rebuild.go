@@ -164,8 +164,10 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := l.fill(ctx, pb, rescue.Filled(next, key), from); err != nil {
 		return err
 	}
-	if made, err := rescue.Newer(ctx, cfg, next); err != nil || made != l.cfg.Generation {
-		return logError("topics", cmp.Or(err, rescue.ErrOther))
+	for _, known := range []meta.Config{l.now, next} { // as the nodes will look for it, and as this directory will
+		if made, err := rescue.Newer(ctx, cfg, known); err != nil || made != l.cfg.Generation {
+			return logError("topics", cmp.Or(err, rescue.ErrOther))
+		}
 	}
 	if spoiled, err := r.spoiled(ctx, cfg, l.cfg.Generation); spoiled || err != nil {
 		return logError("topics", cmp.Or(err, errors.New("somebody has deleted records of the new log: take that right from him")))

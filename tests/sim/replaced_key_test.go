@@ -1,0 +1,165 @@
+package sim
+
+import (
+	"context"
+	"encoding/base64"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/core"
+	"google.golang.org/protobuf/proto"
+)
+
+type hook struct {
+	strings.Builder
+	mu sync.Mutex
+	on string
+	f  func()
+}
+
+func (h *hook) Write(b []byte) (int, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if f := h.f; f != nil && strings.Contains(string(b), h.on) {
+		h.f = nil
+		f()
+	}
+	return h.Builder.Write(b)
+}
+
+// replacedThief replaces the second key, and returns what its thief does: two records in the control topic of a later log.
+func replacedThief(w *world) func(generation int, makeTopics bool, level uint32) {
+	ctx := context.Background()
+	stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+	w.must(err)
+	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+	w.must(err)
+	tool, err := setup.Open(w.lay.Dir, io.Discard)
+	w.must(err)
+	tool.Dial = w.net.DialFrom("operator")
+	w.must(tool.ReplaceKey(ctx, key, ""))
+	tool.Close()
+	time.Sleep(3 * time.Second)
+	top, err := setup.LoadTopology(w.lay.Topology())
+	w.must(err)
+	b, _ := base64.StdEncoding.DecodeString(top.Config)
+	one := new(metapb.Config)
+	w.must(proto.Unmarshal(b, one))
+	first, _ := meta.Accept(meta.Config{}, one)
+	return func(generation int, makeTopics bool, level uint32) {
+		c := node.Config{Cluster: top.Cluster, Log: top.Log}
+		cfg, _, err := c.LogClient(nil)
+		w.must(err)
+		cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
+		w.must(err)
+		cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom("thief"), dsv.NewIncarnation(), generation, w.log
+		if makeTopics {
+			w.must(commitlog.Init(ctx, cfg))
+		}
+		l, err := commitlog.Open(ctx, cfg)
+		w.must(err)
+		defer l.Close()
+		fork := first
+		fork.Level, fork.Software = level, "dsv 9.9"
+		two, err := fork.Sign(stolen, first)
+		w.must(err)
+		for _, pb := range []*metapb.Config{one, two} {
+			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control))
+		}
+	}
+}
+
+func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
+	for name, level := range map[string]uint32{"control": meta.Level, "level99": 99} {
+		t.Run(name, func(t *testing.T) {
+			withTLS(t, func(w *world) {
+				w.put(0, core.Path("app", "K"), "v")
+				thief := replacedThief(w)
+				said := &hook{on: "has closed the log", f: func() { thief(1, false, level) }}
+				w.t.Log("first run:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
+				// The thief does nothing more. THREATS.md: run it again with --close.
+				var err error
+				for _, how := range []setup.Rebuilding{{Close: true}, {Close: true, Newest: true}} {
+					time.Sleep(time.Minute)
+					if err = w.rebuildLog(said, how); err == nil {
+						break
+					}
+					w.t.Errorf("again %+v: %v", how, err)
+				}
+			})
+		})
+	}
+}
+
+// The thief reads the CONFIG that makes the log in a data partition, and signs it behind a history of his own in the control topic.
+func TestARebuildAfterASplicedHistory(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx := context.Background()
+		w.put(0, core.Path("app", "K"), "v")
+		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+		w.must(err)
+		replacedThief(w)
+		top, _ := setup.LoadTopology(w.lay.Topology())
+		c := node.Config{Cluster: top.Cluster, Log: top.Log}
+		cfg, _, _ := c.LogClient(nil)
+		cfg.Key, _ = identity.ReadKeyFile(w.lay.LogKey())
+		cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom("thief"), dsv.NewIncarnation(), 1, w.log
+		done := make(chan struct{})
+		said := &hook{on: "has closed the log", f: func() {
+			l, err := commitlog.Open(ctx, cfg)
+			w.must(err)
+			go func() {
+				defer close(done)
+				defer l.Close()
+				var all []*metapb.Config
+				_ = rescue.Read(ctx, l, time.Minute, func(r commitlog.Record, m *metapb.Record) (bool, error) {
+					if r.Partition == 0 && m.GetConfig() != nil {
+						all = append(all, m.GetConfig())
+					}
+					return len(all) == 4, nil
+				})
+				first, _ := meta.Accept(meta.Config{}, all[0])
+				f2 := first
+				p2, _ := f2.Sign(stolen, first)
+				f3 := f2
+				p3, _ := f3.Sign(stolen, f2)
+				doc := all[3].GetDocument()
+				p4 := &metapb.Config{Document: doc, Signature: proof.Sign(stolen, proof.Config, first.ClusterID, f3.Sum[:], doc)}
+				for _, pb := range []*metapb.Config{p2, p3, p4} {
+					_ = rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control)
+				}
+			}()
+		}}
+		key, _ := setup.OperatorKey(w.lay.OperatorKey(1))
+		tool, err := setup.Open(w.lay.Dir, said)
+		w.must(err)
+		dial := w.net.DialFrom("operator")
+		tool.Dial = func(c context.Context, n, a string) (net.Conn, error) {
+			time.Sleep(20 * time.Millisecond)
+			return dial(c, n, a)
+		}
+		w.t.Log("first:", tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true}))
+		tool.Close()
+		<-done
+		w.t.Log(said.String())
+		if err := w.rebuildLog(said, setup.Rebuilding{Close: true}); err != nil {
+			w.t.Error("again:", err)
+			w.must(os.Remove(w.lay.Dir + "/log.config"))
+			w.t.Log("without log.config:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
+		}
+	})
+}
