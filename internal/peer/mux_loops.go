@@ -112,29 +112,23 @@ func (m *mux) readLoop() error {
 	var scratch [lengthSize + frameOverhead]byte
 	for {
 		h, err := readHeader(m.r, &scratch, m.pool.cfg.MaxFrame)
-		if err == nil {
-			err = m.read(h)
+		switch {
+		case err != nil:
+		case h.typ == frameRequest:
+			err = m.readRequest(h)
+		case h.typ == frameResponse, h.typ == frameError:
+			err = m.readAnswer(h)
+		case h.typ == framePing:
+			m.control(framePong, h.id, nil)
+		case h.typ == framePong:
+			m.pong(h.id)
+		default:
+			err = fmt.Errorf("%w: a second hello", errFrame)
 		}
 		if err != nil {
 			return err
 		}
 	}
-}
-
-func (m *mux) read(h header) error {
-	switch h.typ {
-	case frameRequest:
-		return m.readRequest(h)
-	case frameResponse, frameError:
-		return m.readAnswer(h)
-	case framePing:
-		m.control(framePong, h.id, nil)
-	case framePong:
-		m.pong(h.id)
-	default:
-		return fmt.Errorf("%w: a second hello", errFrame)
-	}
-	return nil
 }
 
 // framesHeld bounds the bytes of the requests of one peer that are handled, and of their answers, in largest frames: a
