@@ -83,7 +83,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 	}
 	if err = mark(ctx, l, next, key); err == nil {
 		var c control
-		if c, err = readControl(ctx, next, meta.Config{}); err == nil && c.begun(now.Operators, cfg.ClusterID) > 1 {
+		if c, err = readControl(ctx, next, now); err == nil && c.begun(now.Operators, cfg.ClusterID) > 1 {
 			err = ErrOther
 		}
 	}

@@ -196,11 +196,17 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		return local(path, err)
 	}
 	if node == "" {
-		r.say("The key in force now is %s. The one before it counts no more. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.\n"+
+		r.say("The key in force now is %s. The one before it counts no more at each node that has read this. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.\n"+
 			"IF SOMEBODY HAS SEEN THE OLD KEY: what he has done with it stays. Look through dsvctl token list, and revoke all tokens whose ids you do not know, administrators' first. \"The operator's keys\" in docs/OPERATIONS.md has all steps.\n"+
 			"The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: by the earlier one, backups that the old key has forged pass for yours.", path, r.t.Fingerprint, r.lay.PeopleCluster())
 	} else {
 		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
 	}
-	return nil
+	nodes, err := r.nodes(key)
+	for _, n := range r.look(ctx, nodes, l.found.config.Epoch) {
+		if n.err != nil && n.ID != node {
+			r.say("WARNING: %s may not have read this (%v). Until it has, it goes by the old key: let nobody else write to Kafka before dsvctl status shows it without lag.", n.ID, n.err)
+		}
+	}
+	return err
 }

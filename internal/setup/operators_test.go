@@ -40,8 +40,9 @@ func TestReplaceOperator(t *testing.T) {
 	if err := replace(l.MemberKey("n1")); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with a member's key: %v", err)
 	}
-	if err := replace(safe); err != nil {
-		t.Fatal(err)
+	said := new(strings.Builder)
+	if err := replaceOperator(t.Context(), l.Dir, safe, said); err != nil || !strings.Contains(said.String(), "n5 may not have read this") {
+		t.Fatalf("while no node runs: %v\n%s", err, said)
 	}
 	do(t, Options{Dir: l.Dir}) // it keeps the fingerprint
 	top, _ := LoadTopology(l.Topology())
