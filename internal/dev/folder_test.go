@@ -49,6 +49,9 @@ func TestFolderWithoutStore(t *testing.T) {
 	// ask connects as n2 and asks n3, which is always ready to answer this.
 	ask := func(f thief) error {
 		p := peer.NewPool(peer.PoolConfig{Self: "n2", Members: members, Stores: func() peer.Stores { return f },
+			Handler: func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) {
+				return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a thief answers nobody")
+			},
 			ServerTLS: id.ServerTLS(func(identity.ID) error { return nil }),
 			ClientTLS: func(to dsv.NodeID) *tls.Config { return id.ClientTLS(id.ID().Peer(identity.RoleNode, to)) },
 			PeerName: func(cs *tls.ConnectionState) (dsv.NodeID, error) {

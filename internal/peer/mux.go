@@ -57,7 +57,7 @@ type mux struct {
 	pool   *Pool
 	remote *remote
 	hello  *wire.Hello     // the dialer's
-	ctx    context.Context // of the handlers
+	ctx    context.Context // of the handlers and the loops; fail ends it
 	cancel context.CancelFunc
 	eager  *eagerConn // raw; nil: every write may block
 
@@ -71,7 +71,6 @@ type mux struct {
 	err     error // why it ended; set once
 
 	wake     chan struct{} // tells the writer to write out
-	done     chan struct{} // closed by fail
 	handling atomic.Int32
 	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
 	progress atomic.Int64 // ns since born: when a part of a large frame last moved
@@ -87,7 +86,6 @@ func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 		link: l, pool: p, remote: r, hello: h,
 		pending: map[uint64]func([]byte, error){},
 		wake:    make(chan struct{}, 1),
-		done:    make(chan struct{}),
 		born:    time.Now(),
 	}
 	m.room.L = &m.mu
@@ -122,15 +120,11 @@ func (m *mux) fail(err error) {
 	m.room.Broadcast()
 	m.mu.Unlock()
 
-	close(m.done)
 	m.cancel()
 	_ = m.raw.Close()
 	m.remote.cur.CompareAndSwap(m, nil)
-	if len(lost) > 0 {
-		cause := fmt.Errorf("%w: %w", ErrConnLost, err)
-		for _, done := range lost {
-			done(nil, cause)
-		}
+	for _, done := range lost {
+		done(nil, fmt.Errorf("%w: %w", ErrConnLost, err))
 	}
 }
 

@@ -22,7 +22,7 @@ func (m *mux) writeLoop() {
 		select {
 		case <-m.wake:
 			runtime.Gosched() // other goroutines may queue their frames first
-		case <-m.done:
+		case <-m.ctx.Done():
 			return
 		}
 		if err := m.drain(); err != nil {
@@ -88,7 +88,7 @@ func (m *mux) keepalive() {
 		}
 		select {
 		case <-tick:
-		case <-m.done:
+		case <-m.ctx.Done():
 			return
 		}
 	}
@@ -275,9 +275,6 @@ func (m *mux) finish(id uint64, req, resp []byte, err error) {
 
 func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	p, from := m.pool, m.remote.id
-	if p.cfg.Handler == nil {
-		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node answers no peers")
-	}
 	resp, err := p.cfg.Handler(ctx, from, kind, body)
 	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
