@@ -16,7 +16,7 @@ func operatorCommand(a *app) *cobra.Command {
 		Use:   "replace --dir DIR --with FILE",
 		Short: "Replace a key of the operator that was lost or stolen, with the other one",
 		Long: "dsvctl init makes two keys for the operator, operator-1.key and operator-2.key. This makes a new one in place of\n" +
-			"one of them, and signs that with the other, which FILE holds. From then on the replaced key counts no more.\n" +
+			"one of them, and signs that with the other, which FILE holds. The replaced key counts no more at each node that has read this.\n" +
 			"The tokens that it has made stay: if it was stolen, revoke those in dsvctl token list that you do not know.",
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),

@@ -170,11 +170,17 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	now, own := &t.now, &t.own
+	var known meta.Config // newer than own if the control topic is damaged, and other partitions have gone on
 	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
 		if *now, err = replica.ReadGeneration(tx); err == nil {
 			*own, _, err = meta.ReadConfig(tx, commitlog.Control)
 		}
-		return err
+		all, err2 := replica.Configs(tx)
+		known = *own
+		for _, pb := range all[min(int(own.Epoch), len(all)):] {
+			known, _ = meta.Accept(known, pb)
+		}
+		return errors.Join(err, err2)
 	}); err != nil {
 		return *now, err
 	}
@@ -184,7 +190,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		}
 	}
 	cfg.Generation = now.Number
-	newest, err := Newer(ctx, cfg, *own)
+	newest, err := Newer(ctx, cfg, known)
 	if err != nil {
 		return *now, err
 	}

@@ -203,10 +203,13 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
 	}
 	nodes, err := r.nodes(key)
+	if err != nil { // no error: the key is replaced
+		r.say("WARNING: no node was asked whether it has read this: %v", err)
+	}
 	for _, n := range r.look(ctx, nodes, l.found.config.Epoch) {
 		if n.err != nil && n.ID != node {
-			r.say("WARNING: %s may not have read this (%v). Until it has, it goes by the old key: let nobody else write to Kafka before dsvctl status shows it without lag.", n.ID, n.err)
+			r.say("WARNING: %s may not have read this (%v). Until it has, it goes by the old key: let nobody else write to Kafka before dsvctl status says HEALTHY.", n.ID, n.err)
 		}
 	}
-	return err
+	return nil
 }
