@@ -106,8 +106,8 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err := r.look(); err != nil {
 		return result{}, err
 	}
-	if err := r.checkReachable(); err != nil {
-		return result{}, err
+	if up := crowd.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
+		return result{}, r.tooFew(up)
 	}
 	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones
 		release, err := takeShare(ctx, &c.reads, q.proof.Caller.ID, int64(size))
@@ -161,18 +161,6 @@ func (r *quorumRead) shardSize() int {
 
 func (r *quorumRead) wantsValue() bool {
 	return r.q.value && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
-}
-
-// checkReachable fails fast when fewer than k holders are reachable and a value
-// must be rebuilt.
-func (r *quorumRead) checkReachable() error {
-	if !r.needsShards() {
-		return nil
-	}
-	if up := crowd.Count(r.holders, r.c.peers.Reachable); up < r.k {
-		return r.tooFew(up)
-	}
-	return nil
 }
 
 func (r *quorumRead) run(ctx context.Context) (result, error) {

@@ -93,10 +93,7 @@ func VerbsOf(kind dsv.OpKind) auth.Verb {
 // CheckWrite refuses a write that the caller may not do or that is incomplete. It looks nothing
 // up.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
-	if err := m.check(); err != nil {
-		return err
-	}
-	return s.checkOp(ns, op)
+	return cmp.Or(m.check(), s.checkOp(ns, op))
 }
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
