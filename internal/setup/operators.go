@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // Keys sign in the name of members and of the operator. Each is the seed of an Ed25519 key.
@@ -199,17 +200,23 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		r.say("The key in force now is %s. The one before it counts no more at each node that has read this. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.\n"+
 			"IF SOMEBODY HAS SEEN THE OLD KEY: what he has done with it stays. Look through dsvctl token list, and revoke all tokens whose ids you do not know, administrators' first. \"The operator's keys\" in docs/OPERATIONS.md has all steps.\n"+
 			"The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: by the earlier one, backups that the old key has forged pass for yours.", path, r.t.Fingerprint, r.lay.PeopleCluster())
+		r.tellUnaware(ctx, key, l.found.config)
 	} else {
 		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
 	}
-	nodes, err := r.nodes(key)
-	if err != nil { // no error: the key is replaced
-		r.say("WARNING: no node was asked whether it has read this: %v", err)
-	}
-	for _, n := range r.look(ctx, nodes, l.found.config.Epoch) {
-		if n.err != nil && n.ID != node {
-			r.say("WARNING: %s may not have read this (%v). Until it has, it goes by the old key: let nobody else write to Kafka before dsvctl status says HEALTHY.", n.ID, n.err)
+	return nil
+}
+
+// tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
+func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now meta.Config) {
+	nodes, _ := r.nodes(key) // after an error all are named
+	r.look(ctx, nodes, 0)
+	for _, id := range now.Members {
+		if !slices.ContainsFunc(nodes, func(n *reported) bool {
+			return n.ID == id && n.err == nil && rescue.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
+		}) {
+			r.say("WARNING: %s may not have read this, and would then give up its state for a log that the old key has signed. Before it starts, keep strangers from Kafka, "+
+				"and delete all topics with a higher number than the log that the nodes follow, whoever has made them.", id)
 		}
 	}
-	return nil
 }
