@@ -215,8 +215,8 @@ func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now me
 		if !slices.ContainsFunc(nodes, func(n *reported) bool {
 			return n.ID == id && n.err == nil && rescue.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
 		}) {
-			r.say("WARNING: %s may not have read this, and would then give up its state for a log that the old key has signed. Before it starts, keep strangers from Kafka, "+
-				"and delete all topics with a higher number than the log that the nodes follow, whoever has made them.", id)
+			r.say("WARNING: %s may not have read this, and would then give up its state for a log that the old key has signed. Now, and until it has, keep strangers from Kafka. "+
+				"Before it starts, delete the topics %s.log.N and %[2]s.control.N with an N above %d, whoever has made them.", id, r.t.topics(), now.Generation)
 		}
 	}
 }

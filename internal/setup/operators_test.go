@@ -41,7 +41,7 @@ func TestReplaceOperator(t *testing.T) {
 		t.Errorf("with a member's key: %v", err)
 	}
 	said := new(strings.Builder)
-	if err := replaceOperator(t.Context(), l.Dir, safe, said); err != nil || !strings.Contains(said.String(), "n5 may not have read this") {
+	if err := replaceOperator(t.Context(), l.Dir, safe, said); err != nil || !strings.Contains(said.String(), "n5 may not have read this") || !strings.Contains(said.String(), "prod.control.N with an N above 0,") {
 		t.Fatalf("while no node runs: %v\n%s", err, said)
 	}
 	do(t, Options{Dir: l.Dir}) // it keeps the fingerprint
