@@ -64,11 +64,14 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 	if err != nil || len(lacks) == 0 {
 		return false, err
 	}
-	c, err := readControl(ctx, cfg, meta.Config{})
+	t := taking{ctx: ctx, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
+	if err := replica.View(ctx, st, func(tx store.Txn) (err error) { _, t.known, err = configs(tx); return err }); err != nil {
+		return false, err
+	}
+	c, err := readControl(ctx, cfg, t.known)
 	if err != nil {
 		return false, err
 	}
-	t := taking{ctx: ctx, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	err = t.checkpoints(cfg, c.now, lacks)
 	return err == nil, err
 }
@@ -79,6 +82,9 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]int64) error {
 	if len(lacks) == 0 {
 		return nil
+	}
+	if conf.Epoch < t.known.Epoch { // keys that were replaced would confirm a state
+		return fmt.Errorf("%w: the control topic lacks CONFIGs that this node has read", ErrNoState)
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()

@@ -170,17 +170,11 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	now, own := &t.now, &t.own
-	var known meta.Config // newer than own if the control topic is damaged, and other partitions have gone on
 	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
 		if *now, err = replica.ReadGeneration(tx); err == nil {
-			*own, _, err = meta.ReadConfig(tx, commitlog.Control)
+			*own, t.known, err = configs(tx)
 		}
-		all, err2 := replica.Configs(tx)
-		known = *own
-		for _, pb := range all[min(int(own.Epoch), len(all)):] {
-			known, _ = meta.Accept(known, pb)
-		}
-		return errors.Join(err, err2)
+		return err
 	}); err != nil {
 		return *now, err
 	}
@@ -190,7 +184,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		}
 	}
 	cfg.Generation = now.Number
-	newest, err := Newer(ctx, cfg, known)
+	newest, err := Newer(ctx, cfg, t.known)
 	if err != nil {
 		return *now, err
 	}
@@ -224,12 +218,25 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	return next, err
 }
 
+// configs returns the CONFIG of the control topic in a store, and the newest of any partition. They differ if
+// the control topic is damaged.
+func configs(tx store.Txn) (own, newest meta.Config, _ error) {
+	own, _, err1 := meta.ReadConfig(tx, commitlog.Control)
+	all, err2 := replica.Configs(tx)
+	newest = own
+	for _, pb := range all[min(int(own.Epoch), len(all)):] {
+		newest, _ = meta.Accept(newest, pb)
+	}
+	return own, newest, errors.Join(err1, err2)
+}
+
 // taking is a change to another generation under way, or to a state that stands in the log.
 type taking struct {
 	ctx      context.Context
 	st       store.Store
 	now      replica.Generation
 	own      meta.Config // in force in the store, the zero Config if it is new
+	known    meta.Config // the newest of any partition
 	settings bool        // the store lacks only the settings of the log that it follows
 
 	drop []dsv.Partition          // whose rows are replaced
@@ -239,7 +246,7 @@ type taking struct {
 
 // plan finds out which partitions need a state, and which one.
 func (t *taking) plan(cfg commitlog.Config) error {
-	c, err := readControl(t.ctx, cfg, t.own)
+	c, err := readControl(t.ctx, cfg, t.known)
 	if err != nil {
 		return err
 	}

@@ -206,16 +206,13 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 	}
 	var conf meta.Config
 	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
-		conf, _, err = meta.ReadConfig(tx, commitlog.Control)
+		_, conf, err = configs(tx)
 		return err
 	}); err != nil {
 		return err
 	}
 	if conf.Epoch == 0 {
 		return ErrNew
-	}
-	if s.Config != nil { // a damaged control topic does not show that a key was replaced
-		conf = s.Config()
 	}
 	if !slices.ContainsFunc(conf.Operators, signed) {
 		return errors.New("this is not signed by a key of the operator that is in force on this node")
