@@ -80,9 +80,8 @@ func backupCommand(a *app) *cobra.Command {
 		},
 	}
 	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "an earlier one than that of --cluster, for a backup from before a key of the operator was replaced")
-	for _, cmd := range []*cobra.Command{c, verify} {
-		cmd.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
-	}
+	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
+	verify.Flags().AddFlag(c.Flags().Lookup("cluster"))
 	c.AddCommand(get, verify)
 	return c
 }

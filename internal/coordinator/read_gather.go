@@ -29,7 +29,10 @@ func (r *quorumRead) ask(ctx context.Context) {
 	}
 	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.proof)
 	r.gathering.ShardSize = r.shardSize()
-	r.preferUnacknowledged()
+	// Those holders come first that had not acknowledged their shard when it was committed: if one has a hole, this read sees it.
+	if had := r.match.version.Holders; len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
+		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
+	}
 	r.gathering.More(r.k + 1)
 }
 
@@ -39,14 +42,6 @@ func (r *quorumRead) dropShards() {
 		clear(s)
 	}
 	clear(r.shards)
-}
-
-// preferUnacknowledged asks those holders first that had not acknowledged
-// their shard when it was committed: if one has a hole, this read sees it.
-func (r *quorumRead) preferUnacknowledged() {
-	if had := r.match.version.Holders; len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
-		r.gathering.Prefer(func(rank int) bool { return !slices.Contains(had, uint32(rank)) })
-	}
 }
 
 // next waits for one more reply and asks more holders where it takes too long.

@@ -113,8 +113,7 @@ func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 		}
 		return
 	}
-	giveUp := p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})
-	giveUp(func() {})
+	p.pool.Go(to, kindRevoke, wire.Marshal(&wire.Revoke{Txid: t.Bytes()}), func([]byte, error) {})(func() {}) // given up at once
 }
 
 // Info asks another member about its copy.

@@ -69,10 +69,9 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 		return false, err
 	}
 	c, err := readControl(ctx, cfg, t.known)
-	if err != nil {
-		return false, err
+	if err == nil {
+		err = t.checkpoints(cfg, c.now, lacks)
 	}
-	err = t.checkpoints(cfg, c.now, lacks)
 	return err == nil, err
 }
 

@@ -117,6 +117,9 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	if _, all := chain.Now(); err == nil && uint64(len(all)) >= own.Epoch && !meta.Includes(all, own) {
 		err = errForeign
 	}
+	if begin > l.First() { // a replaced key can have written what is left, so it confirms no state
+		c.now = meta.Config{}
+	}
 	return c, cmp.Or(err, chain.TooOld)
 }
 
@@ -169,14 +172,17 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 // error.
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
-	now, own := &t.now, &t.own
+	now := &t.now
 	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
 		if *now, err = replica.ReadGeneration(tx); err == nil {
-			*own, t.known, err = configs(tx)
+			t.own, t.known, err = configs(tx)
 		}
 		return err
 	}); err != nil {
 		return *now, err
+	}
+	if !now.Whole { // its partitions may be from a log that was given up, or from different moments of a backup
+		t.known = t.own
 	}
 	if !now.Whole && !now.Restored { // it has stopped while it took a state
 		if done, err := replica.Unspool(ctx, st, now.Number); done || err != nil {
@@ -189,7 +195,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 		return *now, err
 	}
 	if newest == now.Number {
-		switch t.settings = now.Whole && newest > 0 && own.Epoch == 0; {
+		switch t.settings = now.Whole && newest > 0 && t.own.Epoch == 0; {
 		case now.Restored:
 			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's; if its cluster still runs, it needs no backup: start it with an empty data directory")
 		case now.Whole && !t.settings:
@@ -220,14 +226,16 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 
 // configs returns the CONFIG of the control topic in a store, and the newest of any partition. They differ if
 // the control topic is damaged.
-func configs(tx store.Txn) (own, newest meta.Config, _ error) {
-	own, _, err1 := meta.ReadConfig(tx, commitlog.Control)
-	all, err2 := replica.Configs(tx)
+func configs(tx store.Txn) (own, newest meta.Config, err error) {
+	own, _, err = meta.ReadConfig(tx, commitlog.Control)
 	newest = own
-	for _, pb := range all[min(int(own.Epoch), len(all)):] {
-		newest, _ = meta.Accept(newest, pb)
+	for p := range dsv.Partition(own.Partitions) {
+		c, _, failed := meta.ReadConfig(tx, p)
+		if err = cmp.Or(err, failed); c.Epoch > newest.Epoch {
+			newest = c
+		}
 	}
-	return own, newest, errors.Join(err1, err2)
+	return own, newest, err
 }
 
 // taking is a change to another generation under way, or to a state that stands in the log.
