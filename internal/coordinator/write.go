@@ -114,11 +114,10 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
+	defer func() { release() }() // what the log has decided must not wait for the last holder: that one may be away
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
-		go func(sent *sync.WaitGroup) { sent.Wait(); release() }(todo.Sent)
-	} else { // what the log has decided must not wait for the last holder: that one may be away
-		release()
+	if now := release; err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
+		release = func() { go func(sent *sync.WaitGroup) { sent.Wait(); now() }(todo.Sent) }
 	}
 	switch {
 	case err != nil:

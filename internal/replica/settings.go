@@ -27,7 +27,7 @@ const MaxSetting = 64 << 10
 var settingsKey = []byte{'r', 'p'}
 
 // settingsTimeKey holds the offset and append time of that record. With them the next start notices if another record
-// has taken its place. SetGeneration removes it, with the other rows 'e'.
+// has taken its place. It goes with the other rows 'e' of that topic.
 var settingsTimeKey = append(epochKey(commitlog.Control), 't')
 
 // applySetting applies one record of the control topic. A record that is not a valid setting only

@@ -228,9 +228,9 @@ func Place(tx store.Txn, p dsv.Partition) (at meta.Place, err error) {
 }
 
 // DropState removes the state of a partition and this node's own notes on it: holes, shards that
-// have to go, known changes of owners, and the tail.
+// have to go, known changes of owners, the tail, and the last record that it has read.
 func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {
-	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p), tailPrefix(p)))
+	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p), tailPrefix(p), epochKey(p)))
 }
 
 // DropCopy removes all rows that a copy of the store has.
@@ -333,7 +333,7 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 	return Generation{Number: int(binary.BigEndian.Uint32(row)), Whole: row[4] == 'w', Restored: row[4] == 'r'}, nil
 }
 
-// SetGeneration stores which log the store follows. What belonged to the log before goes. With
+// SetGeneration stores which log the store follows. What belonged to another log goes. With
 // recheck the store counts as one that was not closed cleanly: it gets new keys, and all its rows
 // are checked at the next start.
 func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
@@ -344,7 +344,10 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 		row[4] = 'r'
 	}
 	return Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
-		_, err := tx.DeletePrefix([]byte{'r', 'e'})
+		was, err := ReadGeneration(tx)
+		if err != nil || was.Number != g.Number { // else these rows may prove that Kafka has lost records
+			_, err = tx.DeletePrefix([]byte{'r', 'e'})
+		}
 		if err == nil && recheck {
 			err = tx.Put(uncheckedKey, []byte{1})
 		}

@@ -82,8 +82,11 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	if len(lacks) == 0 {
 		return nil
 	}
-	if conf.Epoch < t.known.Epoch { // keys that were replaced would confirm a state
-		return fmt.Errorf("%w: the control topic lacks CONFIGs that this node has read", ErrNoState)
+	if conf.Epoch == 0 { // keys that were replaced would confirm a state
+		return fmt.Errorf("%w: the control topic has lost its first records: run dsvctl log rebuild --close", ErrNoState)
+	}
+	if conf.Epoch < t.known.Epoch { // a command that closes the log was interrupted
+		conf = t.known
 	}
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
