@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/http"
@@ -11,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// maxEnvText bounds a .env file, in bytes. Reading one takes about envMemory times as much.
-const maxEnvText, envMemory = 1 << 20, 128
+// maxEnvText bounds a .env file, in bytes. Reading one takes about envMemory times as much, unless its lines are very short.
+const maxEnvText, maxEnvLines, envMemory = 1 << 20, 50_000, 128
 
 // env is POST …/env.
 func (c *call) env() error {
@@ -36,6 +37,9 @@ func (c *call) env() error {
 	}
 	if !utf8.Valid(q.Text) {
 		return dsv.Invalid("text", "is not UTF-8")
+	}
+	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
+		return tooLarge("text", maxEnvLines, "lines")
 	}
 	if err := c.hold(envMemory * len(q.Text)); err != nil {
 		return err

@@ -258,6 +258,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"POST", "/v1/ns/{ns}/env", "?answer=values", "K=secret(K)", 200, []string{"Content-Type: application/octet-stream"}},
 		{"POST", "/v1/ns/{ns}/env", "?dry_run=true", `{"text":"A=secret(NONE)"}`, 200, nil},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=secret(NONE)"}`, 404, nil},
+		{"POST", "/v1/ns/{ns}/env", "", strings.Repeat("A\n", 50_001), 413, []string{"Content-Type: application/octet-stream"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc('b')"}`, 409, nil},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(NEW)"}`, 422, nil},
 		{"GET", "/v1/settings", "", "", 200, nil},

@@ -69,14 +69,6 @@ func (b *Book) Revision() uint64 { return b.revision }
 // Has reports whether there is a grant for a token id, expired or not.
 func (b *Book) Has(id string) bool { return b.grants[partOf(id)][id] != nil }
 
-// Len is the number of grants that count, expired ones included.
-func (b *Book) Len() (n int) {
-	for _, part := range b.grants {
-		n += len(part)
-	}
-	return n
-}
-
 // Authenticate returns the caller whose token s was made of, at nowMicros (microseconds of Unix
 // time). An unknown id, a wrong secret and an expired token get the same KindUnauthenticated
 // error. An administrator's token gets KindDenied: it must not be sent.

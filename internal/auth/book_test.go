@@ -174,7 +174,7 @@ func TestVerbsGiveOnlyThemselves(t *testing.T) {
 
 func TestAdminStandsAlone(t *testing.T) {
 	for _, g := range []Grant{second2(grant(t, Admin|Read, "")), second2(grant(t, Admin, "a"))} {
-		if g.Validate() == nil || NewBook(1, []Grant{g}).Len() != 0 {
+		if g.Validate() == nil || len(NewBook(1, []Grant{g}).IDs("")) != 0 {
 			t.Errorf("%v under %v is valid", g.Verbs, g.Prefixes)
 		}
 	}

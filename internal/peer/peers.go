@@ -127,7 +127,7 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 		return nil, errMessage
 	}
 	p.lacking.Store(to, !info.Whole)
-	info.Warning, info.Displaced = clip(info.Warning), clip(info.Displaced)
+	info.Warning, info.Displaced, info.People, info.Trusts, info.Keepers = clip(info.Warning), clip(info.Displaced), clip(info.People), clip(info.Trusts), clip(info.Keepers)
 	return info, nil
 }
 

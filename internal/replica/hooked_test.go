@@ -146,7 +146,7 @@ func TestRevocationIsDurable(t *testing.T) {
 		tokens := func(want int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				if n := c.Nodes[0].Rep.Book().Len(); n != want {
+				if n := len(c.Nodes[0].Rep.Book().IDs("")); n != want {
 					return fmt.Errorf("%d tokens", n)
 				}
 				return nil

@@ -292,7 +292,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 			must(fmt.Sprintf("%T, %s", rec.Body, m.name), r.record(0, rec))
 		}
 	}
-	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || r.rep.Book().Len() == 0 {
+	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(r.rep.Book().IDs("")) == 0 {
 		t.Errorf("nothing had an effect: %+v", st)
 	}
 }
@@ -336,8 +336,8 @@ func TestSettingOfAHigherLevel(t *testing.T) {
 		rec := r.founding()
 		rec.Version = version
 		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
-		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || r.rep.Book().Len() != want {
-			t.Errorf("version %d: %d tokens, %v", version, r.rep.Book().Len(), err)
+		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || len(r.rep.Book().IDs("")) != want {
+			t.Errorf("version %d: %d tokens, %v", version, len(r.rep.Book().IDs("")), err)
 		}
 	}
 }

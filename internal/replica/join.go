@@ -255,7 +255,7 @@ func (r *Replica) Ready() error {
 }
 
 // Readable returns nil when this node can answer reads from what it has applied, even if it cannot
-// follow the log now: it knows some tokens, and the configuration of each partition that has not
+// follow the log now: it has read settings, and the configuration of each partition that has not
 // stopped. One such partition is enough.
 func (r *Replica) Readable() error {
 	if err := r.Err(); err != nil {
@@ -271,7 +271,7 @@ func (r *Replica) Readable() error {
 		return r.Sound()
 	case conf > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions have no configuration yet; if this does not change, run dsvctl init", conf, len(r.parts))
-	case r.Book().Len() == 0:
+	case r.Book().Revision() == 0: // if all are revoked, a key of the operator must be able to make one
 		return errors.New("reading the settings from the log: no token is known yet")
 	}
 	return nil

@@ -212,8 +212,8 @@ func TestSettingsReadFewRows(t *testing.T) {
 		before := s.scanned.Load()
 		c.RevokeToken(last)
 		until(false)
-		if rows := s.scanned.Load() - before; rows > 0 || n.Rep.Book().Len() != 51 {
-			t.Errorf("%d rows scanned; %d tokens are left", rows, n.Rep.Book().Len())
+		if rows := s.scanned.Load() - before; rows > 0 || len(n.Rep.Book().IDs("")) != 51 {
+			t.Errorf("%d rows scanned; %d tokens are left", rows, len(n.Rep.Book().IDs("")))
 		}
 	})
 }
@@ -250,6 +250,25 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 		stranger.Sign(c.Config().ID(), s)
 		if _, err := c.Nodes[0].Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("got %.200v", err)
+		}
+	})
+}
+
+// A thief has revoked all tokens, and a node restarts. It must open, so that a key of the operator can make a new one.
+func TestANodeOpensWithoutAnyToken(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for _, id := range n.Rep.Book().IDs("") {
+			c.Append(commitlog.Control, c.Signed(auth.Revocation(id)))
+		}
+		time.Sleep(time.Second)
+		if left := n.Rep.Book().IDs(""); len(left) > 0 {
+			t.Fatalf("not revoked: %v", left)
+		}
+		for _, stop := range []func(){n.Stop, n.Wipe} {
+			stop()
+			n.Start()
+			n.Ready()
 		}
 	})
 }

@@ -158,8 +158,8 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		if x, y := state(n), state(c.Nodes[1]); x != y {
 			t.Errorf("the settings are %v, and those of another node %v", x, y)
 		}
-		if tok, err := auth.ParseToken(text.Reveal()); err != nil || n.Rep.Book().Len() != 3 {
-			t.Errorf("%d tokens in the book, %v", n.Rep.Book().Len(), err)
+		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(n.Rep.Book().IDs("")) != 3 {
+			t.Errorf("%d tokens in the book, %v", len(n.Rep.Book().IDs("")), err)
 		} else if _, err := n.Rep.Book().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}
