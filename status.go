@@ -86,7 +86,7 @@ type LogStatus struct {
 	Available  bool     `json:"available"`
 	Good       bool     `json:"good"`
 	OldestWait Millis   `json:"oldest_wait_ms"`
-	Void       uint64   `json:"void"`    // records that were no records of this cluster
+	Void       uint64   `json:"void"`    // records that had no effect: copies, late ones, or those of strangers
 	Records    int64    `json:"records"` // that are in the log and that this node has applied
 }
 

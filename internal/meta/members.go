@@ -31,9 +31,11 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 		next.Next = cloneTable(c.Owners)
 	}
 	load := map[dsv.NodeID]int{}
-	for _, owners := range next.Next {
-		for _, m := range owners {
-			load[m]++
+	for p, owners := range next.Next {
+		for rank, m := range owners {
+			if load[m]++; m != c.Owners[p][rank] {
+				load[c.Owners[p][rank]] += 2 * c.Partitions // who is leaving comes last
+			}
 		}
 	}
 	for p, owners := range next.Owners {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -37,8 +38,9 @@ func (n *Node) checks(context.Context) []api.Check {
 		check.OK, check.Reason = false, err.Error()
 	}
 	shards := api.Check{Name: "shards", OK: true}
-	if o.rep.Filling() {
-		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
+	if has := o.rep.Stats(); o.rep.Filling() || has.Holes > 0 { // some holes are normal: the last holder of a write may be late
+		shards.OK = !o.rep.Filling() && has.Holes-o.repair.Unreadable() <= has.Shards
+		shards.Reason = fmt.Sprintf("this node still makes shards again: it has %d, and knows of %d holes", has.Shards, has.Holes)
 	}
 	cert := api.Check{Name: "certificate", OK: true}
 	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {

@@ -133,7 +133,7 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	}
 	h.Generation, h.Configs = r.Generation, r.Configs
 	if h.Shares, err = s.Backup.Shares(); err != nil {
-		return fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
+		return answer(w, Report{}, fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err))
 	}
 	head, err := json.Marshal(h)
 	if err != nil {

@@ -215,7 +215,7 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 		return ErrNew
 	}
 	if !slices.ContainsFunc(conf.Operators, signed) {
-		return errors.New("this is not signed by a key of the operator that is in force on this node")
+		return errors.New("this is not signed by a key of the operator that is in force on this node: if it was off while that key was made, use the other one")
 	}
 	return nil
 }

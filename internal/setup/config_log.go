@@ -98,7 +98,7 @@ func (l *configLog) read(ctx context.Context) error {
 	switch stored := l.r.t.Fingerprint; {
 	case err != nil:
 	case found.config.Closed:
-		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it")
+		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it. If another copy of this directory has moved the log, use that copy")
 	case stored != "" && !slices.Contains(meta.Fingerprints(found.configs), stored):
 		err = conflict("the log", "lacks the replacement of a key that the fingerprint in "+l.r.lay.Topology()+" stands for, so nothing was done. Kafka has lost it, or the thief of that key has written this log: "+
 			"run dsvctl log rebuild --close. Only if you have given that replacement up, delete the line there, and replace the key again")
@@ -127,6 +127,8 @@ func (l *configLog) close() {
 // have no such settings.
 const claimType = "claim"
 
+var errNotInForce = dsv.Invalid("--with", "is not a key of the operator that is in force")
+
 // enforce puts next in force after the newest CONFIG.
 //
 // Anybody with the log key could copy a signed CONFIG into a partition, so no two of one epoch must ever
@@ -135,7 +137,7 @@ const claimType = "claim"
 func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
 	before := l.found.config
 	if !before.HasOperator(key) {
-		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+		return errNotInForce
 	}
 	next.Salt = salt(key, before)
 	pb, err := next.Sign(key, before)

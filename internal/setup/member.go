@@ -57,6 +57,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return err
 	}
 	defer l.close()
+	if !l.found.config.HasOperator(key) { // else every node would refuse to answer, and look as if it were off
+		return errNotInForce
+	}
 	if err := r.knowsMembers(l.found.config, ch.New.ID); err != nil {
 		return err
 	}
@@ -92,6 +95,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		r.without(ch.Old)
 	}
 	if ch.Dry {
+		r.say("nothing was changed: %d members take over shards", len(heirs))
 		return r.withNode(ch.New)
 	}
 	if err := r.addMember(&next, ch.New); err != nil {

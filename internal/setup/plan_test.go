@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 )
 
 // Every size has a quorum that nodes accept, and docs/SMALL.md says what it survives.
@@ -24,5 +25,19 @@ func TestQuorumForNodes(t *testing.T) {
 		if !strings.Contains(string(page), row) && (nodes < 6 || nodes == 7) {
 			t.Errorf("docs/SMALL.md lacks %q", row)
 		}
+	}
+}
+
+func TestWhoLeavesInheritsNothing(t *testing.T) {
+	c := meta.Config{Cluster: "test", Q: dsv.Quorum{K: 3, N: 5, W: 4}, Partitions: 12}
+	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5", "n6", "n7"} {
+		c = c.Add(id, nil)
+	}
+	_, err := c.Sign(make([]byte, 64), meta.Config{})
+	noFault(t, err)
+	c, _, err = plan(c, MemberChange{Old: "n1", New: Node{ID: "n8"}})
+	noFault(t, err)
+	if _, heirs, err := plan(c, MemberChange{Old: "n2", Gone: true}); err != nil || heirs["n1"] > 0 {
+		t.Errorf("n1 is being replaced, and the heirs of n2 are %v, %v", heirs, err)
 	}
 }
