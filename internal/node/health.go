@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -38,9 +37,10 @@ func (n *Node) checks(context.Context) []api.Check {
 		check.OK, check.Reason = false, err.Error()
 	}
 	shards := api.Check{Name: "shards", OK: true}
-	if has := o.rep.Stats(); o.rep.Filling() || has.Holes > 0 { // some holes are normal: the last holder of a write may be late
-		shards.OK = !o.rep.Filling() && has.Holes-o.repair.Unreadable() <= has.Shards
-		shards.Reason = fmt.Sprintf("this node still makes shards again: it has %d, and knows of %d holes", has.Shards, has.Holes)
+	if o.rep.Filling() {
+		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
+	} else if o.rep.Stats().Holes > 0 { // a hostile node can give all others holes, and would then get every caller
+		shards.Reason = "this node has holes: dsvctl status counts them"
 	}
 	cert := api.Check{Name: "certificate", OK: true}
 	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {

@@ -85,8 +85,14 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		return 0
 	}
 	var others, doubted []int
+	away, wait := false, unfixable // away: a store that is in force does not answer
 	for rank, h := range holders {
+		if rank != own && r.rep.StoreOf(jobs[0].v.ShareSet.Tx.Partition, h) == (dsv.StoreID{}) { // as after a theft
+			wait = storeless
+			continue
+		}
 		if rank == own || !r.cfg.Peers.Reachable(h) {
+			away = away || rank != own
 			continue
 		}
 		if _, ok := r.doubted.Load(h); ok {
@@ -97,7 +103,6 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	}
 	others = append(others, doubted...)
 	owner := holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
-	all := len(others) == len(holders)-1 && owner
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, r.rep.Quorum().K)
@@ -123,19 +128,19 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	jobs = append(jobs, failed...)
 	r.stats.done.Add(int64(made))
 	r.stats.failed.Add(int64(len(jobs)))
-	if !all || ctx.Err() != nil {
+	if away || !owner || len(others) < r.rep.Quorum().K && wait == storeless || ctx.Err() != nil {
 		return made
 	}
 	var lost []replica.Hole
 	for _, j := range jobs {
 		if !j.later {
 			lost = append(lost, j.hole)
-			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again in a day, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.hole.Path, "version", j.hole.Version)
+			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
+				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.hole.Path, "version", j.hole.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
-		if err := r.rep.PutOff(ctx, unfixable, lost...); err != nil {
+		if err := r.rep.PutOff(ctx, wait, lost...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}

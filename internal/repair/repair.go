@@ -44,8 +44,9 @@ const (
 	readWait  = 50 * time.Millisecond // a read waits for lost shards, at most
 	remakeFor = 10 * time.Second      // bounds the work for one page of shards
 	maxFirst  = 8
-	onItsWay  = 2 * time.Second // after its COMMIT a missing shard may still arrive
-	unfixable = 24 * time.Hour  // until a shard is tried again that no helpers could make
+	onItsWay  = 2 * time.Second  // after its COMMIT a missing shard may still arrive
+	unfixable = 24 * time.Hour   // until a shard is tried again that no helpers could make
+	storeless = 10 * time.Minute // the same while a holder has no store: it may come back with a new key
 )
 
 // New makes a repairer; Start begins the loop, Close ends everything.
