@@ -3,7 +3,6 @@ package dotenv
 import (
 	"bytes"
 	"regexp"
-	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -34,9 +33,9 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 			e := entry{name: string(m[1]) + string(m[2]), line: line, alone: m[3] == nil}
 			switch {
 			case m[4] != nil:
-				e.value = unescape(m[4], `\'`)
+				e.value, _ = grammar{escapes: `\'`}.decode(m[4], '"') // single quotes work like double ones, with fewer escapes
 			case m[5] != nil:
-				e.value = unescape(m[5], `\'"abfnrtv`)
+				e.value, _ = grammar{escapes: `\'"abfnrtv`}.decode(m[5], '"')
 			default:
 				e.value = bytes.Clone(bytes.TrimSpace(pyComment.ReplaceAll(m[6], nil)))
 			}
@@ -49,18 +48,4 @@ func readPython(text []byte) ([]entry, []dsv.Fault) {
 		text = text[size:]
 	}
 	return out, nil
-}
-
-// unescape reads the back-slashes that stand before one of escapes, and leaves the others.
-func unescape(b []byte, escapes string) []byte {
-	out := make([]byte, 0, len(b))
-	for i := 0; i < len(b); i++ {
-		c := b[i]
-		if c == '\\' && i+1 < len(b) && strings.IndexByte(escapes, b[i+1]) >= 0 {
-			i++
-			c = unescaped(b[i])
-		}
-		out = append(out, c)
-	}
-	return out
 }
