@@ -85,11 +85,7 @@ func (c *cursor) through(end byte) (before []byte, found bool) {
 	return before, found
 }
 
-func (c *cursor) blanks() {
-	for blank(c.peek()) {
-		c.pos++
-	}
-}
+func (c *cursor) blanks() { c.word(blank) }
 
 // word reads the bytes that are part of one.
 func (c *cursor) word(part func(byte) bool) string {
