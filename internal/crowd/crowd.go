@@ -30,15 +30,11 @@ func (c *Crowd) Enter(conn net.Conn, from string, most int) {
 	if len(c.list) <= most {
 		return
 	}
-	count, loudest := map[string]int{}, 0
+	count := map[string]int{}
 	for _, f := range c.from {
 		count[f]++
 	}
-	for i, f := range c.from {
-		if count[f] > count[c.from[loudest]] {
-			loudest = i
-		}
-	}
+	loudest := slices.Index(c.from, slices.MaxFunc(c.from, func(a, b string) int { return count[a] - count[b] }))
 	if tcp, ok := c.list[loudest].(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // else the kernel keeps what he has not read
 	}
