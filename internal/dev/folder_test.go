@@ -48,7 +48,7 @@ func TestFolderWithoutStore(t *testing.T) {
 	}
 	// ask connects as n2 and asks n3, which is always ready to answer this.
 	ask := func(f thief) error {
-		p := peer.NewPool(peer.PoolConfig{Self: "n2", Members: members, Stores: func() peer.Stores { return f },
+		p := peer.NewPool(peer.PoolConfig{Self: "n2", Members: members, Stores: func() (peer.Stores, error) { return f, nil },
 			Handler: func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) {
 				return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a thief answers nobody")
 			},

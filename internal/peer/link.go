@@ -93,20 +93,12 @@ type Stores interface {
 	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error
 }
 
-// stores returns errSealed while this node has no open store.
-func (p *Pool) stores() (Stores, error) {
-	if s := p.cfg.Stores(); s != nil {
-		return s, nil
-	}
-	return nil, errSealed
-}
-
 // admitFor is how long a peer may wait to be admitted: its JOIN, or this node's, may be on its way.
 const admitFor = time.Second
 
 // inForce returns an error unless the other end of l has proved that it has the node's store in force.
 func (p *Pool) inForce(node dsv.NodeID, l *link) error {
-	stores, err := p.stores()
+	stores, err := p.cfg.Stores()
 	if err != nil {
 		return err
 	}

@@ -44,11 +44,11 @@ func (p *Peers) Use(pool *Pool) { p.pool = pool }
 func (p *Peers) Connect(rep *replica.Replica) { p.stores.Store(rep) }
 
 // Stores is the function for PoolConfig.Stores.
-func (p *Peers) Stores() Stores {
+func (p *Peers) Stores() (Stores, error) {
 	if rep := p.stores.Load(); rep != nil {
-		return rep
+		return rep, nil
 	}
-	return nil
+	return nil, errSealed
 }
 
 // Open lets the node serve requests from rep; after Open(nil) it is sealed again.

@@ -37,9 +37,9 @@ type PoolConfig struct {
 	ClientTLS func(dsv.NodeID) *tls.Config
 	PeerName  func(*tls.ConnectionState) (dsv.NodeID, error)
 
-	// Stores is asked for each connection. A nil result: this node is sealed, and connects to
-	// nobody.
-	Stores func() Stores
+	// Stores is asked for each connection. It returns errSealed while this node has no open store:
+	// then the node connects to nobody.
+	Stores func() (Stores, error)
 
 	Handler     Handler
 	MaxFrame    int // bytes of one frame, default 8 MiB

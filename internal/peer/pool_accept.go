@@ -100,7 +100,7 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 		err = p.letIn(ctx, r.id, &l)
 	}
 	if err == nil {
-		stores, err = p.stores()
+		stores, err = p.cfg.Stores()
 	}
 	if err != nil {
 		refuse(l.nc, err)

@@ -100,7 +100,7 @@ func (p *Pool) dialLoop(r *remote) {
 func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
 	defer cancel()
-	stores, err := p.stores()
+	stores, err := p.cfg.Stores()
 	if err != nil {
 		return nil, err
 	}

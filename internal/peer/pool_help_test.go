@@ -74,7 +74,7 @@ type trusting struct{}
 func (trusting) Prove([]byte) []*wire.StoreProof                    { return nil }
 func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error { return nil }
 
-func trustAll() Stores { return trusting{} }
+func trustAll() (Stores, error) { return trusting{}, nil }
 
 func (c *cluster) config(id dsv.NodeID) PoolConfig {
 	l, err := c.net.Listen("tcp", c.addrs[id])

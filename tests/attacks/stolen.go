@@ -112,7 +112,7 @@ func (n *stolen) connect(ctx context.Context) error {
 		return err
 	}
 	said := &refusals{}
-	cfg := peer.PoolConfig{Self: n.id, Logger: slog.New(said), Members: map[dsv.NodeID]string{}, Stores: func() peer.Stores { return n },
+	cfg := peer.PoolConfig{Self: n.id, Logger: slog.New(said), Members: map[dsv.NodeID]string{}, Stores: func() (peer.Stores, error) { return n, nil },
 		Handler:   func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) { return nil, errNothing },
 		ServerTLS: own.ServerTLS(func(identity.ID) error { return nil }),
 		ClientTLS: func(to dsv.NodeID) *tls.Config { return speakTo(own, identity.RoleNode, to) },
