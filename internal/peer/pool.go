@@ -71,9 +71,8 @@ type Pool struct {
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
-	mu           sync.Mutex // also held while remotes changes
+	mu           sync.Mutex // also held while remotes changes, and while ctx is ended
 	started      bool
-	closed       bool
 	refused      map[string]bool // what logRefusal has said
 	refusedSince time.Time
 }
@@ -110,7 +109,7 @@ func (p *Pool) SetMembers(members map[dsv.NodeID]string) {
 		}
 		if now[id] = old[id]; now[id] == nil || now[id].addr != addr {
 			now[id] = &remote{id: id, addr: addr}
-			if p.started && !p.closed {
+			if p.started && p.ctx.Err() == nil {
 				p.dial(now[id])
 			}
 		}
@@ -145,7 +144,7 @@ func wholeRecords(c *tls.Config) *tls.Config {
 func (p *Pool) Start(ctx context.Context) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.started || p.closed {
+	if p.started || p.ctx.Err() != nil {
 		return
 	}
 	p.started = true
@@ -174,13 +173,12 @@ func (p *Pool) Close() {
 
 func (p *Pool) stop() {
 	p.mu.Lock()
-	if p.closed {
+	if p.ctx.Err() != nil {
 		p.mu.Unlock()
 		return
 	}
-	p.closed = true
-	p.mu.Unlock()
 	p.cancel()
+	p.mu.Unlock()
 	if p.cfg.Listener != nil {
 		_ = p.cfg.Listener.Close()
 	}
