@@ -177,9 +177,8 @@ func (p probe) Members() (out []dsv.MemberStatus) {
 			continue
 		}
 		m := p.n.gossip.Member(c.ID)
-		rtt, _ := p.n.pool.RTT(c.ID)
 		s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
-			RTT: dsv.MillisOf(rtt), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
+			RTT: dsv.MillisOf(p.n.pool.RTT(c.ID)), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
 		o, said := p.n.opened.Load(), p.n.said(c.ID)
 		if said != nil {
 			s.Position, s.Lag = said.Position, 0

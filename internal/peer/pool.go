@@ -193,15 +193,14 @@ func (p *Pool) Connected(id dsv.NodeID) bool {
 	return err == nil
 }
 
-// RTT is the smoothed round trip to the node, measured each second; false
+// RTT is the smoothed round trip to the node, measured each second; 0
 // without a connection or before the first measurement.
-func (p *Pool) RTT(id dsv.NodeID) (time.Duration, bool) {
+func (p *Pool) RTT(id dsv.NodeID) time.Duration {
 	m, err := p.mux(id)
 	if err != nil {
-		return 0, false
+		return 0
 	}
-	d := m.rtt.Load()
-	return time.Duration(d), d > 0
+	return time.Duration(m.rtt.Load())
 }
 
 // Call sends a request and waits for the answer, which the caller may keep. The

@@ -36,7 +36,7 @@ func TestCallsBothWays(t *testing.T) {
 				if err != nil || string(got) != "n3" {
 					t.Errorf("n1 takes n3 for %q, %v", got, err)
 				}
-				if _, ok := c.pool("n1").RTT("n3"); !ok {
+				if c.pool("n1").RTT("n3") == 0 {
 					t.Error("no round trip measured")
 				}
 			})
