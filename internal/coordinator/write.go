@@ -122,12 +122,12 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err
-	case res.Duplicate.IsZero():
+	case res.Status.State == meta.TxCommitted:
 		return results(req.NS, res.Status, res.Tx, res.Position), res.Position, nil
 	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0: // what a file has read may be older than what its twin has
 		return nil, dsv.Position{}, errReused
 	}
-	return c.repeat(ctx, s, req, res.Duplicate)
+	return c.repeat(ctx, s, req, res.Status.DuplicateOf)
 }
 
 // results are the answers of a transaction's writes. With a namespace they

@@ -73,7 +73,7 @@ func TestKeep(t *testing.T) {
 		again.IdempotencyKey = "once"
 		for i, r := range []*txn.Request{again, req()} {
 			dup, err := run(c.Nodes[i+1], 4*time.Second, r)
-			if err != nil || dup.Duplicate != res.Tx || dup.Status.Code != meta.CodeDuplicate {
+			if err != nil || dup.Status.DuplicateOf != res.Tx || dup.Status.Code != meta.CodeDuplicate {
 				t.Errorf("%+v, %v; want a duplicate of %v", dup, err, res.Tx)
 			}
 		}

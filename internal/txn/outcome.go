@@ -18,10 +18,7 @@ func (a *attempt) settle(e replica.Event) (Result, error) {
 	switch {
 	case e.Decided.Digest != a.prepare.Digest:
 		return res, errAgain // another writer has used our txid after our COMMIT was void
-	case s.State == meta.TxCommitted:
-		return res, nil
-	case !s.DuplicateOf.IsZero():
-		res.Duplicate = s.DuplicateOf
+	case s.State == meta.TxCommitted, !s.DuplicateOf.IsZero():
 		return res, nil
 	}
 	return res, Rejection(s, a.req)

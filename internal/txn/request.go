@@ -37,10 +37,9 @@ type Request struct {
 
 // Result of a transaction that committed, or that repeats an earlier one.
 type Result struct {
-	Tx        dsv.TxID // of this attempt
-	Status    meta.TxStatus
-	Position  dsv.Position
-	Duplicate dsv.TxID // the earlier transaction with this idempotency key
+	Tx       dsv.TxID      // of this attempt
+	Status   meta.TxStatus // its DuplicateOf is the earlier transaction with this idempotency key
+	Position dsv.Position
 }
 
 // Rejection returns the error for a rejected transaction. It names the operation that was
