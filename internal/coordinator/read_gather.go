@@ -17,10 +17,7 @@ const hedgeAfter = 8 * time.Millisecond
 
 // ask starts asking the holders. It requests shards only if the version that was found has a value.
 func (r *quorumRead) ask(ctx context.Context) {
-	if r.gathering != nil {
-		r.gathering.Close()
-	}
-	r.dropShards()
+	r.close() // the round before, if there was one
 	clear(r.states)
 	r.ownersChangedAt = r.c.rep.Head(r.partition).OwnersChangedAt
 	req := replica.FetchRequest{Path: r.q.path, Local: r.confirmed}
