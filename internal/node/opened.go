@@ -51,9 +51,7 @@ func (o *opened) close(log *slog.Logger) (err error) {
 	if o.rep != nil {
 		o.rep.Close()
 	}
-	if o.log != nil {
-		err = o.log.Close()
-	}
+	err = o.log.Close() // it may be nil
 	if o.store != nil {
 		err = errors.Join(err, o.store.Close())
 	}
