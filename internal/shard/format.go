@@ -74,17 +74,16 @@ func Parse(encoded []byte) (Shard, error) {
 	case len(encoded) < headerSize || encoded[0] != format1:
 		return Shard{}, fmt.Errorf("%w: it has no header of format 1", ErrDamaged)
 	}
-	b := encoded
-	set, err := dsv.ShareSetFromBytes(b[offSet:offRank])
+	set, err := dsv.ShareSetFromBytes(encoded[offSet:offRank])
 	if err != nil || set.IsZero() {
 		return Shard{}, fmt.Errorf("%w: it names no share set", ErrDamaged)
 	}
 	s := Shard{
-		Set: set, Rank: int(b[offRank]), k: int(b[offK]), n: int(b[offN]),
-		KeyShare: b[offKeyShare:headerSize:headerSize],
-		Fragment: b[headerSize:len(b):len(b)],
+		Set: set, Rank: int(encoded[offRank]), k: int(encoded[offK]), n: int(encoded[offN]),
+		KeyShare: encoded[offKeyShare:headerSize:headerSize],
+		Fragment: encoded[headerSize:len(encoded):len(encoded)],
 	}
-	padded := binary.BigEndian.Uint32(b[offPadded:])
+	padded := binary.BigEndian.Uint32(encoded[offPadded:])
 	switch {
 	case s.k < 2 || s.k >= s.n || s.Rank >= s.n:
 		return Shard{}, fmt.Errorf("%w: its k, n or rank is out of range", ErrDamaged)
