@@ -104,7 +104,6 @@ func (l *Log) verifyEpoch(ctx context.Context, p dsv.Partition, cur Cursor) (str
 func (l *Log) listOffset(ctx context.Context, p dsv.Partition, what int64) (int64, error) {
 	topic, part, _ := l.cfg.topic(p)
 	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
 	rp := kmsg.ListOffsetsRequestTopicPartition{Partition: part, CurrentLeaderEpoch: -1, Timestamp: what, MaxNumOffsets: 1}
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{rp}}}
 	resp, err := req.RequestWith(ctx, l.cl)
