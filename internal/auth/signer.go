@@ -19,11 +19,10 @@ func (t Token) Key() ed25519.PrivateKey {
 }
 
 // Public is the public half of Key.
-func (t Token) Public() (p [ed25519.PublicKeySize]byte) {
+func (t Token) Public() [ed25519.PublicKeySize]byte {
 	k := t.Key()
 	defer clear(k)
-	copy(p[:], k.Public().(ed25519.PublicKey))
-	return p
+	return [ed25519.PublicKeySize]byte(k.Public().(ed25519.PublicKey))
 }
 
 // maxStatements is how many stores one Signer remembers. One more empties the memory.
