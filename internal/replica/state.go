@@ -46,7 +46,7 @@ func under(prefixes [][]byte, key []byte) bool {
 var configsPrefix = []byte{'r', 'c'}
 
 // seenConfigsPrefix has the same for the other partitions, since the control topic can lose a CONFIG that
-// counts there. These rows belong to no state.
+// counts there. These rows belong to no state, but to a backup.
 var seenConfigsPrefix = []byte{'r', 'n'}
 
 func configKey(prefix []byte, epoch uint64) []byte {
@@ -124,7 +124,7 @@ func Lacks(tx store.Txn) (int, error) { return tx.Count([]byte("rh")) }
 
 // copyPrefixes are the rows that a copy of the store has: everything but what belongs to this
 // directory alone, its keys above all.
-var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, settingsKey, settingsDigestKey, {'r', 's'}, {'r', 'y'}}
+var copyPrefixes = [][]byte{{'d'}, {'m'}, configsPrefix, seenConfigsPrefix, settingsKey, settingsDigestKey, {'r', 's'}, {'r', 'y'}}
 
 // EachOfCopy calls each with every piece of all rows that a copy of the store has.
 func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {

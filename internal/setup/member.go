@@ -89,7 +89,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
-		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, and wait until dsvctl status shows no holes and no lag. "+
+		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
 			"Until then keep the disk of %s. If holes stay, run dsvctl nodes new-key %[3]s: the logs of the others then name the versions that are spoiled, which you can write again and destroy", way+next.Q.K, next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)

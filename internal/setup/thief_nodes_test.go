@@ -233,6 +233,21 @@ func TestAReplacedKeyGetsNoState(t *testing.T) {
 	}
 }
 
+// The control topic has lost records, so only the other partitions have the newest CONFIG. A node that is made from a
+// backup must tell of it: else no log could be made of its state.
+func TestABackupHasEveryConfig(t *testing.T) {
+	var rows []*metapb.State
+	as := rescue.Node{Author: auth.Operator}
+	rob(t, func(r *robbed) {
+		loseASetting(r.Cluster)
+		as.Key = r.replaceKey()
+		rows, as.Cluster = rowsOf(r.Nodes[0]), r.old.ClusterID
+	})
+	if n := restarted(t, as, rows); len(n.Configs) != 3 {
+		t.Errorf("it tells of %d CONFIGs, not 3: %v", len(n.Configs), n.err)
+	}
+}
+
 // All nodes have read the replacement, and are cut off while the thief writes a shorter history.
 func TestNoNodeTakesAStateOfAShorterHistory(t *testing.T) {
 	for _, name := range []string{"empty", "seized"} {
