@@ -43,7 +43,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
 		}
 		if m.StaleKeepers {
-			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force: copy keepers.yaml of its data directory into the file", m.Node)
+			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force. If you have changed them, copy keepers.yaml of its data directory into the file; else somebody has an administrator's token", m.Node)
 		}
 		if m.KeeperAlarm && m.Node != st.Node {
 			why(dsv.Degraded, "%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr)

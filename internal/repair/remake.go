@@ -128,12 +128,12 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	jobs = append(jobs, failed...)
 	r.stats.done.Add(int64(made))
 	r.stats.failed.Add(int64(len(jobs)))
-	if away || !owner || len(others) < r.rep.Quorum().K && wait == storeless || ctx.Err() != nil {
+	if away || len(others) < r.rep.Quorum().K && wait == storeless || ctx.Err() != nil {
 		return made
 	}
 	var lost []replica.Hole
 	for _, j := range jobs {
-		if !j.later {
+		if !j.later && (owner || len(j.lacks) == 0) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
 				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.hole.Path, "version", j.hole.Version, "again_in", wait)

@@ -90,7 +90,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
-			"Until then keep the disk of %s. If holes stay, run dsvctl nodes new-key %[3]s: the logs of the others then name the versions that are spoiled, which you can write again and destroy", way+next.Q.K, next.Q.K, ch.Old))
+			"Until then keep the disk of %s, and start it on another machine if you can. If it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", way+next.Q.K, next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
 	}
@@ -127,6 +127,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s", r.lay.PeopleCluster(), r.Dir)
 	if ch.Old == "" {
 		return nil
+	}
+	if ch.Stolen {
+		r.say("The thief still has a certificate, the log key and maybe tokens: go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
 	}
 	if !ch.Gone {
 		if err := l.enforce(ctx, l.found.config.Retire(ch.Old), key); err != nil {

@@ -15,32 +15,56 @@ import (
 // must be named, which puts it off, once the hostile node has a new key; and not before, for a node may just be off.
 func TestASpoiledVersionIsNamedAfterATheft(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
-		n, p := c.Nodes[0], path("A")
-		h := c.Begin(p.NS.String(), core.Op{Kind: metapb.OpKind_CREATE, Key: "A", Value: "v"})
-		h.Alter(0, func(rank int, shard []byte) {
-			if rank == n.Rank(p.NS) {
-				shard[len(shard)-1] ^= 1
-			}
-		})
-		h.Stage(1, 2, 3, 4).Commit()
+		n := c.Nodes[0]
+		spoiled(c, n).Stage(1, 2, 3, 4).Commit()
 		c.Nodes[4].Stop()
-		putOff := func() time.Duration {
-			time.Sleep(time.Minute)
-			holes, _, err := n.Rep.Holes(0, nil, 10)
-			if err != nil || len(holes) != 1 {
-				t.Fatalf("%d holes, %v", len(holes), err)
-			}
-			return time.Until(holes[0].Due)
-		}
-		if wait := putOff(); wait > 0 {
+		if wait := putOff(t, n); wait > 0 {
 			t.Errorf("it is given up for %v while a holder is only off", wait)
 		}
 		next := c.Config()
 		next.MemberKeys = slices.Clone(next.MemberKeys)
 		next.MemberKeys[4], _, _ = ed25519.GenerateKey(nil)
 		c.Enforce(next, commitlog.Control, 0)
-		if wait := putOff(); wait < 5*time.Minute || wait > 10*time.Minute {
+		if wait := putOff(t, n); wait < 5*time.Minute || wait > 10*time.Minute {
 			t.Errorf("it is asked for again in %v", wait)
 		}
 	})
+}
+
+// An owner has taken a spoiled shard, and so has no hole. Its heir can never make that shard, and must say so.
+func TestAnHeirNamesASpoiledVersion(t *testing.T) {
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		old, heir := c.Nodes[0], c.Nodes[5]
+		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
+		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		heir.Start()
+		if wait := putOff(t, heir); wait < time.Hour {
+			t.Errorf("it asks again in %v, and names nothing", wait)
+		}
+	})
+}
+
+// spoiled is a write with a false shard for one node.
+func spoiled(c *core.Cluster, of *core.Node) *core.Hand {
+	ns := path("A").NS
+	h := c.Begin(ns.String(), core.Op{Kind: metapb.OpKind_CREATE, Key: "A", Value: "v"})
+	h.Alter(0, func(rank int, shard []byte) {
+		if rank == of.Rank(ns) {
+			shard[len(shard)-1] ^= 1
+		}
+	})
+	return h
+}
+
+// putOff waits a minute, and returns when a node asks again for its one hole.
+func putOff(t *testing.T, n *core.Node) time.Duration {
+	t.Helper()
+	time.Sleep(time.Minute)
+	holes, _, err := n.Rep.Holes(0, nil, 10)
+	if err != nil || len(holes) != 1 {
+		t.Fatalf("%d holes, %v", len(holes), err)
+	}
+	return time.Until(holes[0].Due)
 }
