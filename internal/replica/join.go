@@ -123,7 +123,7 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			if !r.caughtUp(ctx, p, ends) || !r.isMember(p) {
 				continue
 			}
-			if conf := p.conf.Load(); conf != nil {
+			if conf := p.conf.Load(); conf != nil && conf.Epoch >= r.Config().Epoch { // a damaged partition may lack a new key
 				if err := r.checkMemberKey(*conf); err != nil {
 					r.fail(err)
 					return

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"strings"
 	"testing"
@@ -321,6 +322,24 @@ func TestOneJoinAtATime(t *testing.T) {
 		time.Sleep(time.Second)
 		if n := r.Applied(0) - before; n != 1 {
 			t.Errorf("%d records, not 1", n)
+		}
+	})
+}
+
+// Only the other partitions have the CONFIG with a node's new key, as when the control topic is damaged.
+func TestANewKeyThatTheControlTopicLacks(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, next := c.Nodes[0], c.Config()
+		public, key, _ := ed25519.GenerateKey(nil)
+		next.MemberKeys = append([][]byte{public}, next.MemberKeys[1:]...)
+		c.Enforce(next, 0)
+		time.Sleep(time.Second)
+		n.Stop()
+		rc := n.Config()
+		rc.MemberKey = dsv.SecretOf(key.Seed())
+		c.Must(n.Open(rc))
+		if time.Sleep(10 * time.Second); n.Rep.Err() != nil {
+			t.Error(n.Rep.Err())
 		}
 	})
 }
