@@ -31,7 +31,7 @@ const (
 // lingering at once: everything handed over goes out in one request to each
 // broker. Append kicks while hardly anything is on its way, and the last ack of what was kicked kicks
 // the rest. So a lone record never waits, and under load the records of one
-// millisecond, or of one round trip if that is shorter, share a request and in
+// round trip share a request and in
 // each partition one batch, which is one sync of the broker's disk.
 type producer struct {
 	cl    *kgo.Client
@@ -62,8 +62,7 @@ type waiting struct {
 
 // Append seals body and hands it to the client library for partition p. It
 // never blocks on a broker. Bodies of one partition reach the log in the order
-// of Append as long as the brokers remember this producer; after an outage one
-// may come late, twice, or after a later one.
+// of Append; after a timeout or an outage one may come late, twice, or after a later one.
 //
 // done, if it is not nil, is called exactly once, from another goroutine, with the offset or why
 // it is not known to be in the log, which does not mean that it is not: only

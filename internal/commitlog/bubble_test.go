@@ -178,13 +178,12 @@ func TestSilenceExact(t *testing.T) {
 	})
 }
 
-// A lone record, and the two of a lone operation, never linger, and two that are
-// handed over together go out together; many at once linger for a millisecond at
+// A lone record, and the two of a lone operation, never linger; many at once linger for a millisecond at
 // most and share requests.
 func TestLinger(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world, a *node, network *memnet.Net) {
 		for p := range dsv.Partition(partitions) {
-			a.append(p, "first") // until then the client has one request under way at most
+			a.append(p, "first")
 		}
 		begin := time.Now()
 		a.append(0, "lone")
@@ -205,11 +204,11 @@ func TestLinger(t *testing.T) {
 			wg.Wait()
 			return time.Since(begin)
 		}
-		if d := burst(2); d != 2*way {
+		if d := burst(2); d > 4*way {
 			t.Errorf("two records took %v, a round trip is %v", d, 2*way)
 		}
 		count := faults.CountProduce(w.broker)
-		if d := burst(100); d > 2*way+time.Millisecond {
+		if d := burst(100); d > 4*way+time.Millisecond { // one request is on its way at a time
 			t.Errorf("a hundred records took %v, a round trip is %v", d, 2*way)
 		}
 		// The first two end all lingering, and what comes while they are sent can go out behind

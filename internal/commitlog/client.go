@@ -28,13 +28,9 @@ const (
 	maxWaitingSize = 64 << 20               // their bytes
 )
 
-// newClient makes the one client that produces, consumes and asks. Nothing here
-// gives up on a record: a record that is given up makes the client begin a new
-// producer epoch, in which later records may overtake earlier ones. So there is
-// no delivery timeout, no limit of retries and no cancelling; whoever waits for a
-// record answers from a timer of its own. After an error that does break the
-// sequence (a broker that lost its memory of this producer) the client goes on
-// by itself.
+// newClient makes the one client that produces, consumes and asks. Nothing here gives up on a record: there is
+// no delivery timeout, no limit of retries and no cancelling. Whoever waits for a record answers from a timer
+// of its own. One request to each broker is on its way at a time, which keeps the order.
 func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 	opts := []kgo.Opt{
 		kgo.ClientID("dsv"),
@@ -49,6 +45,7 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.WithHooks(hooks...),
 
 		kgo.RequiredAcks(kgo.AllISRAcks()),
+		kgo.DisableIdempotentWrite(), // whoever may write could fence all producer ids, also future ones; readers bear duplicates
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(maxBatchBytes),
@@ -60,7 +57,8 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMinBytes(1),
-		kgo.FetchMaxBytes(2 << 20), // the smallest records take fifty times their bytes in memory
+		kgo.FetchMaxBytes(2 << 20),      // the smallest records take fifty times their bytes in memory
+		kgo.BrokerMaxReadBytes(8 << 20), // a broker can ignore the limit above
 		kgo.WithDecompressor(unpackNothing{}),
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),

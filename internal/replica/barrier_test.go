@@ -19,7 +19,7 @@ import (
 // A TICK that another topic of the same name took says nothing about the log.
 func TestBarrierInAnotherTopic(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		faults.SwallowProduce(c.Broker)
+		faults.SwallowProduce(c.Broker, 0)
 		if pos, err := c.Nodes[0].Rep.Barrier(context.Background(), 0); !errors.Is(err, replica.ErrLogSilent) {
 			t.Errorf("%v, %v", pos, err)
 		}

@@ -102,21 +102,27 @@ func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) 
 	return out, err
 }
 
-// Undecided returns the secrets that staged transactions would change here, and the transaction of each. Nobody but the log
-// knows what became of them.
-func Undecided(tx store.Txn) (secrets, ids []string, err error) {
+// maxUndecided bounds the list of Undecided: one token can have more staged than fits into a report.
+const maxUndecided = 20_000
+
+// Undecided returns the secrets that staged transactions would change here, the transaction of each, and how many
+// more changes there are. Nobody but the log knows what became of them.
+func Undecided(tx store.Txn) (secrets, ids []string, more int, err error) {
 	err = eachStaged(tx, func(t dsv.TxID, s *staged) error {
 		status, err := meta.LookupTx(tx, t)
 		if err != nil || s.Revoked || status.State.Final() {
 			return err
 		}
 		paths, err := changedBy(s)
+		if len(secrets) >= maxUndecided {
+			more, paths = more+len(paths), nil
+		}
 		for _, p := range paths {
 			secrets, ids = append(secrets, p.String()), append(ids, t.String())
 		}
 		return err
 	})
-	return secrets, ids, err
+	return secrets, ids, more, err
 }
 
 // Lacks returns how many shards this node should have and has not.

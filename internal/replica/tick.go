@@ -142,8 +142,7 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	if err := r.WaitApplied(context.Background(), pos); err != nil || r.part(p).barNonce.Load() == 0 || r.Ended(p) {
 		return pos, err
 	}
-	// Kafka took the TICK for a repetition of an earlier record, and told the offset of that one.
-	r.cfg.Logger.Error("somebody else writes to Kafka under this node's producer id", "partition", p)
+	r.cfg.Logger.Error("Kafka has told a place for a record of this node, and has another record there", "partition", p)
 	return dsv.Position{}, ErrLogSilent
 }
 

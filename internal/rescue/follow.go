@@ -93,7 +93,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		if rec.Partition != commitlog.Control {
 			return false, nil
 		}
-		if s := m.GetSetting(); !c.whole && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark {
+		if s := m.GetSetting(); !c.whole && cfg.Generation > 0 && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark {
 			c.marks = append(c.marks, s)
 		}
 		if pb := m.GetConfig(); pb != nil && chain.Add(pb) {

@@ -40,7 +40,7 @@ func NewReader(from io.Reader) (r *Reader, err error) {
 	}
 	var refused Report
 	if json.Unmarshal(r.head, &refused) == nil && refused.Error != "" {
-		return nil, errors.New(refused.Error)
+		return nil, fmt.Errorf("no backup: %.1000q", refused.Error)
 	}
 	if json.Unmarshal(r.head, &r.Header) != nil || r.Format != backupFormat {
 		return nil, errors.New("this is not a backup of a node in the format " + backupFormat)

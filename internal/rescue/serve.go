@@ -90,6 +90,7 @@ type Report struct {
 	Places      []meta.Place `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
 	Undecided   []string     `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
 	UndecidedIn []string     `json:"undecided_in"` // the transaction of each
+	Unlisted    int          `json:"unlisted"`     // how many more such changes it has
 	Configs     [][]byte     `json:"configs"`      // each CONFIG that has counted
 	Damaged     []int        `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
 	Unopened    []int        `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
@@ -250,7 +251,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Follows { // a serving node is spared reading its whole state, which nobody needs then
 			return nil
 		}
-		if r.Undecided, r.UndecidedIn, err = replica.Undecided(tx); err != nil {
+		if r.Undecided, r.UndecidedIn, r.Unlisted, err = replica.Undecided(tx); err != nil {
 			return err
 		}
 		for p := range s.Partitions + 1 {

@@ -158,9 +158,10 @@ func TestAKeptWriteIsNotNamed(t *testing.T) {
 			t.Fatalf("n2 has staged %q", nodes[1].Undecided)
 		}
 		nodes[1].Undecided = append(nodes[1].Undecided, "app:OPEN")
+		nodes[2].Unlisted = 7
 		a.tool.trust = []string{"n1"}
 		a.rebuild(nodes)
-		if said := a.said.String(); a.read(1, k) != "v" || strings.Contains(said, "KEPT") || !strings.Contains(said, "app:OPEN") {
+		if said := a.said.String(); a.read(1, k) != "v" || !strings.Contains(said, "may be lost: 7 more") || strings.Contains(said, "KEPT") || !strings.Contains(said, "app:OPEN") {
 			t.Errorf("n2 reads %q, and the tool said:\n%s", a.read(1, k), said)
 		}
 	})

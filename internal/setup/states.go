@@ -212,6 +212,9 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			}
 		}
 	}
+	for _, n := range those(have, func(n *reported) bool { return n.Unlisted > 0 }) {
+		lost("%d more changes that were under way at %s: they are too many to name", n.Unlisted, n.ID)
+	}
 	todo := "All nodes have answered. To give up what is named here, add --newest: then " + nothing
 	if silent > 0 {
 		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))

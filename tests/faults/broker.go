@@ -22,8 +22,7 @@ func DropProduceAcks(b *commitlog.Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.RequestTimedOut, Count: n})
 }
 
-// FailProduce makes the next n produce requests fail with an error that breaks
-// the producer's sequence; nothing is appended.
+// FailProduce makes the next n produce requests fail with an error; nothing is appended.
 func FailProduce(b *commitlog.Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.OutOfOrderSequenceNumber, Count: n})
 }
@@ -35,9 +34,9 @@ func CountProduce(b *commitlog.Broker) func() int64 {
 	return n.Load
 }
 
-// SwallowProduce acknowledges the next produce request with offset 0 and appends nothing, as if
+// SwallowProduce acknowledges the next produce request with an offset and appends nothing, as if
 // another topic had taken it.
-func SwallowProduce(b *commitlog.Broker) {
+func SwallowProduce(b *commitlog.Broker, offset int64) {
 	b.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
 		for _, t := range r.(*kmsg.ProduceRequest).Topics {
@@ -45,7 +44,7 @@ func SwallowProduce(b *commitlog.Broker) {
 			to.Topic, to.TopicID = t.Topic, t.TopicID
 			for _, p := range t.Partitions {
 				at := kmsg.NewProduceResponseTopicPartition()
-				at.Partition = p.Partition
+				at.Partition, at.BaseOffset = p.Partition, offset
 				to.Partitions = append(to.Partitions, at)
 			}
 			resp.Topics = append(resp.Topics, to)
