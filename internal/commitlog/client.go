@@ -57,8 +57,7 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMaxWait(fetchWait),
 		kgo.FetchMinBytes(1),
-		kgo.FetchMaxBytes(2 << 20),      // the smallest records take fifty times their bytes in memory
-		kgo.BrokerMaxReadBytes(8 << 20), // a broker can ignore the limit above
+		kgo.FetchMaxBytes(2 << 20), // the smallest records take fifty times their bytes in memory
 		kgo.WithDecompressor(unpackNothing{}),
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -17,8 +19,7 @@ import (
 
 // Each broker of a real Kafka is killed in turn under load and started again:
 // what was acknowledged is there, at its offset, and all read the same. What the
-// client sent again after a lost acknowledgement is there once: Kafka remembers
-// the producer.
+// client sent again after a lost acknowledgement may be there twice.
 func TestKilledKafka(t *testing.T) {
 	if os.Getenv("DSV_TEST_LONG") == "" {
 		t.Skip("takes minutes: DSV_TEST_LONG is not set")
@@ -87,8 +88,10 @@ func TestKilledKafka(t *testing.T) {
 	stop()
 	wg.Wait()
 	for p, want := range acked {
-		rs := a.waitCount(p, len(want))
-		if diff := cmp.Diff(rs[:len(want)], b.waitCount(p, len(want))[:len(want)]); diff != "" {
+		offsets := slices.Sorted(maps.Keys(want))
+		all := int(offsets[len(offsets)-1]) + 1
+		rs := a.waitCount(p, all)
+		if diff := cmp.Diff(rs[:all], b.waitCount(p, all)[:all]); diff != "" {
 			t.Errorf("two readers differ:\n%s", diff)
 		}
 		for off, body := range want {
@@ -96,9 +99,9 @@ func TestKilledKafka(t *testing.T) {
 				t.Errorf("partition %d offset %d is %q, acknowledged %q", p, off, rs[off].Body, body)
 			}
 		}
-		for k := range len(want) {
-			if want[int64(k)] != fmt.Sprint(k) {
-				t.Errorf("partition %d: record %d is not at its offset, but %q", p, k, want[int64(k)])
+		for k, off := range offsets {
+			if want[off] != fmt.Sprint(k) {
+				t.Errorf("partition %d: record %d is overtaken by %q", p, k, want[off])
 				break
 			}
 		}

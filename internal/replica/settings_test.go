@@ -258,8 +258,8 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 func TestANodeOpensWithoutAnyToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		for _, id := range n.Rep.Book().IDs("") {
-			c.Append(commitlog.Control, c.Signed(auth.Revocation(id)))
+		for _, id := range append([]string{c.Signer(c.Token).ID}, n.Rep.Book().IDs("")...) { // the administrator's own one last
+			c.RevokeToken(id)
 		}
 		time.Sleep(time.Second)
 		if left := n.Rep.Book().IDs(""); len(left) > 0 {
