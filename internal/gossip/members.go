@@ -180,8 +180,8 @@ func (d *delegate) LocalState(bool) []byte { return d.g.state(nil) }
 // MergeRemoteState takes the other's half.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) { d.NotifyMsg(b) }
 
-// logLines hands memberlist's log lines to slog. Its warnings and errors are
-// mostly about the packets of strangers, so at most one a second is logged.
+// logLines hands memberlist's log lines to slog. Others can cause
+// them and choose their length, so at most one a second is logged, and that is cut.
 type logLines struct {
 	log *slog.Logger
 
@@ -193,13 +193,16 @@ func (l *logLines) Write(b []byte) (int, error) {
 	prefix, line, _ := strings.Cut(string(bytes.TrimSpace(b)), " memberlist: ")
 	level, ok := map[string]slog.Level{"[DEBUG]": slog.LevelDebug, "[INFO]": slog.LevelInfo}[prefix]
 	if !ok {
+		level = slog.LevelWarn
+	}
+	if level > slog.LevelDebug {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if time.Since(l.last) < time.Second {
 			return len(b), nil
 		}
-		l.last, level = time.Now(), slog.LevelWarn
+		l.last = time.Now()
 	}
-	l.log.Log(context.Background(), level, "gossip: "+line)
+	l.log.Log(context.Background(), level, "gossip: "+line[:min(len(line), 500)])
 	return len(b), nil
 }

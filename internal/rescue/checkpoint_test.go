@@ -58,6 +58,7 @@ func TestTrimmedLog(t *testing.T) {
 			t.Error("the state has one piece")
 		}
 		c.Broker.Fake().ShufflePartitionLeaders() // another leader epoch
+		c.Tick(commitlog.Control)                 // kfake knows where an epoch ends only once the next has a record
 		l := c.OpenLog("tool", dsv.NewIncarnation())
 		first := begins(c, l, 0)
 		write(c, "L", "between", a, b, wiped)
