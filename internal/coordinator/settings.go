@@ -65,7 +65,7 @@ func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision ui
 	for {
 		info, err := c.peers.Info(ctx, m)
 		if err != nil || info.SettingsStopped || info.Settings >= revision {
-			return err == nil && !info.SettingsStopped
+			return err == nil && !info.SettingsStopped && info.Settings/dsv.LogPlaces == revision/dsv.LogPlaces // else it is of another log
 		}
 		if !sleep.For(ctx, 5*time.Millisecond) {
 			return false

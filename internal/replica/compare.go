@@ -22,6 +22,9 @@ import (
 // valid here. Where all copies have stopped, none can be revoked, and the cluster goes on.
 func (r *Replica) Judging() error {
 	b := r.behind.Load()
+	if r.oldLog.Load() && !r.Lost() { // what it would append there, like a revocation, nobody else reads
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node: if that is on other brokers, correct log.brokers and restart this node"}
+	}
 	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K || d == outvoted) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
 	}
@@ -54,6 +57,9 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		}
 		r.compare(p, others)
 	}
+	if crowd.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), r.inLaterLog) }) >= r.cfg.Quorum.K {
+		r.oldLog.Store(true)
+	}
 	var revisions []uint64
 	for _, i := range said {
 		revisions = append(revisions, i.GetSettings())
@@ -67,6 +73,10 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
 	r.behind.Store(&b)
+}
+
+func (r *Replica) inLaterLog(at *wire.Position) bool {
+	return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation())
 }
 
 // outvoted stops a partition whose state k other nodes do not share.

@@ -68,6 +68,7 @@ type Replica struct {
 	control    *part
 	book       atomic.Pointer[auth.Book]
 	behind     atomic.Pointer[behind]
+	oldLog     atomic.Bool   // k others have told of a later log
 	keys       proof.Store   // of this store
 	displaced  atomic.Bool   // see Displaced
 	former     []proof.Store // earlier ones, which may still be in force at others

@@ -1,0 +1,25 @@
+package replica_test
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// The log was made anew on other brokers while this node and the old ones were off. A revocation
+// through it would be lost, so it must refuse callers. Fewer than k others could lie.
+func TestANodeOnAnOldLogRefuses(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
+		if rep.HeardOf([]*wire.Info{later, later}); rep.Judging() != nil {
+			t.Errorf("on the word of two: %v", rep.Judging())
+		}
+		rep.HeardOf([]*wire.Info{later, later, later})
+		rep.HeardOf(nil) // it is cut off again
+		if dsv.CodeOf(rep.Judging()) != dsv.CodeLogDiverged {
+			t.Errorf("it goes on: %v", rep.Judging())
+		}
+	})
+}
