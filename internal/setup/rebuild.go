@@ -66,12 +66,11 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if cfg.Generation, err = r.newestLog(nodes); err != nil {
-		return err
-	}
 	if l.used, err = r.used(); err != nil {
 		return err
 	}
+	// Every log after the signed one is followed or given up, whatever a node says: else it could complete one that was begun.
+	cfg.Generation, l.used = l.now.Generation, max(l.used, r.newestLog(nodes, l.now))
 	if err := r.knowsMembers(l.now, ""); err != nil {
 		return err
 	}
@@ -187,15 +186,14 @@ func (r *Runner) moved(how Rebuilding) error {
 	return r.writeTopology()
 }
 
-// newestLog returns the newest log that nodes follow.
-func (r *Runner) newestLog(nodes []*reported) (newest int, err error) {
-	_, signed, err := newestChain(r.answered(nodes), r.t.Cluster.ID)
+// newestLog returns the newest log that nodes say they follow.
+func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
 	for _, n := range r.answered(nodes) {
 		if n.Generation <= signed.Generation+rescue.Ahead {
 			newest = max(newest, n.Generation)
 		}
 	}
-	return newest, err
+	return newest
 }
 
 // mayClose refuses to close the log where the nodes' state would not be taken afterwards.

@@ -120,8 +120,8 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 	r := &Runner{t: Topology{Cluster: top.Cluster}}
 	near := said(first)
 	near.Generation, near.Follows, far.Follows = 1, true, true
-	if g, err := r.newestLog([]*reported{near, far}); err != nil || g != 1 {
-		t.Errorf("the newest log is %d, %v", g, err)
+	if g := r.newestLog([]*reported{near, far}, last); g != 1 {
+		t.Errorf("the newest log is %d", g)
 	}
 
 	// The operator has signed others that never counted, as for a new log that was given up. One node

@@ -1,0 +1,157 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"io"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/cluster"
+)
+
+// n1 is hostile. It stalls one run of log rebuild. To the next it says that it follows the log of that run, and
+// then it completes that log itself. All honest nodes must follow one log.
+func TestOneLiarSplitsNoCluster(t *testing.T) {
+	if os.Getenv("DSV_TEST_LONG") == "" {
+		t.Skip("takes a minute: DSV_TEST_LONG is not set")
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 110*time.Second)
+	defer cancel()
+	c, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Partitions: 2})
+	must(t, err)
+	defer c.Close()
+	lay, top := c.Layout(), c.Topology()
+	cl, err := c.Client()
+	must(t, err)
+	scope, err := cl.SettingScope(ctx)
+	must(t, err)
+	top.Cluster.ID = scope.Cluster
+	ctl := func(limit time.Duration, args ...string) error {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		cmd := c.Ctl(ctx, args...)
+		cmd.Stdin = strings.NewReader("v")
+		out, err := cmd.CombinedOutput()
+		t.Logf("$ dsvctl %s: %v\n%.1100s", strings.ReplaceAll(strings.Join(args, " "), lay.Dir, "prod"), err, out)
+		return err
+	}
+	rebuild := []string{"log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
+	must(t, ctl(9*time.Second, "secret", "create", "-n", "app", "K", "-"))
+	time.Sleep(time.Second)
+	must(t, c.LoseLog(ctx))
+
+	// The operator's key serves only to copy n1's own state, and to watch the others.
+	op, err := setup.OperatorKey(lay.OperatorKey(1))
+	must(t, err)
+	node := func(i int) *rescue.Node {
+		return &rescue.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
+			TLS: &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
+	}
+	var report rescue.Report
+	for end := time.Now().Add(15 * time.Second); report.Places == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+		report, err = node(0).Report(ctx)
+		must(t, err)
+	}
+	state := map[dsv.Partition][]*metapb.State{}
+	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
+		must(t, node(0).State(ctx, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
+	}
+	must(t, c.Node(0).Kill())
+	files := setup.Identity(lay.Node("n1"))
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	must(t, err)
+	l, err := tls.Listen("tcp", node(0).API, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}})
+	must(t, err)
+	defer l.Close()
+	var says atomic.Int64
+	asked := make(chan chan struct{})
+	serve := func(conn net.Conn) {
+		defer conn.Close()
+		send := func(b []byte, _ error) {
+			_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
+		}
+		var q struct {
+			Want      string
+			Partition dsv.Partition
+		}
+		if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil || json.NewDecoder(conn).Decode(&q) != nil {
+			return
+		}
+		if r := report; q.Want != "state" {
+			r.Generation = int(says.Load())
+			send(json.Marshal(r))
+			return
+		}
+		if q.Partition == commitlog.Control {
+			release := make(chan struct{})
+			asked <- release
+			<-release
+		}
+		for _, s := range state[q.Partition] {
+			send(proto.Marshal(s))
+		}
+	}
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go serve(conn)
+		}
+	}()
+
+	first := c.Ctl(ctx, rebuild...)
+	must(t, first.Start())
+	<-asked
+	must(t, first.Process.Kill()) // it hangs, and the operator breaks it off
+	_ = first.Wait()
+
+	says.Store(1)
+	done := make(chan error)
+	go func() { done <- ctl(20*time.Second, rebuild...) }()
+	release := <-asked
+	own, err := identity.Load(files)
+	must(t, err)
+	logKey, err := identity.ReadKeyFile(lay.Node("n1") + "/log.key")
+	must(t, err)
+	old, err := commitlog.Open(ctx, commitlog.Config{Brokers: top.Log.Brokers, TLS: own.BrokerTLS, Cluster: top.Cluster.Name, ClusterID: top.Cluster.ID, Partitions: 2, Key: logKey, Incarnation: dsv.NewIncarnation(), Generation: 1})
+	must(t, err)
+	defer old.Close()
+	const round = 5 * time.Second // nodes look for a new log in turn, by the clock: n2 is next
+	time.Sleep(time.Until(time.Now().Truncate(round).Add(round)))
+	for _, s := range state[commitlog.Control] {
+		must(t, rescue.Append(ctx, old, &metapb.Record{Body: &metapb.Record_State{State: s}}, commitlog.Control))
+	}
+	const follows = "this node follows it\""
+	for end := time.Now().Add(12 * time.Second); time.Now().Before(end) && !(c.Node(1).Said(follows) && c.Node(2).Said(follows)); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	close(release)
+	time.Sleep(7 * time.Second)
+	l.Close() // n1 is found out and stopped
+	logs := func() (out []int) {
+		for i := 1; i < 5; i++ {
+			r, _ := node(i).Report(ctx)
+			out = append(out, r.Generation)
+		}
+		return out
+	}
+	if got := logs(); got[0] != got[3] {
+		t.Errorf("n2 to n5 follow the logs %v", got)
+	}
+	cancel()
+	<-done
+}
