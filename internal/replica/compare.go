@@ -22,15 +22,20 @@ import (
 // valid here. Where all copies have stopped, none can be revoked, and the cluster goes on.
 func (r *Replica) Judging() error {
 	b := r.behind.Load()
-	if r.oldLog.Load() && !r.Lost() { // what it would append there, like a revocation, nobody else reads
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node: if that is on other brokers, correct log.brokers and restart this node"}
-	}
 	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K || d == outvoted) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
 	}
 	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
+		return cmp.Or[error](r.leftBehind(), &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
+			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"})
+	}
+	return r.leftBehind()
+}
+
+// leftBehind returns an error if this node reads a log that k others have left. Nobody else reads what it appends there.
+func (r *Replica) leftBehind() error {
+	if r.oldLog.Load() && r.control.complete.Load() && !r.Lost() {
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node: if that is on other brokers, correct log.brokers and restart this node"}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -20,6 +21,9 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 		rep.HeardOf(nil) // it is cut off again
 		if dsv.CodeOf(rep.Judging()) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", rep.Judging())
+		}
+		if _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+			t.Errorf("it takes a revocation: %v", err)
 		}
 	})
 }
