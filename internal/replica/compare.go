@@ -62,7 +62,8 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		}
 		r.compare(p, others)
 	}
-	if crowd.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), r.inLaterLog) }) >= r.cfg.Quorum.K {
+	inLaterLog := func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation()) }
+	if crowd.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
 		r.oldLog.Store(true)
 	}
 	var revisions []uint64
@@ -78,10 +79,6 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
 	r.behind.Store(&b)
-}
-
-func (r *Replica) inLaterLog(at *wire.Position) bool {
-	return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation())
 }
 
 // outvoted stops a partition whose state k other nodes do not share.

@@ -55,7 +55,7 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 			end, e := l.EndOffset(ctx, p)
 			empty, err = empty && end == l.First(), errors.Join(err, e)
 		}
-		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= cfg.Generation+Ahead {
+		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= max(cfg.Generation, used)+Ahead {
 			unused = g // Kafka's administrator has made its topics for us
 		} else if err == nil {
 			err = mark(ctx, l, next, key)

@@ -13,6 +13,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -70,19 +71,34 @@ type configLog struct {
 	command string // that has opened it, for people
 }
 
-// openLog opens the log and looks what it has. The caller closes it.
-func (r *Runner) openLog(ctx context.Context, command string) (*configLog, error) {
+// openLog opens the log and looks what it has. With a key it refuses unless that may sign the next CONFIG there. The caller closes it.
+func (r *Runner) openLog(ctx context.Context, command string, key ed25519.PrivateKey) (*configLog, error) {
 	w, err := r.logWork()
 	if err != nil {
 		return nil, err
 	}
 	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
 	l := &configLog{r: r, w: w, command: command}
-	if err := l.read(ctx); err != nil {
+	if err = l.read(ctx); err == nil && key != nil {
+		err = r.maySign(ctx, l.found.config, key)
+	}
+	if err != nil {
 		l.close()
 		return nil, err
 	}
 	return l, nil
+}
+
+func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.PrivateKey) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
+	defer cancel()
+	nodes, err := r.nodes(key)
+	if later := those(r.look(ctx, nodes, 0), func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
+		return conflict("the log", "is an old one, so nothing was done: "+ids(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+r.lay.Topology())
+	} else if !now.HasOperator(key) {
+		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+	}
+	return err
 }
 
 // read opens the newest log and looks what its control topic has now. It refuses a log in which no CONFIG may
@@ -127,8 +143,6 @@ func (l *configLog) close() {
 // have no such settings.
 const claimType = "claim"
 
-var errNotInForce = dsv.Invalid("--with", "is not a key of the operator that is in force")
-
 // enforce puts next in force after the newest CONFIG.
 //
 // Anybody with the log key could copy a signed CONFIG into a partition, so no two of one epoch must ever
@@ -136,9 +150,6 @@ var errNotInForce = dsv.Invalid("--with", "is not a key of the operator that is 
 // The first claim wins, and only that CONFIG is sent. Once the control topic has it, the nodes complete the change.
 func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.PrivateKey) error {
 	before := l.found.config
-	if !before.HasOperator(key) {
-		return errNotInForce
-	}
 	next.Salt = salt(key, before)
 	pb, err := next.Sign(key, before)
 	if err != nil {
@@ -232,7 +243,7 @@ func dataPartitions(l *commitlog.Log) []dsv.Partition {
 // UpgradeLog lets the nodes write records of all levels that this version of DSV understands. It refuses
 // while a node does not understand them, or does not answer.
 func (r *Runner) UpgradeLog(ctx context.Context, key ed25519.PrivateKey) error {
-	l, err := r.openLog(ctx, "dsvctl log upgrade")
+	l, err := r.openLog(ctx, "dsvctl log upgrade", key)
 	if err != nil {
 		return err
 	}

@@ -52,14 +52,11 @@ func (ch MemberChange) command() string {
 // secret ever has fewer shards than before. The call can be stopped and run again at any time.
 func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
 	ch.Gone = ch.Gone || ch.Stolen
-	l, err := r.openLog(ctx, ch.command())
+	l, err := r.openLog(ctx, ch.command(), key)
 	if err != nil {
 		return err
 	}
 	defer l.close()
-	if !l.found.config.HasOperator(key) { // else every node would refuse to answer, and look as if it were off
-		return errNotInForce
-	}
 	if err := r.knowsMembers(l.found.config, ch.New.ID); err != nil {
 		return err
 	}

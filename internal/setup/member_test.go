@@ -118,7 +118,7 @@ func lastStep(t *testing.T, l Layout) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	log, err := r.openLog(t.Context(), "test")
+	log, err := r.openLog(t.Context(), "test", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -158,7 +158,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 	if node != "" {
 		command = "dsvctl nodes new-key " + string(node)
 	}
-	l, err := r.openLog(ctx, command)
+	l, err := r.openLog(ctx, command, key)
 	if err != nil {
 		return err
 	}

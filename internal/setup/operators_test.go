@@ -101,7 +101,7 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 	l := begin(t)
 	do(t, Options{Dir: l.Dir})
 	r := commandIn(t, l, io.Discard)
-	log, err := r.openLog(t.Context(), "test")
+	log, err := r.openLog(t.Context(), "test", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -130,7 +130,7 @@ func TestThiefBeforeReplaceOperator(t *testing.T) {
 func TestJunkStopsNoCommand(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test", nil)
 	noFault(t, err)
 	defer log.close()
 	key, own := identity.NewKey(), log.found.config
@@ -157,7 +157,7 @@ func TestOneConfigOfAnEpochIsSeen(t *testing.T) {
 	key, err := OperatorKey(l.OperatorKey(1))
 	noFault(t, err)
 	open := func() *configLog {
-		log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+		log, err := commandIn(t, l, io.Discard).openLog(ctx, "test", nil)
 		noFault(t, err)
 		t.Cleanup(log.close)
 		return log
@@ -232,7 +232,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	stolen, err := OperatorKey(l.OperatorKey(2))
 	noFault(t, err)
 	noFault(t, replaceOperator(ctx, l.Dir, l.OperatorKey(1), io.Discard))
-	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test")
+	log, err := commandIn(t, l, io.Discard).openLog(ctx, "test", nil)
 	noFault(t, err)
 	defer log.close()
 	ours, err := log.w.logConfig(ctx)

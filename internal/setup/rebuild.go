@@ -86,7 +86,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			return logError("topics", err)
 		} else if !spoiled {
 			r.say("log   it is made anew already")
-			if log, err := r.openLog(ctx, ""); err == nil { // so that this directory remembers it
+			if log, err := r.openLog(ctx, "", nil); err == nil { // so that this directory remembers it
 				log.close()
 			}
 			return cmp.Or(r.moved(how), r.awaitNodes(ctx, nodes, made))

@@ -134,10 +134,8 @@ func (r *Runner) look(ctx context.Context, nodes []*reported, epoch uint64) []*r
 }
 
 func wholeOf(nodes []*reported) (out []dsv.NodeID) {
-	for _, n := range nodes {
-		if n.err == nil && n.Whole {
-			out = append(out, n.ID)
-		}
+	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil && n.Whole }) {
+		out = append(out, n.ID)
 	}
 	return out
 }

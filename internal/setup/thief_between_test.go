@@ -25,7 +25,7 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 	noFault(t, err)
 	key, err := OperatorKey(l.OperatorKey(1))
 	noFault(t, err)
-	his, err := commandIn(t, l, io.Discard).openLog(ctx, "thief")
+	his, err := commandIn(t, l, io.Discard).openLog(ctx, "thief", nil)
 	noFault(t, err)
 	defer his.close()
 	first := his.found.config
