@@ -1,0 +1,50 @@
+package setup
+
+import (
+	"context"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// A copy of the directory still names brokers whose log the nodes have left. A key that is replaced there would go on counting.
+func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
+	l, ctx := begin(t), t.Context()
+	do(t, Options{Dir: l.Dir})
+	r, st := commandIn(t, l, io.Discard), store.OpenMemory()
+	defer st.Close()
+	first, err := r.t.config()
+	noFault(t, err)
+	noFault(t, replica.SetGeneration(ctx, st, replica.Generation{Number: 1, Whole: true}, false))
+	noFault(t, replica.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
+		_, err := meta.KeepConfig(tx, commitlog.Control, 0, first)
+		return err
+	}))
+	source := &rescue.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }}
+	r.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		for _, n := range r.t.Nodes {
+			if files := Identity(l.Node(n.ID)); address == join(n.Host, n.Ports.API) {
+				pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+				here, there := net.Pipe()
+				conf := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}, SessionTicketsDisabled: true}
+				go rescue.Serve(tls.Server(there, conf), func() {}, source, slog.New(slog.DiscardHandler))
+				return here, err
+			}
+		}
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	if err := r.ReplaceKey(ctx, key, ""); err == nil || !strings.Contains(err.Error(), "follow a newer one") {
+		t.Errorf("%v", err)
+	}
+}
