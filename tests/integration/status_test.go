@@ -24,12 +24,13 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 			var s dsv.Status
 			until(t, fmt.Sprintf("%s sees %d nodes", nodeNo(i), up), func() (err error) {
 				s, err = w.at[i].Status(t.Context())
-				if err == nil && (s.Reachable != up || s.State != states[up]) {
-					err = fmt.Errorf("%s, %d nodes answer: %q", s.State, s.Reachable, s.Why)
+				// A node that has just started answers before it has checked its disk, and counts in the margin only then.
+				if err == nil && (s.Reachable != up || s.State != states[up] || s.Margin != up-3) {
+					err = fmt.Errorf("%s, %d nodes answer, margin %d: %q", s.State, s.Reachable, s.Margin, s.Why)
 				}
 				return err
 			})
-			if s.Margin != up-3 || s.K != 3 || s.N != 5 || s.W != 4 || len(s.Members) != 5 || up < 5 && len(s.Why) == 0 {
+			if s.K != 3 || s.N != 5 || s.W != 4 || len(s.Members) != 5 || up < 5 && len(s.Why) == 0 {
 				t.Errorf("%s with %d nodes up: margin %d, k %d, n %d, w %d, %d members, why %q", nodeNo(i), up, s.Margin, s.K, s.N, s.W, len(s.Members), s.Why)
 			}
 			// What the word says must be so.
@@ -56,7 +57,6 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 			t.Fatal(err)
 		}
 		w.ready(t, up-1)
-		states[4] = dsv.Degraded
 		see(up)
 	}
 	if err := w.Node(4).Start(); err != nil {
