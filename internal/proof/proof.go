@@ -29,6 +29,7 @@ const (
 	Setting Label = "setting" // the author's key: type, id, revision, author, SHA-256 of the value; see auth.Scope for the cluster id
 	Caller  Label = "caller"  // the token's key: token id, store id of the receiver
 	Command Label = "command" // an administrator's or operator's key: store id of the receiver, 32 bytes of the exporter, the command
+	Answer  Label = "answer"  // the member's key: the fields of the operator's Command that it answers on this connection
 )
 
 // Sign signs fields of a cluster.

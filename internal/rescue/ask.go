@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -10,6 +11,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -29,11 +31,16 @@ type Node struct {
 	Cluster string // id
 	Author  string // auth.Operator, or an administrator's token id
 	Key     ed25519.PrivateKey
+	Members [][]byte                                                          // public keys, of which the node must prove one: whoever has ca.key has its certificate too
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer
 }
 
 // ErrSilent means that no process has proven to be the node.
 var ErrSilent = errors.New("does not answer")
+
+// ErrUnproven means that whoever has answered with the node's certificate has none of Node.Members.
+var ErrUnproven = errors.New("does not prove the member key that this directory knows, so its word does not count. If it runs an older version, upgrade it. " +
+	"If it got a new key, carry its member.key to where that is missing: the node, or nodes/ID/ here. Else somebody has its certificate or ca.key")
 
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
 const reportTime = 3 * time.Minute
@@ -60,7 +67,6 @@ func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Repor
 			return r, err
 		}
 	}
-	_ = conn.SetDeadline(time.Now().Add(reportTime))
 	b, err := readFrame(conn, 64<<20)
 	if err == nil {
 		err = json.Unmarshal(b, &r)
@@ -68,11 +74,8 @@ func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Repor
 	r.clean()
 	if err != nil || r.Error == "" {
 		return r, err
-	}
-	for _, known := range []error{ErrNotOpen, ErrNew} {
-		if r.Error == known.Error() {
-			return r, known
-		}
+	} else if r.Error == ErrNew.Error() {
+		return r, ErrNew
 	}
 	return r, errors.New(r.Error)
 }
@@ -86,23 +89,9 @@ func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
 	return err
 }
 
-// State calls each with every piece of a partition's state, in order.
-func (n *Node) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return n.pieces(ctx, question{Want: wantState, Partition: p}, each)
-}
-
-// Tail calls each with every piece of a partition's tail, see replica.Tail.
-func (n *Node) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return n.pieces(ctx, question{Want: wantTail, Partition: p}, each)
-}
-
-// Shards calls each with every piece of the list of a node's shards in a partition, see replica.EachOfShards.
-func (n *Node) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return n.pieces(ctx, question{Want: wantShards, Partition: p}, each)
-}
-
-func (n *Node) pieces(ctx context.Context, q question, each func(*metapb.State) error) error {
-	conn, err := n.ask(ctx, q)
+// Rows calls each with every piece of a partition's State, Tail or Shards, in order.
+func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	conn, err := n.ask(ctx, question{Want: what, Partition: p})
 	if err != nil {
 		return err
 	}
@@ -117,7 +106,7 @@ func (n *Node) pieces(ctx context.Context, q question, each func(*metapb.State) 
 		if err == nil {
 			err = each(piece)
 		}
-		if err != nil || q.Want != wantState && piece.GetLast() || q.Want == wantState && len(piece.GetRest()) == 0 {
+		if err != nil || what != State && piece.GetLast() || what == State && len(piece.GetRest()) == 0 {
 			return err
 		}
 	}
@@ -139,21 +128,38 @@ func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 		c.Close()
 		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
 	}
+	_ = conn.SetDeadline(time.Now().Add(reportTime))
 	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	q.Author = n.Author
-	fields, err := q.fields(conn)
-	if err == nil {
-		q.Signature = proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
-		var b []byte
-		if b, err = json.Marshal(q); err == nil {
-			err = writeFrame(conn, b)
-		}
-	}
-	if err != nil {
+	if err := n.put(conn, q); err != nil {
 		conn.Close()
 		return nil, err
 	}
 	return conn, nil
+}
+
+// put sends a question, and checks who will answer it. A backup has a signature of its own.
+func (n *Node) put(conn *tls.Conn, q question) error {
+	fields, err := q.fields(conn)
+	q.Author, q.Prove, q.Signature = n.Author, q.Want != wantBackup, proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
+	if err = cmp.Or(err, writeJSON(conn, q)); err != nil || !q.Prove {
+		return err
+	}
+	signature, err := readFrame(conn, maxFrame)
+	if err == nil && len(signature) == 0 {
+		return ErrNotOpen
+	}
+	if err == nil && !slices.ContainsFunc(n.Members, func(key []byte) bool { return proof.Verify(key, signature, proof.Answer, n.Cluster, fields...) }) {
+		return ErrUnproven
+	}
+	return err
+}
+
+func writeJSON(w io.Writer, v any) error {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return writeFrame(w, b)
 }
 
 // clean makes the texts of a node fit for the operator's terminal: each is one line without control characters.

@@ -4,10 +4,8 @@ import (
 	"bufio"
 	"context"
 	"crypto/cipher"
-	"crypto/ed25519"
 	"crypto/hmac"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -135,15 +133,13 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	if h.Shares, err = s.Backup.Shares(); err != nil {
 		return answer(w, Report{}, fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err))
 	}
-	head, err := json.Marshal(h)
-	if err != nil {
-		return err
-	}
 	key := s.Backup.Key
 	aead := backupCipher(key)
 	digest, buffer := sha256.New(), bufio.NewWriterSize(w, batchBytes) // Flush returns the first error of a write
 	out := io.MultiWriter(buffer, digest)
-	_ = writeFrame(out, head)
+	if err := writeJSON(out, h); err != nil {
+		return err
+	}
 	if err := cut(tx, key, func(rows []*metapb.Row) error {
 		b, err := proto.Marshal(&metapb.State{Rows: rows})
 		if err != nil {
@@ -155,10 +151,8 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 		return err
 	}
 	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
-	member := ed25519.NewKeyFromSeed(s.Backup.Member.Reveal())
-	defer clear(member)
 	sum := digest.Sum(nil)
-	_ = writeFrame(out, append(sum, proof.Sign(member, proof.Backup, s.ClusterID, sum)...))
+	_ = writeFrame(out, append(sum, s.sign(proof.Backup, sum)...))
 	return buffer.Flush()
 }
 

@@ -2,6 +2,7 @@ package rescue
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
@@ -39,16 +40,18 @@ type question struct {
 	Partition dsv.Partition `json:"partition"`
 	Author    string        `json:"author"` // auth.Operator, or the id of an administrator's token, who gets a backup only
 	Signature []byte        `json:"signature"`
+	Prove     bool          `json:"prove"` // the answer is to begin with a proof.Answer, which is empty while the store is not open
 }
 
 const (
 	wantReport  = "report"
-	wantState   = "state"  // of Partition
-	wantTail    = "tail"   // of Partition
-	wantShards  = "shards" // which ones it has in Partition
 	wantBackup  = "backup"
 	wantBrokers = "brokers" // on which the node would look for a new log
 	wantClose   = "close"   // the log, with the CONFIG that follows the question
+
+	State  = "state"  // the rows that every node has of a partition
+	Tail   = "tail"   // its last records, see replica.Tail
+	Shards = "shards" // which ones the node has there, see replica.EachOfShards
 )
 
 func (q *question) fields(c *tls.Conn) ([][]byte, error) {
@@ -124,7 +127,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	if err == nil {
 		err = json.Unmarshal(b, q)
 	}
-	if err != nil {
+	if err != nil || q.Prove && writeFrame(conn, from.prove(conn, q)) != nil {
 		return
 	}
 	if err := from.judge(conn, q); err != nil {
@@ -132,18 +135,11 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		return
 	}
 	authorized()
-	if q.Want == wantState || q.Want == wantBackup {
+	if q.Want == State || q.Want == wantBackup {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
 	out := judged{conn, func() error { return from.judge(conn, q) }}
-	send := func(piece *metapb.State) error {
-		b, err := proto.Marshal(piece)
-		if err != nil {
-			return err
-		}
-		return writeFrame(out, b)
-	}
 	switch q.Want {
 	case wantReport:
 		r, fault := from.Report()
@@ -151,12 +147,14 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	case wantBrokers:
 		list, fault := from.NextBrokers()
 		err = answer(conn, Report{Brokers: list}, fault)
-	case wantState:
-		err = from.State(context.Background(), q.Partition, send)
-	case wantTail:
-		err = from.Tail(context.Background(), q.Partition, send)
-	case wantShards:
-		err = from.Shards(context.Background(), q.Partition, send)
+	case State, Tail, Shards:
+		err = from.Rows(context.Background(), q.Want, q.Partition, func(piece *metapb.State) error {
+			b, err := proto.Marshal(piece)
+			if err != nil {
+				return err
+			}
+			return writeFrame(out, b)
+		})
 	case wantBackup:
 		select {
 		case from.Backups <- struct{}{}:
@@ -185,6 +183,21 @@ func (j judged) Write(b []byte) (int, error) {
 	}
 	_ = j.to.SetDeadline(time.Now().Add(talkTime))
 	return j.to.Write(b)
+}
+
+// prove signs that this member answers a question on this connection.
+func (s *Source) prove(conn *tls.Conn, q *question) []byte {
+	fields, err := q.fields(conn)
+	if s == nil || err != nil {
+		return nil
+	}
+	return s.sign(proof.Answer, fields...)
+}
+
+func (s *Source) sign(l proof.Label, fields ...[]byte) []byte {
+	member := ed25519.NewKeyFromSeed(s.Backup.Member.Reveal())
+	defer clear(member)
+	return proof.Sign(member, l, s.ClusterID, fields...)
 }
 
 func (s *Source) judge(conn *tls.Conn, q *question) error {
@@ -287,32 +300,24 @@ func answer(conn io.Writer, r Report, fault error) error {
 	if fault != nil {
 		r.Error = fault.Error()
 	}
-	b, err := json.Marshal(r)
-	if err != nil {
-		return err
-	}
-	return writeFrame(conn, b)
+	return writeJSON(conn, r)
 }
 
-// State calls each with every piece of a partition's state, as of one instant.
-func (s *Source) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
+// Rows calls each with every piece of a partition's State, Tail or Shards, as of one instant.
+func (s *Source) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
 	return replica.View(ctx, s.Store, func(tx store.Txn) error {
+		switch what {
+		case Tail:
+			return replica.EachOfTail(tx, p, each)
+		case Shards:
+			return replica.EachOfShards(tx, p, each)
+		}
 		sums, err := replica.StateSums(tx, p, replica.GoOn)
 		if err != nil {
 			return err
 		}
 		return replica.EachOfState(tx, p, sums, each)
 	})
-}
-
-// Tail calls each with every piece of a partition's tail.
-func (s *Source) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return replica.View(ctx, s.Store, func(tx store.Txn) error { return replica.EachOfTail(tx, p, each) })
-}
-
-// Shards calls each with every piece of the list of the node's shards in a partition.
-func (s *Source) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return replica.View(ctx, s.Store, func(tx store.Txn) error { return replica.EachOfShards(tx, p, each) })
 }
 
 // close appends the CONFIG that somebody sends to every partition, if it only closes the log. All nodes stop

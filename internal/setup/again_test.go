@@ -32,7 +32,7 @@ func TestNewLogLostWhileAllTakeItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k, ctx := newApart(t), core.Path("app", "K"), t.Context()
 		var settings []*metapb.State
-		a.Must(a.reports()[4].source.State(ctx, commitlog.Control, func(p *metapb.State) error { settings = append(settings, p); return nil }))
+		a.Must(a.reports()[4].source.Rows(ctx, rescue.State, commitlog.Control, func(p *metapb.State) error { settings = append(settings, p); return nil }))
 		a.Tick(commitlog.Control)
 		time.Sleep(time.Second)
 		for i := range 4 {

@@ -60,12 +60,12 @@ type shy struct {
 	refuse *int
 }
 
-func (s shy) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	if p == 0 && *s.refuse > 0 {
+func (s shy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	if what == rescue.State && p == 0 && *s.refuse > 0 {
 		*s.refuse--
 		return context.DeadlineExceeded
 	}
-	return s.Source.State(ctx, p, each)
+	return s.Source.Rows(ctx, what, p, each)
 }
 
 // TestARestoreNamesAHole with three equal backups, whose states cannot be read while countShards asks for them.

@@ -171,7 +171,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
 			return err
 		}
-		if err := appendConfig(ctx, l.Log, pb, commitlog.Control); err != nil {
+		if err := appendConfigs(ctx, l.Log, control, pb); err != nil {
 			return err
 		}
 		if err := l.read(ctx); err != nil {
@@ -194,12 +194,7 @@ func salt(key ed25519.PrivateKey, before meta.Config) []byte {
 // spread copies the CONFIGs of the control topic to the partitions. A partition ignores a CONFIG that
 // it has already.
 func (l *configLog) spread(ctx context.Context) error {
-	for _, pb := range l.found.configs[1:] {
-		if err := appendConfig(ctx, l.Log, pb, dataPartitions(l.Log)...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return appendConfigs(ctx, l.Log, dataPartitions(l.Log), l.found.configs[1:]...)
 }
 
 // agree returns an error if a partition has another CONFIG than the control topic: whoever has a key that is
@@ -232,9 +227,15 @@ func (l *configLog) agree(ctx context.Context) error {
 	})
 }
 
-func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
-	return logError("CONFIG", rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, to...))
+// appendConfigs appends CONFIGs to some partitions, one after the other.
+func appendConfigs(ctx context.Context, l *commitlog.Log, to []dsv.Partition, configs ...*metapb.Config) (err error) {
+	for i := 0; i < len(configs) && err == nil; i++ {
+		err = rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: configs[i]}}, to...)
+	}
+	return logError("CONFIG", err)
 }
+
+var control = []dsv.Partition{commitlog.Control}
 
 func dataPartitions(l *commitlog.Log) []dsv.Partition {
 	return slices.DeleteFunc(slices.Clone(l.Partitions()), func(p dsv.Partition) bool { return p == commitlog.Control })

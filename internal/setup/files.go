@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net"
 	"os"
@@ -154,27 +153,17 @@ func (r *Runner) node(n Node) error {
 
 // copyKey copies a shared key to a node's folder. It refuses a folder with another key.
 func (r *Runner) copyKey(from, to string) error {
-	key, err := identity.ReadKeyFile(from)
-	if err != nil {
-		return err
+	if !exists(to) {
+		return r.copyFile(from, to)
 	}
+	key, err1 := identity.ReadKeyFile(from)
 	defer key.Wipe()
-	if _, err := os.Stat(to); errors.Is(err, fs.ErrNotExist) {
-		if err := identity.WriteKeyFile(to, key); err != nil {
-			return err
-		}
-		r.note(to)
-		return nil
-	}
-	have, err := identity.ReadKeyFile(to)
-	if err != nil {
+	have, err2 := identity.ReadKeyFile(to)
+	defer have.Wipe()
+	if err := errors.Join(err1, err2); err != nil || have.Equal(key) {
 		return err
 	}
-	defer have.Wipe()
-	if !have.Equal(key) {
-		return conflict(to, "is not the key in "+from+": delete the one that is wrong")
-	}
-	return nil
+	return conflict(to, "is not the key in "+from+": delete the one that is wrong")
 }
 
 // identity makes the certificate and the key of an owner, if they are missing or it has a new address.
@@ -201,8 +190,7 @@ func (t *Topology) brokerHosts() []string {
 	for _, b := range t.Log.Brokers {
 		hosts = append(hosts, hostOf(b))
 	}
-	slices.Sort(hosts)
-	return slices.Compact(hosts)
+	return sortedSet(hosts)
 }
 
 func hostOf(address string) string {

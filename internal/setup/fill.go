@@ -75,11 +75,11 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Set
 // chain writes the CONFIGs that have counted. It fails if somebody has put another in the place of one of them:
 // that partition would never take the CONFIG of this log, nor any later one.
 func (l *newLog) chain(ctx context.Context) error {
+	if err := appendConfigs(ctx, l.Log, l.Partitions(), l.configs...); err != nil {
+		return err
+	}
 	all := make([]meta.Config, len(l.configs)+1) // by epoch
 	for i, c := range l.configs {
-		if err := appendConfig(ctx, l.Log, c, l.Partitions()...); err != nil {
-			return err
-		}
 		all[i+1], _ = meta.Accept(all[i], c)
 	}
 	reader, err := commitlog.Open(ctx, l.cfg)
@@ -100,7 +100,7 @@ func (l *newLog) chain(ctx context.Context) error {
 // fillOne writes the state of a partition, which each node of from has. If one sends something else, the
 // next one is asked.
 func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, filled *auth.Setting, from []*reported) error {
-	if err := appendConfig(ctx, l.Log, next, p); err != nil {
+	if err := appendConfigs(ctx, l.Log, []dsv.Partition{p}, next); err != nil {
 		return err
 	}
 	if filled != nil {
@@ -137,7 +137,7 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	want := n.Places[min(int(p), len(n.Places)-1)].Sum[:] // the control topic is the last
 	var last []byte
-	return n.source.State(ctx, p, func(piece *metapb.State) error {
+	return n.source.Rows(ctx, rescue.State, p, func(piece *metapb.State) error {
 		var ok bool
 		if want, ok = meta.NextPiece(piece, want); !ok {
 			return errors.New("it is not the state that the node has reported")
@@ -167,10 +167,8 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 	if err != nil {
 		return err
 	}
-	for _, c := range l.configs { // they bring key into force
-		if err := appendConfig(ctx, l.Log, c, commitlog.Control); err != nil {
-			return err
-		}
+	if err := appendConfigs(ctx, l.Log, control, l.configs...); err != nil { // they bring key into force
+		return err
 	}
 	for _, id := range old {
 		s := auth.Revocation(id)

@@ -85,12 +85,12 @@ type coy struct {
 	refuse int
 }
 
-func (c *coy) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	if p == 0 && c.refuse > 0 {
+func (c *coy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	if what == rescue.State && p == 0 && c.refuse > 0 {
 		c.refuse--
 		return errors.New("connection reset by peer")
 	}
-	return c.Source.State(ctx, p, each)
+	return c.Source.Rows(ctx, what, p, each)
 }
 
 // n1 and n2 have not read the last, acknowledged write; n3 and n4 have. n5 forks before it and hangs up twice.

@@ -266,3 +266,7 @@ func moveLog(ctx context.Context, dir, with string, brokers []string, out io.Wri
 func setPeople(dir, asked string, out io.Writer) error {
 	return in(dir, out, func(r *Runner) error { return r.SetPeople(asked) })
 }
+
+func appendConfig(ctx context.Context, l *commitlog.Log, pb *metapb.Config, to ...dsv.Partition) error {
+	return appendConfigs(ctx, l, to, pb)
+}

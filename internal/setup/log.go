@@ -74,10 +74,8 @@ func (r *Runner) log(ctx context.Context) error {
 // firstOperator returns a key of the operator that lies in the directory and that the first CONFIG names, nil if
 // there is none. Once the log has its tokens, these keys belong into safes.
 func (r *Runner) firstOperator() ed25519.PrivateKey {
-	pb, _ := r.t.config() // the caller finds any fault
-	first, _ := meta.Accept(meta.Config{}, pb)
 	for i := range (Keys{}).Operators {
-		if key, err := OperatorKey(r.lay.OperatorKey(i + 1)); err == nil && first.HasOperator(key) {
+		if key, err := OperatorKey(r.lay.OperatorKey(i + 1)); err == nil && r.t.first().HasOperator(key) {
 			return key
 		}
 	}
@@ -203,7 +201,7 @@ func (w *logWork) configure(ctx context.Context, l *commitlog.Log, found *survey
 	made := 0
 	for _, ps := range [][]dsv.Partition{{commitlog.Control}, dataPartitions(l)} {
 		missing := slices.DeleteFunc(ps, func(p dsv.Partition) bool { return found.configured[p] })
-		if err := appendConfig(ctx, l, found.first, missing...); err != nil {
+		if err := appendConfigs(ctx, l, missing, found.first); err != nil {
 			return err
 		}
 		made += len(missing)

@@ -102,7 +102,7 @@ func (r *Runner) countShards(ctx context.Context, c candidate, nodes []*reported
 			}
 			return nil
 		}
-		if err := n.timed(ctx, func(ctx context.Context) error { return n.source.Shards(ctx, p, note) }); err != nil {
+		if err := n.timed(ctx, func(ctx context.Context) error { return n.source.Rows(ctx, rescue.Shards, p, note) }); err != nil {
 			r.say("%s  has not told its shards of %s: %v", n.ID, replica.Name(p), err)
 		}
 	}

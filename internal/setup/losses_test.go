@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/replica"
@@ -37,7 +38,8 @@ func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
 	web := httptest.NewTLSServer(nil) // for its certificate
 	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
 	noFault(t, err)
-	s := &rescue.Source{Store: st, ClusterID: as.Cluster, Partitions: 1, Follows: func() bool { return false }}
+	member := identity.NewKey()
+	s := &rescue.Source{Store: st, ClusterID: as.Cluster, Backup: rescue.Backup{Member: member}, Partitions: 1, Follows: func() bool { return false }}
 	done := make(chan bool)
 	go func() {
 		defer close(done)
@@ -46,7 +48,7 @@ func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
 		}
 	}()
 	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
-	as.API, as.TLS = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}
+	as.API, as.TLS, as.Members = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}, [][]byte{public(member)}
 	r, err := s.Report()
 	return &reported{Node: as, Report: r, err: err, source: &as}
 }

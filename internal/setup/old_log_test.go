@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -29,10 +30,11 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 		_, err := meta.KeepConfig(tx, commitlog.Control, 0, first)
 		return err
 	}))
-	source := &rescue.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }}
 	r.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		for _, n := range r.t.Nodes {
 			if files := Identity(l.Node(n.ID)); address == join(n.Host, n.Ports.API) {
+				member, _ := identity.ReadKeyFile(l.MemberKey(n.ID))
+				source := &rescue.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }, Backup: rescue.Backup{Member: member}}
 				pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 				here, there := net.Pipe()
 				conf := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}, SessionTicketsDisabled: true}

@@ -85,6 +85,13 @@ func (t *Topology) config() (*metapb.Config, error) {
 	return pb, nil
 }
 
+// first returns what the first CONFIG says, and nothing if config has an error.
+func (t *Topology) first() meta.Config {
+	pb, _ := t.config()
+	first, _ := meta.Accept(meta.Config{}, pb)
+	return first
+}
+
 // found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
 // has that CONFIG, and gets only new keys for its nodes.
 func (r *Runner) found() error {

@@ -130,11 +130,11 @@ type sends struct {
 	piece *metapb.State
 }
 
-func (s sends) State(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	if p == 0 {
+func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	if what == rescue.State && p == 0 {
 		return each(s.piece)
 	}
-	return s.Source.State(ctx, p, each)
+	return s.Source.Rows(ctx, what, p, each)
 }
 
 // A restored node sends true rows that nobody would store, beside its false ones.
@@ -192,7 +192,7 @@ func TestDecoysInABackup(t *testing.T) {
 			}))
 			if !strings.HasPrefix(how, "control") {
 				piece := &metapb.State{Rows: decoys}
-				a.Must(liar.source.State(t.Context(), 0, func(p *metapb.State) error { piece.Rows = append(piece.Rows, p.Rows...); return nil }))
+				a.Must(liar.source.Rows(t.Context(), rescue.State, 0, func(p *metapb.State) error { piece.Rows = append(piece.Rows, p.Rows...); return nil }))
 				liar.Places[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))
 				liar.source = sends{liar.source.(*rescue.Source), piece}
 			}

@@ -74,7 +74,8 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.knowsMembers(l.now, ""); err != nil {
 		return err
 	}
-	if r.restoring = r.newKeysOnly(l.now); len(how.Keep) > 0 && !r.restoring {
+	memberKeys := r.newKeys(l.now)
+	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
 	made, err := rescue.Newer(ctx, cfg, l.now)
@@ -139,9 +140,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	next := l.now
 	next.Generation, next.Places = l.cfg.Generation, places
 	if restored { // they have new keys, and no token counts that was revoked since the backup
-		if next.MemberKeys, err = r.memberKeys(); err != nil {
-			return err
-		}
+		next.MemberKeys = memberKeys
 		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
 			return err
 		}
@@ -152,7 +151,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	pb, err := next.Sign(key, l.now)
 	if err == nil && restored {
-		if err = appendConfig(ctx, l.Log, pb, commitlog.Control); err == nil {
+		if err = appendConfigs(ctx, l.Log, control, pb); err == nil {
 			w.Operator = key
 			err = w.tokens(ctx, l.Log, &surveyed{}, next.ID())
 		}
@@ -231,12 +230,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		return err
 	}
 	if unread {
-		for _, c := range configs {
-			if err := appendConfig(ctx, old, c, old.Partitions()...); err != nil {
-				return err
-			}
-		}
-		return nil
+		return appendConfigs(ctx, old, old.Partitions(), configs...)
 	}
 	errs := make([]error, len(follow))
 	// All at once: if this run broke off, one alone could have it and keep it for later.

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -28,9 +29,7 @@ type reported struct {
 	rescue.Report
 	err    error
 	source interface { // of its rows: the node itself, or a copy that this tool has made
-		State(context.Context, dsv.Partition, func(*metapb.State) error) error
-		Shards(context.Context, dsv.Partition, func(*metapb.State) error) error
-		Tail(context.Context, dsv.Partition, func(*metapb.State) error) error
+		Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error
 	}
 	spent time.Duration // of readTime
 }
@@ -63,15 +62,19 @@ func (n *reported) read(ctx context.Context, p dsv.Partition, each func(*metapb.
 // nodes returns all nodes of the topology, for questions that key signs.
 func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	cluster, err := r.writePeopleCluster()
-	if err != nil {
+	_, known, err2 := r.known()
+	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
+	}
+	if known.Epoch == 0 {
+		known = r.t.first()
 	}
 	for _, n := range cluster.Nodes {
 		conf, err := cluster.TLS(n.ID, rescue.Protocol)
 		if err != nil {
 			return nil, err
 		}
-		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial}
+		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Members: [][]byte{known.KeyOf(n.ID), r.memberKey(n.ID)}}
 		out = append(out, &reported{Node: node, source: &node})
 	}
 	return out, nil

@@ -151,17 +151,14 @@ func (r *Runner) allBackups(have []*reported) error {
 	return nil
 }
 
-// memberKeys are the public keys of the members in this directory.
-func (r *Runner) memberKeys() (keys [][]byte, err error) {
-	for _, id := range r.t.members() {
-		seed, err := identity.ReadKeyFile(r.lay.MemberKey(id))
-		if err != nil {
-			return nil, err
-		}
-		keys = append(keys, bytes.Clone(public(seed)))
-		seed.Wipe()
+// memberKey returns the public key of a member's file in this directory, nil if that cannot be read.
+func (r *Runner) memberKey(id dsv.NodeID) []byte {
+	seed, err := identity.ReadKeyFile(r.lay.MemberKey(id))
+	if err != nil {
+		return nil
 	}
-	return keys, nil
+	defer seed.Wipe()
+	return bytes.Clone(public(seed))
 }
 
 // toRevoke returns the tokens of a backup that the operator does not keep. Nothing undoes a
@@ -208,11 +205,14 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 	return nil
 }
 
-// newKeysOnly reports whether this directory has keys for all members, and CONFIG has none of them. Only
+// newKeys returns the keys of all members in this directory, if it has them and CONFIG has none of them; else nil. Only
 // dsvctl restore leaves a directory in this state. A node's word that it comes from a backup proves nothing.
-func (r *Runner) newKeysOnly(c meta.Config) bool {
-	keys, err := r.memberKeys()
-	return err == nil && !slices.ContainsFunc(keys, func(key []byte) bool {
-		return slices.ContainsFunc(c.MemberKeys, func(old []byte) bool { return bytes.Equal(key, old) })
-	})
+func (r *Runner) newKeys(c meta.Config) (keys [][]byte) {
+	for _, id := range r.t.members() {
+		key := r.memberKey(id)
+		if keys = append(keys, key); key == nil || slices.ContainsFunc(c.MemberKeys, func(old []byte) bool { return bytes.Equal(key, old) }) {
+			return nil
+		}
+	}
+	return keys
 }

@@ -67,12 +67,12 @@ type breaks struct {
 	broken bool
 }
 
-func (b *breaks) Tail(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	if !b.broken {
+func (b *breaks) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	if what == rescue.Tail && !b.broken {
 		b.broken = true
 		return errors.New("connection reset by peer")
 	}
-	return b.Source.Tail(ctx, p, each)
+	return b.Source.Rows(ctx, what, p, each)
 }
 
 // n5 is dead, so it takes --newest. Only n4 has read the last write, and its connection breaks once.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"log/slog"
 	"testing"
 	"testing/synctest"
@@ -226,8 +227,8 @@ func TestAReplacedKeyGetsNoState(t *testing.T) {
 				replace(r)
 				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.stolen
 			})
-			if err := restarted(t, thief, rows).Node.State(t.Context(), 0, func(*metapb.State) error { return nil }); err == nil {
-				t.Error("the replaced key gets a state")
+			if err := restarted(t, thief, rows).Node.Rows(t.Context(), rescue.State, 0, func(*metapb.State) error { return nil }); err == nil || errors.Is(err, rescue.ErrUnproven) {
+				t.Errorf("the replaced key is not refused: %v", err)
 			}
 		})
 	}

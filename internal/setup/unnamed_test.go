@@ -171,7 +171,7 @@ func TestListOfShards(t *testing.T) {
 	})
 	for want, rows := range map[int][]*metapb.State{0: none, 30: many} {
 		n, got := restarted(t, as, rows), 0
-		err := n.source.Shards(t.Context(), 0, func(p *metapb.State) error {
+		err := n.source.Rows(t.Context(), rescue.Shards, 0, func(p *metapb.State) error {
 			for _, r := range p.Rows {
 				if got++; len(r.Value) > 0 {
 					t.Error("a shard is sent")

@@ -51,7 +51,7 @@ func leadTo(ctx context.Context, same []*reported, older []candidate, i int) (wi
 		var tail *replica.Tail
 		if n.timed(ctx, func(ctx context.Context) error {
 			tail = new(replica.Tail)
-			return n.source.Tail(ctx, p, tail.Add)
+			return n.source.Rows(ctx, rescue.Tail, p, tail.Add)
 		}) != nil {
 			continue
 		}

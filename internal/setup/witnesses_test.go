@@ -28,13 +28,12 @@ type blank struct{}
 
 var blankSum = [32]byte(meta.ChainSum(meta.RowsSum(nil), nil))
 
-func (blank) State(_ context.Context, _ dsv.Partition, each func(*metapb.State) error) error {
+func (blank) Rows(_ context.Context, what string, _ dsv.Partition, each func(*metapb.State) error) error {
+	if what != rescue.State {
+		return nil
+	}
 	return each(new(metapb.State))
 }
-
-func (blank) Tail(context.Context, dsv.Partition, func(*metapb.State) error) error { return nil }
-
-func (blank) Shards(context.Context, dsv.Partition, func(*metapb.State) error) error { return nil }
 
 // apart is a cluster whose log was lost under writes: each node has applied one write more than the node before it.
 type apart struct {
@@ -197,8 +196,11 @@ type withShardsOf struct {
 	later store.Store
 }
 
-func (w withShardsOf) Shards(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return (&rescue.Source{Store: w.later}).Shards(ctx, p, each)
+func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	if what != rescue.Shards {
+		return w.Source.Rows(ctx, what, p, each)
+	}
+	return (&rescue.Source{Store: w.later}).Rows(ctx, what, p, each)
 }
 
 // n4 goes on from its true state with records of its own, to be further than n5 and leave out the last write.

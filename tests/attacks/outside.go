@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +16,9 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/cluster"
 )
 
 func readToken(path string) (auth.Token, error) {
@@ -139,4 +144,38 @@ func mislead(ctx context.Context, t *thief) (string, error) {
 		err = fmt.Errorf("%w: %s", err, out)
 	}
 	return "", err
+}
+
+// pose answers in the place of n1, which is off, while the operator begins to make the log anew. The
+// answer is an error, so the command closes nothing; it repeats the words of a node that it believes.
+func pose(ctx context.Context, t *thief) (string, error) {
+	own, err1 := t.identity("n1")
+	member, err2 := t.key("member.key")
+	if err := errors.Join(err1, err2); err != nil {
+		return "", err
+	}
+	conf := own.ServerTLS(func(identity.ID) error { return nil })
+	conf.ClientAuth, conf.VerifyConnection, conf.NextProtos = tls.NoClientCert, nil, []string{rescue.Protocol}
+	l, err := tls.Listen("tcp", address(t.top.Nodes[0].Host, t.top.Nodes[0].Ports.API), conf)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = l.Close() }()
+	words := rand.Text()
+	go func() {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			if q, err := cluster.Pose(conn.(*tls.Conn), t.top.Cluster.ID, member); err == nil {
+				_ = q.Send(json.Marshal(rescue.Report{Error: words}))
+			}
+			_ = conn.Close()
+		}
+	}()
+	out, _ := t.program(ctx, "log", "rebuild", "--close", "--dir", t.home.Dir, "--with", t.home.OperatorKey(1)).CombinedOutput()
+	if bytes.Contains(out, []byte(words)) {
+		return "", nil
+	}
+	if _, said, ok := bytes.Cut(out, []byte("n1  ")); ok && ctx.Err() == nil {
+		return "", errors.New(string(said))
+	}
+	return "", context.DeadlineExceeded
 }

@@ -105,6 +105,7 @@ var rows = []row{
 	{"`ca.key`", "ca", []try{
 		{"get a root key from the keepers", rootKey, ""},
 		{"be let in by other nodes", enter, "nodes/n1"},
+		{"be believed by log rebuild", pose, "nodes/n1/member.key"},
 	}},
 	{"the directory that `dsvctl init` made", "*", []try{
 		{steals, steal, ""},

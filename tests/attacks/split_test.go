@@ -2,10 +2,9 @@ package main
 
 import (
 	"context"
+	"crypto/ed25519"
 	"crypto/tls"
-	"encoding/binary"
 	"encoding/json"
-	"io"
 	"net"
 	"os"
 	"strings"
@@ -59,9 +58,14 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	// The operator's key serves only to copy n1's own state, and to watch the others.
 	op, err := setup.OperatorKey(lay.OperatorKey(1))
 	must(t, err)
+	member := func(i int) dsv.Secret {
+		seed, _ := identity.ReadKeyFile(lay.MemberKey(c.NodeID(i)))
+		return seed
+	}
 	node := func(i int) *rescue.Node {
 		return &rescue.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
-			TLS: &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
+			Members: [][]byte{ed25519.NewKeyFromSeed(member(i).Reveal()).Public().(ed25519.PublicKey)},
+			TLS:     &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
 	}
 	var report rescue.Report
 	for end := time.Now().Add(15 * time.Second); report.Places == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
@@ -70,7 +74,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	}
 	state := map[dsv.Partition][]*metapb.State{}
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
-		must(t, node(0).State(ctx, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
+		must(t, node(0).Rows(ctx, rescue.State, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
 	}
 	must(t, c.Node(0).Kill())
 	files := setup.Identity(lay.Node("n1"))
@@ -83,19 +87,13 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	asked := make(chan chan struct{})
 	serve := func(conn net.Conn) {
 		defer conn.Close()
-		send := func(b []byte, _ error) {
-			_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
-		}
-		var q struct {
-			Want      string
-			Partition dsv.Partition
-		}
-		if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil || json.NewDecoder(conn).Decode(&q) != nil {
+		q, err := cluster.Pose(conn.(*tls.Conn), top.Cluster.ID, member(0))
+		if err != nil {
 			return
 		}
 		if r := report; q.Want != "state" {
 			r.Generation = int(says.Load())
-			send(json.Marshal(r))
+			_ = q.Send(json.Marshal(r))
 			return
 		}
 		if q.Partition == commitlog.Control {
@@ -104,7 +102,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 			<-release
 		}
 		for _, s := range state[q.Partition] {
-			send(proto.Marshal(s))
+			_ = q.Send(proto.Marshal(s))
 		}
 	}
 	go func() {

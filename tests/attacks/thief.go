@@ -36,6 +36,7 @@ type thief struct {
 	// Only to see what comes of an attack: a client, and the dsvctl of somebody honest.
 	eyes     *client.Client
 	program  func(ctx context.Context, args ...string) *exec.Cmd
+	home     setup.Layout                            // the directory in which the operator runs it
 	precious func(context.Context) (dsv.Path, error) // another secret, that may be lost
 }
 

@@ -77,7 +77,7 @@ func (w *world) start(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	w.victim.eyes, w.victim.program, w.victim.precious = w.cl, w.c.Ctl, w.another
+	w.victim.eyes, w.victim.program, w.victim.home, w.victim.precious = w.cl, w.c.Ctl, lay, w.another
 	if w.victim.top, err = setup.LoadTopology(lay.Topology()); err != nil {
 		return err
 	}

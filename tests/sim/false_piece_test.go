@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -16,12 +15,14 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/cluster"
 )
 
 // n5 goes on from the true state by one void record, and sends its pieces with a protobuf field that no sum covers.
@@ -50,8 +51,8 @@ func unknownField(t *testing.T, dir string) {
 	w.must(w.broker.Fake().DeleteTopic("sim.control"))
 	time.Sleep(30 * time.Second)
 
-	// The liar has n5's rows and n5's certificate, nothing else.
-	st, cluster := store.OpenMemory(), w.nodes[4].replica().ClusterID()
+	// The liar has n5's rows and n5's folder, nothing else.
+	st, id := store.OpenMemory(), w.nodes[4].replica().ClusterID()
 	defer st.Close()
 	w.must(w.nodes[4].replica().View(func(tx store.Txn) error {
 		return replica.EachOfCopy(tx, func(p *metapb.State) error { return replica.AddRows(ctx, st, p) })
@@ -65,9 +66,11 @@ func unknownField(t *testing.T, dir string) {
 		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.At))))
 		return run.Flush()
 	}))
-	src := &rescue.Source{Store: st, ClusterID: cluster, Partitions: 1, Follows: func() bool { return false }}
+	src := &rescue.Source{Store: st, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
 	files := setup.Identity(w.lay.Node("n5"))
 	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	w.must(err)
+	member, err := identity.ReadKeyFile(w.lay.MemberKey("n5"))
 	w.must(err)
 	l, err := w.net.Listen("tcp", host(4)+":8400")
 	w.must(err)
@@ -77,39 +80,24 @@ func unknownField(t *testing.T, dir string) {
 			if err != nil {
 				return
 			}
-			go func(c net.Conn) {
+			go func(c *tls.Conn) {
 				defer c.Close()
-				var size [4]byte
-				if _, err := io.ReadFull(c, size[:]); err != nil {
+				q, err := cluster.Pose(c, id, member)
+				if err != nil {
 					return
 				}
-				b := make([]byte, binary.BigEndian.Uint32(size[:]))
-				_, _ = io.ReadFull(c, b)
-				var q struct {
-					Want      string
-					Partition dsv.Partition
+				if q.Want != rescue.State && q.Want != rescue.Tail {
+					r, _ := src.Report()
+					_ = q.Send(json.Marshal(r))
+					return
 				}
-				_ = json.Unmarshal(b, &q)
-				frame := func(b []byte, _ error) error {
-					_, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
-					return err
-				}
-				send := func(p *metapb.State) error {
-					b, _ := proto.Marshal(p)
-					if q.Want == "state" && q.Partition == 0 {
+				_ = src.Rows(ctx, q.Want, q.Partition, func(p *metapb.State) error {
+					b, err := proto.Marshal(p)
+					if q.Want == rescue.State && q.Partition == 0 {
 						b = append(b, 0x78, 1) // field 15 = 1
 					}
-					return frame(b, nil)
-				}
-				switch q.Want {
-				case "state":
-					_ = src.State(ctx, q.Partition, send)
-				case "tail":
-					_ = src.Tail(ctx, q.Partition, send)
-				default:
-					r, _ := src.Report()
-					_ = frame(json.Marshal(r))
-				}
+					return q.Send(b, err)
+				})
 			}(tls.Server(raw, &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{rescue.Protocol}}))
 		}
 	}()

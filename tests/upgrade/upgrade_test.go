@@ -195,7 +195,7 @@ func TestRollingUpgrade(t *testing.T) {
 		w.restart(i, after)
 	}
 	w.restart(0, before) // the way back
-	if out, err := w.upgrade(after); err == nil || !strings.Contains(out, "n1 understands records of level") || strings.Contains(out, "n2 ") {
+	if out, err := w.upgrade(after); err == nil || !strings.Contains(out, "\n  n1 ") || strings.Contains(out, "n2 ") {
 		t.Fatalf("n1 is too old: %v\n%s", err, out)
 	}
 	w.restart(0, after)

@@ -1,0 +1,41 @@
+package cluster
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// Question is what a command of the operator has asked of somebody who poses as a node.
+type Question struct {
+	Want      string
+	Partition dsv.Partition
+	conn      *tls.Conn
+}
+
+// Pose reads a question as a node does, and proves the member key of a seed to the one who has asked.
+func Pose(conn *tls.Conn, clusterID string, member dsv.Secret) (Question, error) {
+	q := Question{conn: conn}
+	if _, err := io.ReadFull(conn, make([]byte, 4)); err != nil {
+		return q, err
+	}
+	if err := json.NewDecoder(conn).Decode(&q); err != nil {
+		return q, err
+	}
+	state := conn.ConnectionState()
+	exported, err := state.ExportKeyingMaterial(dsv.CommandExporter, nil, 32)
+	return q, q.Send(proof.Sign(ed25519.NewKeyFromSeed(member.Reveal()), proof.Answer, clusterID, nil, exported, fmt.Appendf(nil, "%s %d", q.Want, q.Partition)), err)
+}
+
+// Send sends one part of the answer. It takes what a Marshal returns.
+func (q Question) Send(b []byte, fault error) error {
+	_, err := q.conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...))
+	return errors.Join(fault, err)
+}
