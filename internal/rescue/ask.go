@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -31,16 +30,16 @@ type Node struct {
 	Cluster string // id
 	Author  string // auth.Operator, or an administrator's token id
 	Key     ed25519.PrivateKey
-	Members [][]byte                                                          // public keys, of which the node must prove one: whoever has ca.key has its certificate too
+	Member  []byte                                                            // the public key that the node must prove, except for a backup: whoever has ca.key has its certificate too
 	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer
 }
 
 // ErrSilent means that no process has proven to be the node.
 var ErrSilent = errors.New("does not answer")
 
-// ErrUnproven means that whoever has answered with the node's certificate has none of Node.Members.
+// ErrUnproven means that whoever has answered with the node's certificate does not have the key of Node.Member.
 var ErrUnproven = errors.New("does not prove the member key that this directory knows, so its word does not count. If it runs an older version, upgrade it. " +
-	"If it got a new key, carry its member.key to where that is missing: the node, or nodes/ID/ here. Else somebody has its certificate or ca.key")
+	"If it got a new key, carry its member.key to where that is missing: to the node, which then needs a restart, or to nodes/ID/ here. Else somebody has its certificate or ca.key")
 
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
 const reportTime = 3 * time.Minute
@@ -112,7 +111,13 @@ func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func
 	}
 }
 
-func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
+// talk is a connection on which a question was asked.
+type talk struct {
+	*tls.Conn
+	signedBy func(member []byte) bool // whoever answers has proven this key
+}
+
+func (n *Node) ask(ctx context.Context, q question) (*talk, error) {
 	dialing, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	dial := n.Dial
@@ -123,7 +128,7 @@ func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
 	}
-	conn := tls.Client(c, n.TLS)
+	conn := &talk{Conn: tls.Client(c, n.TLS)}
 	if err := conn.HandshakeContext(dialing); err != nil {
 		c.Close()
 		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
@@ -137,18 +142,18 @@ func (n *Node) ask(ctx context.Context, q question) (*tls.Conn, error) {
 	return conn, nil
 }
 
-// put sends a question, and checks who will answer it. A backup has a signature of its own.
-func (n *Node) put(conn *tls.Conn, q question) error {
-	fields, err := q.fields(conn)
-	q.Author, q.Prove, q.Signature = n.Author, q.Want != wantBackup, proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
-	if err = cmp.Or(err, writeJSON(conn, q)); err != nil || !q.Prove {
+// put sends a question, and checks who will answer it. Backup does that by the key that the backup names.
+func (n *Node) put(conn *talk, q question) error {
+	fields, err := q.fields(conn.Conn)
+	q.Author, q.Prove, q.Signature = n.Author, true, proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
+	if err = cmp.Or(err, writeJSON(conn, q)); err != nil {
 		return err
 	}
 	signature, err := readFrame(conn, maxFrame)
+	conn.signedBy = func(member []byte) bool { return proof.Verify(member, signature, proof.Answer, n.Cluster, fields...) }
 	if err == nil && len(signature) == 0 {
 		return ErrNotOpen
-	}
-	if err == nil && !slices.ContainsFunc(n.Members, func(key []byte) bool { return proof.Verify(key, signature, proof.Answer, n.Cluster, fields...) }) {
+	} else if err == nil && q.Want != wantBackup && !conn.signedBy(n.Member) {
 		return ErrUnproven
 	}
 	return err

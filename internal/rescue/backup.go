@@ -199,9 +199,11 @@ func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	r, err := NewReader(steady{conn})
+	r, err := NewReader(steady{conn.Conn})
 	if err != nil {
 		return err
+	} else if !conn.signedBy(r.member) {
+		return errors.New("whoever answers does not prove the member key that the backup names, and may send an old one again. If the node got a new key, carry it there. Else somebody has its certificate or ca.key")
 	}
 	return use(r)
 }

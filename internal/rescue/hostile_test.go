@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -211,5 +213,40 @@ func TestTrimmingIgnoresTheBrokersClock(t *testing.T) {
 				t.Errorf("after a jump of %v records went after %v", jump, took)
 			}
 		})
+	}
+}
+
+// Somebody has a node's certificate and an old backup of it, and answers in its place.
+func TestAnOldBackupIsNotSentAgain(t *testing.T) {
+	c := core.New(t, core.Options{})
+	n, id, old := c.Nodes[0], c.Config().ClusterID, new(bytes.Buffer)
+	web := httptest.NewTLSServer(nil) // for its certificate
+	defer web.Close()
+	backup := func(serve func(*tls.Conn), to *bytes.Buffer) error {
+		l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
+		c.Must(err)
+		defer l.Close()
+		go func() {
+			if conn, err := l.Accept(); err == nil {
+				defer conn.Close()
+				serve(conn.(*tls.Conn))
+			}
+		}()
+		from := rescue.Node{ID: n.ID, API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: c.Admin.ID, Key: c.Admin.Key()}
+		return from.Backup(ctx, func(r *rescue.Reader) error { return r.Copy(to, nil) })
+	}
+	s := &rescue.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: id, Partitions: 1, JudgeAdmin: n.Rep.JudgeAdmin, Backups: make(chan struct{}, 1),
+		Backup: rescue.Backup{Node: n.ID, Key: dsv.SecretOf(make([]byte, 32)), Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return nil, nil }}}
+	c.Must(backup(func(conn *tls.Conn) { rescue.Serve(conn, func() {}, s, slog.New(slog.DiscardHandler)) }, old))
+	replay := func(member dsv.Secret) error {
+		return backup(func(conn *tls.Conn) {
+			if _, err := cluster.Pose(conn, id, member); err == nil {
+				_, _ = conn.Write(old.Bytes())
+			}
+		}, new(bytes.Buffer))
+	}
+	c.Must(replay(n.Config().MemberKey)) // with the key it works
+	if err := replay(dsv.SecretOf(make([]byte, 32))); err == nil || !strings.Contains(err.Error(), "does not prove") {
+		t.Errorf("without the key: %v", err)
 	}
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -25,10 +26,8 @@ func (r *Runner) files() error {
 	if err != nil {
 		return err
 	}
-	for _, path := range []string{r.lay.LogKey(), r.lay.GossipKey()} {
-		if err := r.key(path); err != nil {
-			return err
-		}
+	if err := cmp.Or(r.key(r.lay.LogKey()), r.key(r.lay.GossipKey())); err != nil {
+		return err
 	}
 	if err := r.found(); err != nil {
 		return err
@@ -126,10 +125,8 @@ func (r *Runner) ownKey(path string) (dsv.Secret, error) {
 
 func (r *Runner) node(n Node) error {
 	dir := r.lay.Node(n.ID)
-	for _, from := range []string{r.lay.LogKey(), r.lay.GossipKey()} {
-		if err := r.copyKey(from, filepath.Join(dir, filepath.Base(from))); err != nil {
-			return err
-		}
+	if err := cmp.Or(r.copyKey(r.lay.LogKey(), filepath.Join(dir, logKeyFile)), r.copyKey(r.lay.GossipKey(), filepath.Join(dir, gossipKeyFile))); err != nil {
+		return err
 	}
 	if !exists(r.lay.MemberKey(n.ID)) {
 		r.say("%s has no %s, which is on its machine or in a copy of this directory: without it, %s cannot take part", dir, memberKeyFile, n.ID)
@@ -223,17 +220,14 @@ func (t *Topology) checkKafka() error {
 }
 
 // copyKafka copies the files that dir lacks. Existing files stay, because dir may have its own.
-func (r *Runner) copyKafka(dir string) error {
+func (r *Runner) copyKafka(dir string) (err error) {
 	from, to := r.t.Log.Kafka, kafkaIn(dir, r.t.Log.Kafka)
 	for i, p := range to.Files() {
-		if *p == "" || exists(*p) {
-			continue
-		}
-		if err := r.copyFile(*from.Files()[i], *p); err != nil {
-			return err
+		if err == nil && *p != "" && !exists(*p) {
+			err = r.copyFile(*from.Files()[i], *p)
 		}
 	}
-	return nil
+	return err
 }
 
 // tellMachines says what the cluster survives, and which folder belongs to which machine.

@@ -74,8 +74,9 @@ func (r *Runner) log(ctx context.Context) error {
 // firstOperator returns a key of the operator that lies in the directory and that the first CONFIG names, nil if
 // there is none. Once the log has its tokens, these keys belong into safes.
 func (r *Runner) firstOperator() ed25519.PrivateKey {
+	_, first, _ := r.t.config() // the caller finds any fault
 	for i := range (Keys{}).Operators {
-		if key, err := OperatorKey(r.lay.OperatorKey(i + 1)); err == nil && r.t.first().HasOperator(key) {
+		if key, err := OperatorKey(r.lay.OperatorKey(i + 1)); err == nil && first.HasOperator(key) {
 			return key
 		}
 	}
@@ -161,7 +162,7 @@ func (w *logWork) open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log
 	if err != nil {
 		return nil, nil, err
 	}
-	first, err := w.Topology.config()
+	first, _, err := w.Topology.config()
 	if err != nil {
 		return nil, nil, err
 	}

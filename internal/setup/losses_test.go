@@ -48,7 +48,7 @@ func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
 		}
 	}()
 	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
-	as.API, as.TLS, as.Members = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}, [][]byte{public(member)}
+	as.API, as.TLS, as.Member = l.Addr().String(), &tls.Config{InsecureSkipVerify: true}, public(member)
 	r, err := s.Report()
 	return &reported{Node: as, Report: r, err: err, source: &as}
 }

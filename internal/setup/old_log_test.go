@@ -23,7 +23,7 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	r, st := commandIn(t, l, io.Discard), store.OpenMemory()
 	defer st.Close()
-	first, err := r.t.config()
+	first, _, err := r.t.config()
 	noFault(t, err)
 	noFault(t, replica.SetGeneration(ctx, st, replica.Generation{Number: 1, Whole: true}, false))
 	noFault(t, replica.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {

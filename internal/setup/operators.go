@@ -68,8 +68,8 @@ func (t *Topology) Found(k Keys) error {
 	return err
 }
 
-// config returns the first CONFIG.
-func (t *Topology) config() (*metapb.Config, error) {
+// config returns the first CONFIG, as a record and as what it says.
+func (t *Topology) config() (*metapb.Config, meta.Config, error) {
 	pb := new(metapb.Config)
 	b, err := base64.StdEncoding.DecodeString(t.Config)
 	if err == nil {
@@ -77,19 +77,12 @@ func (t *Topology) config() (*metapb.Config, error) {
 	}
 	c, void := meta.Accept(meta.Config{}, pb)
 	if void == meta.VoidTooOld {
-		return nil, c.TooOld()
+		return nil, meta.Config{}, c.TooOld()
 	}
 	if err != nil || void != "" || c.ClusterID != t.Cluster.ID || c.Q != t.Quorum || c.Partitions != t.Log.Partitions {
-		return nil, conflict(topologyFile, "is no longer what the cluster was made with, which its first CONFIG says: bring the file back from a copy")
+		return nil, meta.Config{}, conflict(topologyFile, "is no longer what the cluster was made with, which its first CONFIG says: bring the file back from a copy")
 	}
-	return pb, nil
-}
-
-// first returns what the first CONFIG says, and nothing if config has an error.
-func (t *Topology) first() meta.Config {
-	pb, _ := t.config()
-	first, _ := meta.Accept(meta.Config{}, pb)
-	return first
+	return pb, c, nil
 }
 
 // found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
@@ -209,7 +202,8 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 			"The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: by the earlier one, backups that the old key has forged pass for yours.", path, r.t.Fingerprint, r.lay.PeopleCluster())
 		r.tellUnaware(ctx, key, l.found.config)
 	} else {
-		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.", node, path, configFile)
+		r.say("The key of %s is now %s, and the one before it counts no more. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.\n"+
+			"Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key.", node, path, configFile)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
@@ -62,19 +63,23 @@ func (n *reported) read(ctx context.Context, p dsv.Partition, each func(*metapb.
 // nodes returns all nodes of the topology, for questions that key signs.
 func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	cluster, err := r.writePeopleCluster()
-	_, known, err2 := r.known()
+	all, known, err2 := r.known()
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
 	}
-	if known.Epoch == 0 {
-		known = r.t.first()
+	if all == nil {
+		_, known, _ = r.t.config() // after a fault no node has a key
 	}
 	for _, n := range cluster.Nodes {
 		conf, err := cluster.TLS(n.ID, rescue.Protocol)
 		if err != nil {
 			return nil, err
 		}
-		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Members: [][]byte{known.KeyOf(n.ID), r.memberKey(n.ID)}}
+		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Member: r.memberKey(n.ID)}
+		// The file counts if it is newer than all CONFIGs here, as after a restore. Else another copy may have replaced its key.
+		if node.Member == nil || slices.ContainsFunc(all, func(c *metapb.Config) bool { return bytes.Contains(c.GetDocument(), node.Member) }) {
+			node.Member = known.KeyOf(n.ID)
+		}
 		out = append(out, &reported{Node: node, source: &node})
 	}
 	return out, nil

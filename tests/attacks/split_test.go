@@ -64,8 +64,8 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	}
 	node := func(i int) *rescue.Node {
 		return &rescue.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
-			Members: [][]byte{ed25519.NewKeyFromSeed(member(i).Reveal()).Public().(ed25519.PublicKey)},
-			TLS:     &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
+			Member: ed25519.NewKeyFromSeed(member(i).Reveal()).Public().(ed25519.PublicKey),
+			TLS:    &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
 	}
 	var report rescue.Report
 	for end := time.Now().Add(15 * time.Second); report.Places == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
