@@ -72,6 +72,9 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return err
 	}
 	whole := wholeOf(r.look(ctx, nodes, l.found.config.Epoch))
+	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil }) {
+		r.say("%s  %v", n.ID, n.err)
+	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
 	if ch.Gone {
 		way = next.Retire(ch.Old).FewestOf(l.found.config, whole) - next.Q.K

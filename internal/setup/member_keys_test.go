@@ -20,22 +20,25 @@ func TestWhichKeyANodeMustProve(t *testing.T) {
 		t.Helper()
 		nodes, err := r.nodes(key)
 		noFault(t, err)
-		if nodes = those(nodes, func(n *reported) bool { return n.ID == "n1" }); len(want) == 0 || !bytes.Equal(nodes[0].Member, want) {
+		if nodes = those(nodes, func(n *reported) bool { return n.ID == "n1" }); !bytes.Equal(nodes[0].Member, want) {
 			t.Errorf("%s: the key is %x, not %x", when, nodes[0].Member, want)
 		}
 	}
-	first := r.memberKey("n1")
+	asks("after init", r.memberKey("n1"))
 	noFault(t, os.Rename(file, file+".first"))
-	asks("the folder was carried away", first)
 	noFault(t, r.ReplaceKey(t.Context(), key, "n1"))
 	second := r.memberKey("n1")
+	if second == nil {
+		t.Fatal("new-key has left no key")
+	}
 	asks("after new-key", second)
 	noFault(t, os.Rename(file+".first", file))
 	asks("another copy has replaced it", second)
 	noFault(t, os.Remove(file))
 	asks("it is replaced and carried away", second)
+	noFault(t, os.Remove(l.known()))
+	asks("the list of CONFIGs is deleted too", nil)
 	restored := identity.NewKey()
 	noFault(t, identity.WriteKeyFile(file, restored))
-	noFault(t, os.Remove(l.known()))
 	asks("after a restore, or without the list of CONFIGs", public(restored))
 }

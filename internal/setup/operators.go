@@ -180,11 +180,12 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		return err
 	}
 	defer fresh.Wipe()
-	if !bytes.Equal((*keys)[i], public(fresh)) { // else an earlier run came so far
+	if !bytes.Equal((*keys)[i], public(fresh)) {
 		*keys = slices.Clone(*keys)
 		(*keys)[i] = public(fresh)
 		err = l.enforce(ctx, next, key)
 	} else {
+		r.say("An earlier run has made this key and put it in force. If somebody has seen it since, run this once more.")
 		err = l.spread(ctx)
 	}
 	if err == nil {

@@ -67,9 +67,6 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	if err = cmp.Or(err, err2); err != nil {
 		return nil, err
 	}
-	if all == nil {
-		_, known, _ = r.t.config() // after a fault no node has a key
-	}
 	for _, n := range cluster.Nodes {
 		conf, err := cluster.TLS(n.ID, rescue.Protocol)
 		if err != nil {
@@ -77,6 +74,7 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 		}
 		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Member: r.memberKey(n.ID)}
 		// The file counts if it is newer than all CONFIGs here, as after a restore. Else another copy may have replaced its key.
+		// Without both, no key counts: those of the first CONFIG may have been replaced.
 		if node.Member == nil || slices.ContainsFunc(all, func(c *metapb.Config) bool { return bytes.Contains(c.GetDocument(), node.Member) }) {
 			node.Member = known.KeyOf(n.ID)
 		}
