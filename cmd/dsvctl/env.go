@@ -17,10 +17,6 @@ import (
 // maxEnvFile bounds a .env file.
 const maxEnvFile = 16 << 20
 
-func envCommand(a *app) *cobra.Command {
-	return group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a))
-}
-
 // envFile is a .env file that was read without a fault.
 type envFile struct {
 	name string

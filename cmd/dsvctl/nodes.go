@@ -17,10 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
-func nodesCommand(a *app) *cobra.Command {
-	return group("nodes", "Look after single nodes", nodesMayStop(a), nodesNewKey(a))
-}
-
 func nodesMayStop(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := a.remote(&cobra.Command{

@@ -46,8 +46,12 @@ func newRoot(a *app) *cobra.Command {
 	completes(root, "output", "table", "json", "yaml")
 	_ = root.RegisterFlagCompletionFunc("namespace", a.completeNamespaces) // the flag exists
 	root.AddCommand(
-		secretCommand(a), nsCommand(a), runCommand(a), envCommand(a), tokenCommand(a),
-		initCommand(a), certsCommand(a), operatorCommand(a), peopleCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), nodesCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
+		secretCommand(a), nsCommand(a), runCommand(a),
+		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
+		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
+		group("token", "Make, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
+		group("people", "Say who can open the nodes after everything was off", peopleSet(a), peopleKey(a)),
+		group("nodes", "Look after single nodes", nodesMayStop(a), nodesNewKey(a)),
 	)
 	return root
 }

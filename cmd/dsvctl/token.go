@@ -17,10 +17,6 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-func tokenCommand(a *app) *cobra.Command {
-	return group("token", "Make, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a))
-}
-
 func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string

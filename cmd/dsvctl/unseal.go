@@ -114,10 +114,6 @@ func shareState(l people.Look) string {
 	return fmt.Sprintf("good, %d of %d open it", l.Need, l.Of)
 }
 
-func peopleCommand(a *app) *cobra.Command {
-	return group("people", "Say who can open the nodes after everything was off", peopleSet(a), peopleKey(a))
-}
-
 func peopleSet(a *app) *cobra.Command {
 	return a.local(&cobra.Command{
 		Use: "set --dir DIR N/NAME,…", Short: "Change the people", Args: args(1, 1),

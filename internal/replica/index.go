@@ -25,10 +25,6 @@ type stagedEntry struct {
 	writing bool // its rows are being written
 }
 
-func newStagedIndex() *stagedIndex {
-	return &stagedIndex{txs: map[dsv.TxID]*stagedEntry{}, byPath: map[dsv.Path][]dsv.TxID{}}
-}
-
 // begin adds a transaction whose rows are about to be written.
 func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path) {
 	x.mu.Lock()

@@ -126,7 +126,7 @@ func New(cfg Config) (*Replica, error) {
 		missing:       make(chan Lost, maxMissing),
 	}
 	for p := range cfg.Partitions {
-		r.parts = append(r.parts, &part{id: dsv.Partition(p), index: newStagedIndex()})
+		r.parts = append(r.parts, &part{id: dsv.Partition(p), index: &stagedIndex{txs: map[dsv.TxID]*stagedEntry{}, byPath: map[dsv.Path][]dsv.TxID{}}})
 	}
 	r.control = &part{id: commitlog.Control}
 	r.clearing.Store(true)
