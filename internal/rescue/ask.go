@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
@@ -38,7 +39,7 @@ type Node struct {
 var ErrSilent = errors.New("does not answer")
 
 // ErrUnproven means that whoever has answered with the node's certificate does not have the key of Node.Member.
-var ErrUnproven = errors.New("does not prove the member key that this directory knows, so its word does not count. If it runs an older version, upgrade it. " +
+var ErrUnproven = errors.New("does not prove the member key that this directory has for it, or it has none, so its word does not count. If it runs an older version, upgrade it. " +
 	"If it got a new key, carry its member.key to where that is missing: to the node, which then needs a restart, or to nodes/ID/ here. Else somebody has its certificate or ca.key")
 
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
@@ -68,7 +69,7 @@ func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Repor
 	}
 	b, err := readFrame(conn, 64<<20)
 	if err == nil {
-		err = json.Unmarshal(b, &r)
+		err = decode(b, &r)
 	}
 	r.clean()
 	if err != nil || r.Error == "" {
@@ -157,6 +158,14 @@ func (n *Node) put(conn *talk, q question) error {
 		return ErrUnproven
 	}
 	return err
+}
+
+// decode reads JSON that may be hostile. It bounds the elements of lists, since a short one takes many times its bytes in memory.
+func decode(b []byte, v any) error {
+	if bytes.Count(b, []byte(",")) > 1<<18 { // a report has about 40,000 for staged changes, and 34 for each partition
+		return errors.New("it tells of more things than a node has")
+	}
+	return json.Unmarshal(b, v)
 }
 
 func writeJSON(w io.Writer, v any) error {

@@ -13,3 +13,15 @@ func TestReportIsPlainText(t *testing.T) {
 		t.Errorf("%+v", r)
 	}
 }
+
+// Each of these zeros would take many times its bytes of the memory of the command that is to shut the node out.
+func TestALongListIsNotDecoded(t *testing.T) {
+	list := func(n int) []byte { return []byte(`{"ends":[0` + strings.Repeat(",0", n) + "]}") }
+	var r Report
+	if err := decode(list(1<<20), &r); err == nil || r.Ended != nil {
+		t.Errorf("%d elements are decoded: %v", len(r.Ended), err)
+	}
+	if err := decode(list(200_000), &r); err != nil {
+		t.Error(err)
+	}
+}

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash"
@@ -39,10 +38,10 @@ func NewReader(from io.Reader) (r *Reader, err error) {
 		return nil, fmt.Errorf("the beginning of the backup cannot be read: %w", err)
 	}
 	var refused Report
-	if json.Unmarshal(r.head, &refused) == nil && refused.Error != "" {
+	if decode(r.head, &refused) == nil && refused.Error != "" {
 		return nil, fmt.Errorf("no backup: %.1000q", refused.Error)
 	}
-	if json.Unmarshal(r.head, &r.Header) != nil || r.Format != backupFormat {
+	if decode(r.head, &r.Header) != nil || r.Format != backupFormat {
 		return nil, errors.New("this is not a backup of a node in the format " + backupFormat)
 	}
 	conf, err := r.Config()

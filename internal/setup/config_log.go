@@ -26,7 +26,7 @@ import (
 )
 
 // known returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
-// none before such a command. With the first CONFIG alone, a command would take the log of somebody who has a key
+// none after a restore, or if the file was deleted. With the first CONFIG alone, a command would take the log of somebody who has a key
 // that was replaced, and sign a second CONFIG for an epoch that the log has lost.
 func (r *Runner) known() (all []*metapb.Config, now meta.Config, err error) {
 	text, err := os.ReadFile(r.lay.known())

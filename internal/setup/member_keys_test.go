@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"io"
 	"os"
+	"strings"
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -24,12 +26,14 @@ func TestWhichKeyANodeMustProve(t *testing.T) {
 			t.Errorf("%s: the key is %x, not %x", when, nodes[0].Member, want)
 		}
 	}
-	asks("after init", r.memberKey("n1"))
+	first := r.memberKey("n1")
+	asks("after init", first)
 	noFault(t, os.Rename(file, file+".first"))
+	asks("the folder was carried away", first)
 	noFault(t, r.ReplaceKey(t.Context(), key, "n1"))
 	second := r.memberKey("n1")
-	if second == nil {
-		t.Fatal("new-key has left no key")
+	if first == nil || second == nil {
+		t.Fatal("a key is missing")
 	}
 	asks("after new-key", second)
 	noFault(t, os.Rename(file+".first", file))
@@ -41,4 +45,25 @@ func TestWhichKeyANodeMustProve(t *testing.T) {
 	restored := identity.NewKey()
 	noFault(t, identity.WriteKeyFile(file, restored))
 	asks("after a restore, or without the list of CONFIGs", public(restored))
+}
+
+// A copy of the directory was made while a replacement was under way, and has kept the file of that run.
+func TestALeftOverKeyNeverCountsAgain(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	for node, file := range map[dsv.NodeID]string{"": l.OperatorKey(2), "n1": l.MemberKey("n1")} {
+		noFault(t, r.ReplaceKey(t.Context(), key, node))
+		stolen, err := os.ReadFile(file)
+		noFault(t, err)
+		noFault(t, r.ReplaceKey(t.Context(), key, node))
+		noFault(t, os.WriteFile(file+".new", stolen, 0o600))
+		if err := r.ReplaceKey(t.Context(), key, node); err == nil || !strings.Contains(err.Error(), "counted before") {
+			t.Errorf("%s: %v", file, err)
+		}
+		noFault(t, os.Remove(file+".new"))
+		noFault(t, r.ReplaceKey(t.Context(), key, node))
+	}
 }

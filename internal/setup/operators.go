@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -111,7 +112,8 @@ func (r *Runner) found() error {
 	if err := r.t.Found(k); err != nil {
 		return err
 	}
-	return r.writeTopology()
+	first, _, err := r.t.config()
+	return cmp.Or(err, r.writeTopology(), r.remember([]*metapb.Config{first})) // so that it knows the nodes when their folders have left
 }
 
 // tellOperators says where the operator's keys belong that still lie here.
@@ -151,6 +153,11 @@ func fingerprint(all []*metapb.Config) (last string) {
 	return last
 }
 
+// named reports whether one of some CONFIGs has a public key, of a member or of the operator.
+func named(configs []*metapb.Config, key []byte) bool {
+	return slices.ContainsFunc(configs, func(c *metapb.Config) bool { return bytes.Contains(c.GetDocument(), key) })
+}
+
 // ReplaceKey makes a new key for a node, whose old one somebody has seen, and puts it in force. Without a node it
 // does so for the operator's other key. After an error it can be run again and goes on.
 func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node dsv.NodeID) error {
@@ -180,13 +187,16 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		return err
 	}
 	defer fresh.Wipe()
-	if !bytes.Equal((*keys)[i], public(fresh)) {
+	switch {
+	case bytes.Equal((*keys)[i], public(fresh)):
+		r.say("An earlier run has made this key and put it in force. If somebody has seen it since, run this once more.")
+		err = l.spread(ctx)
+	case named(l.found.configs, public(fresh)):
+		return conflict(path+".new", "is left from an earlier run, and has a key that counted before, so nothing was done: delete it, and run this again")
+	default:
 		*keys = slices.Clone(*keys)
 		(*keys)[i] = public(fresh)
 		err = l.enforce(ctx, next, key)
-	} else {
-		r.say("An earlier run has made this key and put it in force. If somebody has seen it since, run this once more.")
-		err = l.spread(ctx)
 	}
 	if err == nil {
 		err = l.agree(ctx)

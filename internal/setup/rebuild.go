@@ -198,7 +198,7 @@ func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
 // mayClose refuses to close the log where the nodes' state would not be taken afterwards.
 func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 	for _, n := range nodes {
-		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && !newest {
+		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || len(r.answered(nodes)) == 0) {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest", n.ID))
 		}
 		if n.err == nil && n.LacksKeepers > 0 {

@@ -1,7 +1,6 @@
 package setup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
@@ -74,8 +73,8 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 		}
 		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Member: r.memberKey(n.ID)}
 		// The file counts if it is newer than all CONFIGs here, as after a restore. Else another copy may have replaced its key.
-		// Without both, no key counts: those of the first CONFIG may have been replaced.
-		if node.Member == nil || slices.ContainsFunc(all, func(c *metapb.Config) bool { return bytes.Contains(c.GetDocument(), node.Member) }) {
+		// Without both, no key counts: somebody has deleted the list, and those of the first CONFIG may have been replaced.
+		if node.Member == nil || named(all, node.Member) {
 			node.Member = known.KeyOf(n.ID)
 		}
 		out = append(out, &reported{Node: node, source: &node})
