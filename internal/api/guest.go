@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -86,11 +85,6 @@ type guestKey struct{}
 
 // guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that door has accepted.
 func guestUnder(conn net.Conn) *guest { return conn.(*tls.Conn).NetConn().(*guest) }
-
-// withGuest lets a request find its connection.
-func withGuest(ctx context.Context, conn net.Conn) context.Context {
-	return context.WithValue(ctx, guestKey{}, guestUnder(conn))
-}
 
 // goOn allows a connection more bytes whenever a request begins or ends.
 func goOn(conn net.Conn, _ http.ConnState) { guestUnder(conn).Allow(maxUnused) }

@@ -63,12 +63,13 @@ func (c *Chain) Now() (Config, []*metapb.Config) {
 	return e.now, e.all
 }
 
-// ReadChain reads all CONFIGs of a cluster, the first one first, and returns the newest as now.
+// ReadChain reads all CONFIGs of a cluster, the first one first, and returns the newest as now. It drops fields that no
+// signature covers: no node would read a record with them.
 func ReadChain(all [][]byte, cluster string) (out []*metapb.Config, now Config, err error) {
 	for _, b := range all {
 		c := new(metapb.Config)
-		if err := proto.Unmarshal(b, c); err != nil {
-			return nil, now, err
+		if len(b) > MaxRecord || (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(b, c) != nil {
+			return nil, now, errors.New("it has a CONFIG that cannot be read")
 		}
 		next, void := Accept(now, c)
 		if void == VoidTooOld {

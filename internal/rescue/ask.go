@@ -162,10 +162,10 @@ func (n *Node) put(conn *talk, q question) error {
 
 // decode reads JSON that may be hostile. It bounds the elements of lists, since a short one takes many times its bytes in memory.
 func decode(b []byte, v any) error {
-	if bytes.Count(b, []byte(",")) > 1<<18 { // a report has about 40,000 for staged changes, and 34 for each partition
-		return errors.New("it tells of more things than a node has")
+	if bytes.Count(b, []byte(",")) > 1<<18 || json.Unmarshal(b, v) != nil { // a report has about 40,000 for staged changes, and 34 for each partition
+		return errors.New("what it tells cannot be read, or is more than a node has") // the error of the decoder can quote all of b
 	}
-	return json.Unmarshal(b, v)
+	return nil
 }
 
 func writeJSON(w io.Writer, v any) error {

@@ -182,8 +182,7 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 	return err
 }
 
-func (t *Topology) brokerHosts() []string {
-	var hosts []string
+func (t *Topology) brokerHosts() (hosts []string) {
 	for _, b := range t.Log.Brokers {
 		hosts = append(hosts, hostOf(b))
 	}

@@ -266,7 +266,9 @@ func (r *Runner) addMember(c *meta.Config, n Node) error {
 		return err
 	}
 	defer key.Wipe()
-	if c.MemberKeys[i] == nil {
+	if all, _, _ := r.known(); c.MemberKeys[i] == nil && named(all[:min(len(all), int(c.Epoch))], public(key)) {
+		return conflict(r.lay.MemberKey(n.ID), "has counted for another node before, so nothing was done: delete it, and run this again")
+	} else if c.MemberKeys[i] == nil {
 		c.MemberKeys[i] = public(key)
 		c.Addresses = slices.Insert(slices.Clone(c.Addresses), at, addr)
 	}

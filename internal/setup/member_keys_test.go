@@ -9,6 +9,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // A command asks a node for one key, and never for one that its directory knows to be replaced.
@@ -66,4 +68,81 @@ func TestALeftOverKeyNeverCountsAgain(t *testing.T) {
 		noFault(t, os.Remove(file+".new"))
 		noFault(t, r.ReplaceKey(t.Context(), key, node))
 	}
+}
+
+// Keys that were replaced are not those of a restore: one lying node could else have them signed into a new log.
+func TestOnlyARestoreHasNewKeys(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	first, _, err := r.known()
+	noFault(t, err)
+	for _, id := range r.t.members() {
+		noFault(t, r.ReplaceKey(t.Context(), key, id))
+	}
+	if r.newKeys(first) != nil {
+		t.Error("a node that leaves CONFIGs out makes it a restore")
+	}
+	noFault(t, os.WriteFile(l.restored(), nil, 0o600))
+	if r.newKeys(first) == nil {
+		t.Error("the keys of a restore do not count")
+	}
+	for _, id := range r.t.members() { // as in an older copy
+		old, err := os.ReadFile(l.MemberKey(id))
+		noFault(t, err)
+		noFault(t, r.ReplaceKey(t.Context(), key, id))
+		noFault(t, os.WriteFile(l.MemberKey(id), old, 0o600))
+	}
+	if all, _, err := r.known(); err != nil || r.newKeys(all) != nil {
+		t.Errorf("keys that were replaced count as new: %v", err)
+	}
+}
+
+// The folder of a new node was begun as a copy of another one.
+func TestANewMemberGetsNoOldKey(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r := commandIn(t, l, io.Discard)
+	key, err := OperatorKey(l.OperatorKey(1))
+	noFault(t, err)
+	noFault(t, r.copyFile(l.MemberKey("n2"), l.MemberKey("n6")))
+	err = r.ChangeMembers(t.Context(), key, MemberChange{New: Node{ID: "n6", Host: "127.0.0.6"}})
+	if err == nil || !strings.Contains(err.Error(), "has counted for another node") {
+		t.Error(err)
+	}
+}
+
+// A node adds a field to a signed CONFIG. With it, no node would read the new log, and the directory would keep it.
+func TestNothingUnsignedStaysInAConfig(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r := commandIn(t, l, io.Discard)
+	all, _, err := r.known()
+	noFault(t, err)
+	want, err := meta.WriteChain(all)
+	noFault(t, err)
+	padded := func(with ...byte) []*reported {
+		return []*reported{{Report: rescue.Report{Configs: [][]byte{append(bytes.Clone(want[0]), with...)}}}}
+	}
+	all, _, err = newestChain(padded(0x78, 1), r.t.Cluster.ID) // field 15 = 1
+	noFault(t, err)
+	if got, _ := meta.WriteChain(all); !bytes.Equal(got[0], want[0]) {
+		t.Error("the field stays")
+	}
+	if _, _, err = newestChain(padded(bytes.Repeat([]byte{0x78, 1}, meta.MaxRecord)...), r.t.Cluster.ID); err == nil {
+		t.Error("a CONFIG that is longer than a record is unpacked")
+	}
+}
+
+// Somebody has copied the file that init was first given over cluster.yaml.
+func TestInitFoundsNoSecondCluster(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir, Offline: true})
+	top, err := LoadTopology(l.Topology())
+	noFault(t, err)
+	top.Cluster.ID, top.Config = "", ""
+	noFault(t, (&Runner{lay: l, t: top, out: io.Discard}).writeTopology())
+	refuse(t, Options{Dir: l.Dir, Offline: true}, dsv.KindConflict, "lacks the id of the cluster")
 }

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
@@ -74,7 +73,7 @@ func (t *Topology) config() (*metapb.Config, meta.Config, error) {
 	pb := new(metapb.Config)
 	b, err := base64.StdEncoding.DecodeString(t.Config)
 	if err == nil {
-		err = proto.Unmarshal(b, pb)
+		err = proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, pb) // it may come from a backup, see meta.ReadChain
 	}
 	c, void := meta.Accept(meta.Config{}, pb)
 	if void == meta.VoidTooOld {
@@ -92,6 +91,8 @@ func (r *Runner) found() error {
 	restoring := len(r.Restore) > 0
 	if r.t.Cluster.ID != "" && !restoring {
 		return nil
+	} else if exists(r.lay.known()) {
+		return conflict(r.lay.Topology(), "lacks the id of the cluster that was made in this directory: bring the file back from a copy")
 	}
 	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}}
 	defer func() { k.Wipe() }()
@@ -111,9 +112,11 @@ func (r *Runner) found() error {
 	}
 	if err := r.t.Found(k); err != nil {
 		return err
+	} else if err := r.writeTopology(); err != nil {
+		return err
 	}
-	first, _, err := r.t.config()
-	return cmp.Or(err, r.writeTopology(), r.remember([]*metapb.Config{first})) // so that it knows the nodes when their folders have left
+	first, _, _ := r.t.config()                // Found has just made it
+	return r.remember([]*metapb.Config{first}) // so that it knows the nodes when their folders have left
 }
 
 // tellOperators says where the operator's keys belong that still lie here.
@@ -189,7 +192,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 	defer fresh.Wipe()
 	switch {
 	case bytes.Equal((*keys)[i], public(fresh)):
-		r.say("An earlier run has made this key and put it in force. If somebody has seen it since, run this once more.")
+		r.say("WARNING: this run makes no new key. It ends an earlier one, whose key is in force. If somebody has seen THAT key, run this once more: else he keeps all that it gives.")
 		err = l.spread(ctx)
 	case named(l.found.configs, public(fresh)):
 		return conflict(path+".new", "is left from an earlier run, and has a key that counted before, so nothing was done: delete it, and run this again")

@@ -55,7 +55,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	r.ask(ctx, nodes, !how.Close)
 	var l newLog
-	if _, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
+	if l.configs, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err
 	}
 	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
@@ -74,7 +74,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.knowsMembers(l.now, ""); err != nil {
 		return err
 	}
-	memberKeys := r.newKeys(l.now)
+	memberKeys := r.newKeys(l.configs)
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
 	}
@@ -199,7 +199,7 @@ func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
 func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 	for _, n := range nodes {
 		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || len(r.answered(nodes)) == 0) {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest", n.ID))
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed: start all nodes and run this again, or add --newest, which needs at least one node that counts", n.ID))
 		}
 		if n.err == nil && n.LacksKeepers > 0 {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again. If that node may be in foreign hands, cut it off, and add --newest", n.ID))

@@ -205,12 +205,12 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 	return nil
 }
 
-// newKeys returns the keys of all members in this directory, if it has them and CONFIG has none of them; else nil. Only
-// dsvctl restore leaves a directory in this state. A node's word that it comes from a backup proves nothing.
-func (r *Runner) newKeys(c meta.Config) (keys [][]byte) {
+// newKeys returns the keys of all members in this directory, if dsvctl restore has made them and no CONFIG has ever had one
+// of them; else nil. A node's word that it comes from a backup proves nothing.
+func (r *Runner) newKeys(configs []*metapb.Config) (keys [][]byte) {
 	for _, id := range r.t.members() {
 		key := r.memberKey(id)
-		if keys = append(keys, key); key == nil || slices.ContainsFunc(c.MemberKeys, func(old []byte) bool { return bytes.Equal(key, old) }) {
+		if keys = append(keys, key); key == nil || named(configs, key) || !exists(r.lay.restored()) {
 			return nil
 		}
 	}

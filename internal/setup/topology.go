@@ -174,8 +174,7 @@ func checkHost(f *node.Faults, path, host string) {
 }
 
 // members returns the ids of all nodes, sorted, as CONFIG has them.
-func (t *Topology) members() []dsv.NodeID {
-	var ids []dsv.NodeID
+func (t *Topology) members() (ids []dsv.NodeID) {
 	for _, n := range t.Nodes {
 		ids = append(ids, n.ID)
 	}
