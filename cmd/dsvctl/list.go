@@ -127,7 +127,7 @@ func secretList(a *app) *cobra.Command {
 	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "of the keys")
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted secrets")
-	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value after thefts of machines, also deleted ones")
+	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets of whose last version thieves have many shards, also deleted ones; storing the same value again can hide one")
 	a.consistencyFlag(cmd)
 	return cmd
 }
