@@ -250,3 +250,25 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 		t.Errorf("without the key: %v", err)
 	}
 }
+
+// A stranger says that he is the operator. A node that serves refuses him without reading the CONFIG of each partition.
+func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
+	c := core.New(t, core.Options{})
+	n, id := c.Nodes[0], c.Config().ClusterID
+	web := httptest.NewTLSServer(nil) // for its certificate
+	defer web.Close()
+	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
+	c.Must(err)
+	defer l.Close()
+	closed := store.OpenMemory()
+	c.Must(closed.Close())
+	go func() {
+		if conn, err := l.Accept(); err == nil {
+			rescue.Serve(conn.(*tls.Conn), func() {}, &rescue.Source{Store: closed, ClusterID: id, Config: n.Rep.Config, Backup: rescue.Backup{Member: n.Config().MemberKey}}, slog.New(slog.DiscardHandler))
+		}
+	}()
+	to := rescue.Node{API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: auth.Operator, Key: c.Admin.Key(), Member: c.Config().KeyOf(n.ID)}
+	if _, err := to.Report(ctx); err == nil || !strings.Contains(err.Error(), "not signed by a key of the operator") {
+		t.Error(err)
+	}
+}

@@ -219,7 +219,9 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 		return s.JudgeAdmin(q.Author, signed)
 	}
 	var conf meta.Config
-	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+	if s.Config != nil { // any stranger gets so far, and the store has a CONFIG for each partition
+		conf = s.Config()
+	} else if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 		_, conf, err = configs(tx)
 		return err
 	}); err != nil {

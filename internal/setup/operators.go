@@ -87,7 +87,7 @@ func (t *Topology) config() (*metapb.Config, meta.Config, error) {
 
 // found makes the first CONFIG and the keys that it names, once for ever. A cluster from backups
 // has that CONFIG, and gets only new keys for its nodes.
-func (r *Runner) found() error {
+func (r *Runner) found() (err error) {
 	restoring := len(r.Restore) > 0
 	if r.t.Cluster.ID != "" && !restoring {
 		return nil
@@ -96,7 +96,6 @@ func (r *Runner) found() error {
 	}
 	k := Keys{Members: map[dsv.NodeID]dsv.Secret{}}
 	defer func() { k.Wipe() }()
-	var err error
 	for _, n := range r.t.Nodes {
 		if k.Members[n.ID], err = r.ownKey(r.lay.MemberKey(n.ID)); err != nil {
 			return err
