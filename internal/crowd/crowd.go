@@ -3,6 +3,7 @@
 package crowd
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"slices"
@@ -13,9 +14,10 @@ import (
 // Crowd is a set of open connections. The zero value has none. It is safe for
 // concurrent use.
 type Crowd struct {
-	mu   sync.Mutex
-	list []net.Conn // the oldest first
-	from []string   // whose they are
+	mu    sync.Mutex
+	list  []net.Conn // the oldest first
+	from  []string   // whose they are
+	count Share      // how many each one has
 }
 
 // Enter adds a connection. If they are more than most, it closes the oldest one
@@ -27,14 +29,12 @@ func (c *Crowd) Enter(conn net.Conn, from string, most int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.list, c.from = append(c.list, conn), append(c.from, from)
+	c.count.add(from, 1)
 	if len(c.list) <= most {
 		return
 	}
-	count := map[string]int{}
-	for _, f := range c.from {
-		count[f]++
-	}
-	loudest := slices.Index(c.from, slices.MaxFunc(c.from, func(a, b string) int { return count[a] - count[b] }))
+	top := slices.Max(slices.Collect(maps.Values(c.count.of)))
+	loudest := slices.IndexFunc(c.from, func(f string) bool { return c.count.of[f] == top })
 	if tcp, ok := c.list[loudest].(*net.TCPConn); ok {
 		_ = tcp.SetLinger(0) // else the kernel keeps what he has not read
 	}
@@ -54,6 +54,7 @@ func (c *Crowd) Leave(conn net.Conn) bool {
 
 func (c *Crowd) remove(i int) net.Conn {
 	conn := c.list[i]
+	c.count.add(c.from[i], -1)
 	c.list, c.from = slices.Delete(c.list, i, i+1), slices.Delete(c.from, i, i+1)
 	return conn
 }

@@ -19,3 +19,22 @@ func TestOneNetworkIsOneStranger(t *testing.T) {
 		t.Error("the honest connection was closed")
 	}
 }
+
+// Of those who have the most, the oldest connection goes. Who has gone is forgotten.
+func TestTheLoudestLosesHisOldest(t *testing.T) {
+	var c Crowd
+	var conns []net.Conn
+	for _, from := range []string{"a", "b", "c", "c", "b", "d", "e"} {
+		conn, _ := net.Pipe()
+		conns = append(conns, conn)
+		c.Enter(conn, from, 4)
+	}
+	for i, want := range []bool{false, false, false, true, true, true, true} {
+		if c.Leave(conns[i]) != want {
+			t.Errorf("connection %d is there: %v", i, !want)
+		}
+	}
+	if len(c.count.of) > 0 {
+		t.Errorf("nobody is there, and these are counted: %v", c.count.of)
+	}
+}
