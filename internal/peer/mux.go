@@ -124,7 +124,7 @@ func (m *mux) fail(err error) {
 	_ = m.raw.Close()
 	m.remote.cur.CompareAndSwap(m, nil)
 	for _, done := range lost {
-		done(nil, fmt.Errorf("%w: %w", ErrConnLost, err))
+		done(nil, fmt.Errorf("%w: %v", ErrConnLost, err)) // not wrapped: a node that is refused must not look like a caller who is
 	}
 }
 

@@ -226,7 +226,7 @@ func TestDuplicateConnections(t *testing.T) {
 		if !p.Connected("n1") {
 			t.Error("no connection after a replacement")
 		}
-		if err := <-lost; !errors.Is(err, ErrConnLost) || !errors.Is(err, errReplaced) {
+		if err := <-lost; !errors.Is(err, ErrConnLost) || !strings.Contains(err.Error(), errReplaced.Error()) {
 			t.Errorf("call on the replaced connection: %v", err)
 		}
 		usable(third)
@@ -353,4 +353,33 @@ func TestTrustEndsWhileConnected(t *testing.T) {
 			})
 		})
 	}
+}
+
+// doubting ceases to believe the others when told so.
+type doubting struct {
+	trusting
+	now *atomic.Bool
+}
+
+func (d doubting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
+	if d.now.Load() {
+		return dsv.E(dsv.KindDenied, dsv.CodeDenied, "another store is in force")
+	}
+	return nil
+}
+
+// A holder's store is replaced while it has a request. That says nothing about the caller, who once got a 403.
+func TestAReplacedStoreDeniesNoCaller(t *testing.T) {
+	d := doubting{now: new(atomic.Bool)}
+	tune := func(cfg *PoolConfig) {
+		if cfg.Self == "n1" {
+			cfg.Stores = func() (Stores, error) { return d, nil }
+		}
+	}
+	bubble(t, false, tune, pair, func(t *testing.T, c *cluster) {
+		time.AfterFunc(time.Second, func() { d.now.Store(true) })
+		if _, err := c.pool("n1").Call(t.Context(), "n2", kindHang, nil); !errors.Is(err, ErrConnLost) || ForCaller(err) {
+			t.Errorf("the caller is told: %v (%v)", err, ForCaller(err))
+		}
+	})
 }
