@@ -77,7 +77,7 @@ const maxShare = 8 << 20 // bytes that one caller may have under way to and from
 // takeShare waits until a caller's share has room for so many bytes. release gives them back.
 func takeShare(ctx context.Context, shares *sync.Map, caller string, bytes int64) (release func(), _ error) {
 	own, _ := shares.LoadOrStore(caller, semaphore.NewWeighted(maxShare))
-	if own.(*semaphore.Weighted).Acquire(ctx, bytes) != nil {
+	if s := own.(*semaphore.Weighted); !s.TryAcquire(bytes) && s.Acquire(ctx, bytes) != nil { // with room, a late request is not too many
 		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token has too much under way at this node: send the same request again", RetryAfter: time.Second}
 	}
 	return func() { own.(*semaphore.Weighted).Release(bytes) }, nil

@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"encoding/binary"
 	"fmt"
 
 	"github.com/dsvault/dsv"
@@ -107,7 +108,7 @@ func (m *machine) closeAt(s *opState, v *versionState, to int64, deletedBy strin
 // of its own.
 func (m *machine) reopen(s *opState, res *metapb.OpResult) error {
 	from, v := m.boundary(s), s.target
-	if err := m.put(intervalKey(m.p, s.path, v.n, v.row.GetEarlier()), nil, v.row.GetInterval()); err != nil {
+	if err := m.put(binary.BigEndian.AppendUint32(intervalPrefix(m.p, s.path, v.n), v.row.GetEarlier()), nil, v.row.GetInterval()); err != nil {
 		return err
 	}
 	v.row.Earlier++

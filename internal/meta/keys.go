@@ -99,10 +99,6 @@ func intervalPrefix(p dsv.Partition, path dsv.Path, n uint64) []byte {
 	return b
 }
 
-func intervalKey(p dsv.Partition, path dsv.Path, n uint64, i uint32) []byte {
-	return binary.BigEndian.AppendUint32(intervalPrefix(p, path, n), i)
-}
-
 // versionOfKey is the inverse of versionKey.
 func versionOfKey(key []byte) (path dsv.Path, n uint64, ok bool) {
 	if len(key) < prefixLen+9 || key[len(key)-9] != 0 {
