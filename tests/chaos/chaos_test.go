@@ -7,10 +7,9 @@ import (
 	"net"
 	"os"
 	"reflect"
+	"syscall"
 	"testing"
 	"time"
-
-	"github.com/dsvault/dsv/internal/dev"
 )
 
 func must(t *testing.T, err error) {
@@ -40,27 +39,26 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-// TestLinks: the network knows who dials, cuts one direction alone, and leaves one end open.
+// TestLinks: the router cuts one direction alone, leaves one end of a connection open, and hangs up.
 func TestLinks(t *testing.T) {
-	n := newNetwork()
-	defer n.close()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	nobody, w, err := os.Pipe()
 	must(t, err)
-	defer l.Close()
-	ports, err := dev.FreePorts(1)
-	must(t, err)
-	front := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: ports[0]}
-	must(t, n.front("n2 peer", front.String(), l.Addr().String()))
-	must(t, n.watch(func(int) int { return os.Getpid() })) // so this process is n1
-	n1, err := net.DialTCP("tcp", nil, front)
-	must(t, err)
-	defer n1.Close()
-	if socketOf(n1.LocalAddr().(*net.TCPAddr), front) == "" {
-		t.Skip("this kernel does not tell of sockets")
+	defer w.Close()
+	n, err := newNetwork(nobody, "n1", "n2")
+	if err != nil {
+		t.Skip(err)
 	}
-	n2, err := l.Accept()
-	must(t, err)
-	defer n2.Close()
+	defer n.close()
+	var l net.Listener
+	must(t, n.machines[2].do(func() (err error) { l, err = net.Listen("tcp", address(2).String()+":0"); return err }))
+	defer l.Close()
+	connect := func() (n1, n2 net.Conn) {
+		must(t, n.machines[1].do(func() (err error) { n1, err = net.Dial("tcp", l.Addr().String()); return err }))
+		n2, err := l.Accept()
+		must(t, err)
+		t.Cleanup(func() { n1.Close(); n2.Close() })
+		return n1, n2
+	}
 	send := func(c net.Conn) { _, err := c.Write([]byte{1}); must(t, err) }
 	expect := func(what string, c net.Conn, want error) {
 		t.Helper()
@@ -73,19 +71,36 @@ func TestLinks(t *testing.T) {
 			t.Fatalf("%s: %v, want %v", what, err, want)
 		}
 	}
+	fromN1 := func(l link) (end func()) {
+		return n.set(func(from, _ string) link { return map[string]link{"n1": l}[from] })
+	}
 
-	n.set(func(from, to string) link { return link{cut: from == "n1" && to == "n2"} })
+	n1, n2 := connect()
+	end := fromN1(link{loss: 1})
 	send(n1)
 	send(n2)
 	expect("the other direction", n1, nil)
 	expect("the direction that is cut", n2, os.ErrDeadlineExceeded)
-	n.set(nil)
+	end()
 	expect("after the cut", n2, nil)
 
-	c := n.connections()[0]
-	c.halfOpen(0)
-	expect("the end that is closed", n1, io.EOF)
+	n1, n2 = connect()
+	end = fromN1(link{tamper: hangUp})
+	send(n1)
+	expect("the dialler", n1, io.EOF)
+	expect("who was dialled", n2, syscall.ECONNRESET)
+	end()
+
+	n1, n2 = connect()
+	half := link{tamper: halfOpen()}
+	end = n.set(func(string, string) link { return half })
+	send(n1)
+	expect("the end that is reset", n1, syscall.ECONNRESET)
+	send(n2)
 	expect("the end that is not told", n2, os.ErrDeadlineExceeded)
-	c.close()
-	expect("after the fault", n2, io.EOF)
+	new1, new2 := connect()
+	send(new1)
+	expect("a new connection", new2, nil)
+	end()
+	expect("after the fault", n2, syscall.ECONNRESET)
 }

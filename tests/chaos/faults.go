@@ -3,7 +3,10 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv/internal/sleep"
@@ -33,6 +36,15 @@ func (r *run) kill(ctx context.Context, f fault) error {
 
 func (r *run) pause(ctx context.Context, f fault) error {
 	return during(ctx, f, func(i int) error { return r.c.Node(i).Pause() }, func(i int) error { return r.c.Node(i).Resume() })
+}
+
+// cutPower kills nodes, and their disks keep only what was synced.
+func (r *run) cutPower(ctx context.Context, f fault) error {
+	if err := each(f.Nodes, func(i int) error { return r.c.Node(i).Kill() }); err != nil {
+		return err
+	}
+	r.tally.add("disks without power", len(f.Nodes))
+	return during(ctx, f, func(i int) error { return r.volumes[i].CutPower() }, func(i int) error { return r.c.Node(i).Start() })
 }
 
 func (r *run) fillDisks(ctx context.Context, f fault) error {
@@ -89,17 +101,22 @@ func (r *run) pauseBroker(ctx context.Context, f fault) error {
 
 func (f fault) hits(who string) bool { return slices.Contains(names(f.Nodes), who) }
 
-func isNode(who string) bool { return who != "" && who[0] == 'n' }
+func isNode(who string) bool   { return who[0] == 'n' }
+func isBroker(who string) bool { return who[0] == 'b' }
 
 // cut lets nothing pass where it says so, for the time of a fault.
 func (r *run) cut(ctx context.Context, f fault, where func(from, to string) bool) error {
-	return r.rule(ctx, f, func(from, to string) link { return link{cut: where(from, to)} })
+	return r.rule(ctx, f, func(from, to string) link {
+		if where(from, to) {
+			return link{loss: 1}
+		}
+		return link{}
+	})
 }
 
 func (r *run) rule(ctx context.Context, f fault, links func(from, to string) link) error {
-	r.net.set(links)
+	defer r.net.set(links)()
 	sleep.For(ctx, f.For)
-	r.net.set(nil)
 	return nil
 }
 
@@ -133,22 +150,34 @@ func (r *run) deafen(ctx context.Context, f fault) error {
 
 // cutLog: the nodes reach all but the log, so they fall behind while they answer.
 func (r *run) cutLog(ctx context.Context, f fault) error {
-	return r.cut(ctx, f, func(from, to string) bool { return f.hits(from) && to == "broker" || from == "broker" && f.hits(to) })
+	return r.cut(ctx, f, func(from, to string) bool { return f.hits(from) && isBroker(to) || isBroker(from) && f.hits(to) })
+}
+
+// splitLog: some nodes reach one broker alone, and it reaches no other. It goes on to take itself for the leader of
+// its partitions, while the others choose new ones. All nodes still reach each other.
+func (r *run) splitLog(ctx context.Context, f fault) error {
+	alone := fmt.Sprint("b", 1+f.rand().IntN(r.Kafka))
+	apart := func(who string) bool { return who == alone || f.hits(who) }
+	return r.cut(ctx, f, func(from, to string) bool { return (isBroker(from) || isBroker(to)) && apart(from) != apart(to) })
 }
 
 // hangUp: the nodes lose their connections to the log, and new ones are accepted and closed. A load
 // balancer or a published port of a container does that while the broker behind it is away.
 func (r *run) hangUp(ctx context.Context, f fault) error {
-	toLog := func(from, to string) bool { return f.hits(from) && to == "broker" }
-	r.net.set(func(from, to string) link { return link{hangUp: toLog(from, to)} })
-	defer r.net.set(nil)
-	for _, c := range r.net.connections() {
-		if toLog(c.who[0], c.who[1]) {
-			c.close()
+	return r.rule(ctx, f, func(from, to string) (l link) {
+		if f.hits(from) && isBroker(to) {
+			l.tamper = hangUp
 		}
+		return l
+	})
+}
+
+// hangUp ends a connection in order as soon as its dialler sends data. The other end gets a reset.
+func hangUp(s segment) (on, back []byte) {
+	if s.data() == 0 {
+		return s, nil
 	}
-	sleep.For(ctx, f.For)
-	return nil
+	return forge(s.way(), s.seq(), 0, rst), s.answer(fin | ack)
 }
 
 // flap isolates the nodes again and again.
@@ -163,28 +192,54 @@ func (r *run) flap(ctx context.Context, f fault) (err error) {
 
 // delay gives each link of the nodes a delay of its own in each direction, so that messages overtake each other.
 func (r *run) delay(ctx context.Context, f fault) error {
+	return r.drawLinks(ctx, f, func(rnd *rand.Rand) link { return link{delay: between(rnd, 5*time.Millisecond, time.Second)} })
+}
+
+// lossy: each link of the nodes loses up to 30 % of its packets, doubles others, and changes their order.
+func (r *run) lossy(ctx context.Context, f fault) error {
+	return r.drawLinks(ctx, f, func(rnd *rand.Rand) link {
+		return link{loss: 0.3 * rnd.Float64(), twice: 0.1 * rnd.Float64(), jitter: between(rnd, time.Millisecond, 100*time.Millisecond)}
+	})
+}
+
+func (r *run) drawLinks(ctx context.Context, f fault, draw func(*rand.Rand) link) error {
 	rnd, drawn := f.rand(), map[[2]string]link{}
-	all := append(names(f.rand().Perm(nodes)), "broker")
-	for _, from := range all {
-		for _, to := range all {
+	for _, from := range r.machines() {
+		for _, to := range r.machines() {
 			if f.hits(from) || f.hits(to) {
-				drawn[[2]string{from, to}] = link{delay: between(rnd, 5*time.Millisecond, time.Second)}
+				drawn[[2]string{from, to}] = draw(rnd)
 			}
 		}
 	}
 	return r.rule(ctx, f, func(from, to string) link { return drawn[[2]string{from, to}] })
 }
 
-// halfOpen: each connection of the nodes is closed at one end. The other end is not told before
+// halfOpen: each connection of the nodes is reset at the end that sends first. The other end is not told before
 // the fault is over, and what it sends is lost. New connections work.
 func (r *run) halfOpen(ctx context.Context, f fault) error {
-	rnd := f.rand()
-	for _, c := range r.net.connections() {
-		if f.hits(c.who[0]) || f.hits(c.who[1]) {
-			c.halfOpen(rnd.IntN(2))
-			defer c.close()
+	tamper := halfOpen()
+	return r.rule(ctx, f, func(from, to string) (l link) {
+		if f.hits(from) || f.hits(to) {
+			l.tamper = tamper
 		}
+		return l
+	})
+}
+
+func halfOpen() func(segment) (on, back []byte) {
+	var fresh, reset sync.Map // by way
+	return func(s segment) (on, back []byte) {
+		if s.has(syn) {
+			fresh.Store(s.way(), nil)
+			fresh.Store(s.wayBack(), nil)
+		}
+		if _, ok := fresh.Load(s.way()); ok {
+			return s, nil
+		}
+		if _, ok := reset.Load(s.wayBack()); ok || s.has(rst) {
+			return nil, nil
+		}
+		reset.Store(s.way(), nil)
+		return nil, s.answer(rst)
 	}
-	sleep.For(ctx, f.For)
-	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/kafka"
 )
 
 var (
@@ -45,19 +47,53 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	flag.Parse()
-	if err := playAll(ctx); err != nil {
+	do := goInside
+	if dir := os.Getenv(inside); dir != "" {
+		do = func(ctx context.Context) error { return playAll(ctx, dir) }
+	}
+	if err := do(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// playAll ends at the first run that fails.
-func playAll(ctx context.Context) error {
+// inside is set for the process that plays. It names a folder for it.
+const inside = "DSV_CHAOS_DIR"
+
+// goInside builds and downloads what the runs need. Then it starts this program again in a network namespace,
+// so that the network of this machine stays as it is.
+func goInside(ctx context.Context) error {
+	p, err := planOf(1)
+	if err != nil {
+		return err
+	}
 	dir, err := os.MkdirTemp("", "dsv-chaos-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+	if *bin == "" {
+		*bin = filepath.Join(dir, "bin")
+		err = cluster.Build(ctx, *bin)
+	}
+	if err == nil && p.Kafka > 0 {
+		err = kafka.Fetch(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	cmd := exec.CommandContext(ctx, "/proc/self/exe", append(os.Args[1:], "-bin", *bin)...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), inside+"="+dir), os.Stdout, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGTERM}
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+	if err := cmd.Start(); err != nil {
+		return fmt.Errorf("network namespaces need root: %w", err)
+	}
+	return cmd.Wait()
+}
+
+// playAll ends at the first run that fails.
+func playAll(ctx context.Context, dir string) error {
 	if *seed == 0 {
 		*seed = 1 + rand.Uint64N(1_000_000)
 	}
@@ -66,12 +102,6 @@ func playAll(ctx context.Context) error {
 		p, err := planOf(*seed + uint64(i))
 		if err != nil {
 			return err
-		}
-		if *bin == "" {
-			*bin = filepath.Join(dir, "bin")
-			if err := cluster.Build(ctx, *bin); err != nil {
-				return err
-			}
 		}
 		fmt.Printf("\nseed %d: %d faults\n", p.Seed, len(p.Faults))
 		r := &run{plan: p, dir: filepath.Join(dir, fmt.Sprint(i))}

@@ -1,237 +1,156 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"fmt"
-	"maps"
-	"net"
+	"encoding/binary"
+	"math/rand/v2"
+	"net/netip"
 	"os"
+	"os/exec"
 	"slices"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/dsvault/dsv/internal/sleep"
+	"golang.org/x/sys/unix"
 )
 
-// link is the way from one process to another, in one direction.
+// link is the way of packets from one machine to another, in one direction.
 type link struct {
-	cut   bool // datagrams are lost; the bytes of a connection wait, as TCP sends them again
-	delay time.Duration
+	loss, twice   float64 // shares of the packets
+	delay, jitter time.Duration
 
-	hangUp bool // a new connection is accepted, and closed after its first bytes
+	// tamper sees each segment of TCP. It returns what the receiver gets in its place, and what the sender gets.
+	tamper func(segment) (on, back []byte)
 }
 
-// network stands before every port that the processes use among themselves. They are called
-// "n1", "k1" and "broker"; any other process is "".
+// network is machines, and the router between them. They are called "n1", "k1", "b1" and so on.
+// The namespace of this process is the machine of the clients, and its links are always good.
 type network struct {
-	ctx  context.Context
-	stop context.CancelFunc
-
-	mu      sync.Mutex
-	links   func(from, to string) link // nil: all is well
-	changed chan struct{}              // closed when links changes
-	pid     func(node int) int
-	conns   map[*connection]bool
-	gossip  map[string]gossipPort // by where the node listens
+	machines []*machine // by the last byte of their address, less one
+	links    atomic.Pointer[func(from, to string) link]
 }
 
-// gossipPort is the port of a node that the others know.
-type gossipPort struct {
-	who string
-	net.PacketConn
-}
+func address(i int) netip.Addr { return netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}) }
 
-func newNetwork() *network {
-	n := &network{changed: make(chan struct{}), conns: map[*connection]bool{}, gossip: map[string]gossipPort{}}
-	n.ctx, n.stop = context.WithCancel(context.Background())
-	return n
-}
-
-func (n *network) close() { n.stop() }
-
-func (n *network) set(links func(from, to string) link) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	close(n.changed)
-	n.links, n.changed = links, make(chan struct{})
-}
-
-func (n *network) link(from, to string) (link, <-chan struct{}) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if n.links == nil || from == "" || to == "" {
-		return link{}, n.changed
-	}
-	return n.links(from, to), n.changed
-}
-
-func (n *network) connections() []*connection {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Collect(maps.Keys(n.conns))
-}
-
-// front is cluster.Options.Front.
-func (n *network) front(what, dialled, listens string) error {
-	who, port, _ := strings.Cut(what, " ")
-	l, err := net.Listen("tcp", dialled)
-	if err != nil {
-		return err
-	}
-	context.AfterFunc(n.ctx, func() { _ = l.Close() })
-	go func() {
-		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			go n.connect(in, who, listens)
+// newNetwork takes the wire of the clients, which has the address 0.
+func newNetwork(clients *os.File, names ...string) (*network, error) {
+	n := &network{machines: []*machine{{wire: clients, work: make(chan func())}}}
+	for _, name := range names {
+		m, err := newMachine(name, address(len(n.machines)))
+		if err != nil {
+			n.close()
+			return nil, err
 		}
-	}()
-	if port != "gossip" {
-		return nil
+		n.machines = append(n.machines, m)
 	}
-	to, err := net.ResolveUDPAddr("udp", listens)
-	if err != nil {
-		return err
+	for _, m := range n.machines {
+		go n.route(m)
 	}
-	u, err := net.ListenPacket("udp", dialled)
-	if err != nil {
-		return err
-	}
-	context.AfterFunc(n.ctx, func() { _ = u.Close() })
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.gossip[listens] = gossipPort{who, u}
-	go n.datagrams(u, who, to)
-	return nil
+	return n, nil
 }
 
-// datagrams are passed on from the known port of their sender, so that answers come this way too.
-func (n *network) datagrams(u net.PacketConn, who string, to net.Addr) {
-	for b := make([]byte, 1<<16); ; {
-		size, from, err := u.ReadFrom(b)
+func (n *network) close() {
+	for _, m := range n.machines {
+		m.close()
+	}
+}
+
+// machine is cluster.Options.Machine.
+func (n *network) machine(name string) (host string, start func(*exec.Cmd) error) {
+	i := slices.IndexFunc(n.machines, func(m *machine) bool { return m.name == name })
+	return address(i).String(), func(cmd *exec.Cmd) error { return n.machines[i].do(cmd.Start) }
+}
+
+// set has links say what becomes of each packet, until end. Several goroutines call it at once.
+func (n *network) set(links func(from, to string) link) (end func()) {
+	n.links.Store(&links)
+	return func() { n.links.Store(nil) }
+}
+
+// route passes on what one machine sends.
+func (n *network) route(from *machine) {
+	for b := make([]byte, mtu); ; {
+		size, err := from.wire.Read(b)
 		if err != nil {
 			return
 		}
-		n.mu.Lock()
-		sender, known := n.gossip[from.String()]
-		n.mu.Unlock()
-		if l, _ := n.link(sender.who, who); known && !l.cut {
-			packet := slices.Clone(b[:size])
-			time.AfterFunc(l.delay, func() { _, _ = sender.WriteTo(packet, to) })
-		}
-	}
-}
-
-// connection has two ends: 0 has dialled, and 1 listens.
-type connection struct {
-	who   [2]string
-	ends  [2]net.Conn
-	ctx   context.Context
-	close context.CancelFunc
-	half  atomic.Bool
-}
-
-// halfOpen closes one end, and leaves the other open until close.
-func (c *connection) halfOpen(end int) {
-	c.half.Store(true)
-	_ = c.ends[end].Close()
-}
-
-func (n *network) connect(in net.Conn, who, listens string) {
-	defer func() { _ = in.Close() }()
-	out, err := net.Dial("tcp", listens)
-	if err != nil {
-		return
-	}
-	defer func() { _ = out.Close() }()
-	c := &connection{who: [2]string{n.dialler(in), who}, ends: [2]net.Conn{in, out}}
-	if l, _ := n.link(c.who[0], who); l.hangUp {
-		_, _ = in.Read(make([]byte, 1<<16)) // bytes that are not read would turn the end into a reset
-		return
-	}
-	c.ctx, c.close = context.WithCancel(n.ctx)
-	n.mu.Lock()
-	n.conns[c] = true
-	n.mu.Unlock()
-	go n.carry(c, 0, 1)
-	go n.carry(c, 1, 0)
-	<-c.ctx.Done()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	delete(n.conns, c)
-}
-
-// carry passes on one direction of a connection. Its end takes the same way as its bytes.
-func (n *network) carry(c *connection, from, to int) {
-	type piece struct {
-		bytes []byte // none is the end
-		due   time.Time
-	}
-	queue := make(chan piece, 256)
-	go func() {
-		defer close(queue)
-		for b := make([]byte, 32<<10); ; {
-			size, _ := c.ends[from].Read(b)
-			l, _ := n.link(c.who[from], c.who[to])
-			queue <- piece{slices.Clone(b[:size]), time.Now().Add(l.delay)}
-			if size == 0 {
-				return
-			}
-		}
-	}()
-	for p := range queue {
-		if wait := time.Until(p.due); wait > 0 {
-			sleep.For(c.ctx, wait)
-		}
-		for l, changed := n.link(c.who[from], c.who[to]); l.cut && c.ctx.Err() == nil; l, changed = n.link(c.who[from], c.who[to]) {
-			select {
-			case <-changed:
-			case <-c.ctx.Done():
-			}
-		}
-		if c.half.Load() || c.ctx.Err() != nil {
+		packet, at := b[:size], int(b[19])-1
+		if packet[0] != plainIPv4 || at < 0 || at >= len(n.machines) {
 			continue
 		}
-		// After a write that fails, the other direction finds the end.
-		if _, _ = c.ends[to].Write(p.bytes); len(p.bytes) == 0 {
-			c.close()
+		to, l := n.machines[at], link{}
+		if links := n.links.Load(); links != nil && from.name != "" && to.name != "" {
+			l = (*links)(from.name, to.name)
+		}
+		if l.tamper != nil && packet[9] == unix.IPPROTO_TCP {
+			var back []byte
+			packet, back = l.tamper(segment(packet))
+			from.get(back, 0)
+		}
+		if rand.Float64() < l.loss {
+			continue
+		}
+		to.get(packet, l.delay+rand.N(l.jitter+1))
+		if rand.Float64() < l.twice {
+			to.get(packet, l.delay+rand.N(l.jitter+1))
 		}
 	}
 }
 
-// watch tells the network the processes of the nodes. It closes all connections, because it does
-// not know who made them.
-func (n *network) watch(pid func(node int) int) error {
-	if _, err := os.Readlink(fmt.Sprintf("/proc/%d/fd/0", pid(0))); errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("to cut links this must see whose a socket is, and nodes show that to root alone: %w", err)
+// get has a packet arrive at a machine; nil is none.
+func (m *machine) get(packet []byte, after time.Duration) {
+	if after > 0 {
+		packet = slices.Clone(packet)
+		time.AfterFunc(after, func() { m.get(packet, 0) })
+	} else if packet != nil {
+		_, _ = m.wire.Write(packet)
 	}
-	n.mu.Lock()
-	n.pid = pid
-	n.mu.Unlock()
-	for _, c := range n.connections() {
-		c.close()
-	}
-	return nil
 }
 
-// dialler is the node that has the other end of a connection. All come from one address, so it asks the kernel.
-func (n *network) dialler(in net.Conn) string {
-	n.mu.Lock()
-	pid := n.pid
-	n.mu.Unlock()
-	if pid == nil {
-		return ""
+// plainIPv4 is the first byte of a packet whose header has 20 bytes (RFC 791).
+const plainIPv4 = 0x45
+
+// segment is such a packet with TCP in it (RFC 9293).
+type segment []byte
+
+// Flags of a segment.
+const (
+	fin = 1
+	syn = 2
+	rst = 4
+	ack = 16
+)
+
+var be = binary.BigEndian
+
+func (s segment) has(flag byte) bool { return s[33]&flag != 0 }
+func (s segment) seq() uint32        { return be.Uint32(s[24:]) }
+func (s segment) acks() uint32       { return be.Uint32(s[28:]) }
+func (s segment) data() int          { return len(s) - 20 - 4*int(s[32]>>4) }
+
+// way has the addresses and ports of a segment. wayBack has those of an answer.
+func (s segment) way() string { return string(s[12:24]) }
+func (s segment) wayBack() string {
+	return string(slices.Concat(s[16:20], s[12:16], s[22:24], s[20:22]))
+}
+
+// answer is a segment without data that the sender of s takes for the next one of its receiver.
+func (s segment) answer(flags byte) []byte {
+	return forge(s.wayBack(), s.acks(), s.seq()+uint32(s.data()), flags)
+}
+
+func forge(way string, seq, acks uint32, flags byte) []byte {
+	b := append([]byte{plainIPv4, 0, 0, 40, 0, 0, 0, 0, 64, unix.IPPROTO_TCP, 0, 0}, way...)
+	b = append(be.AppendUint32(be.AppendUint32(b, seq), acks), 5<<4, flags, 0xff, 0xff, 0, 0, 0, 0)
+	be.PutUint16(b[10:], checksum(0, b[:20]))
+	be.PutUint16(b[36:], checksum(unix.IPPROTO_TCP+20, b[12:]))
+	return b
+}
+
+// checksum is that of RFC 1071, for an even number of bytes.
+func checksum(sum uint32, b []byte) uint16 {
+	for pair := range slices.Chunk(b, 2) {
+		sum += uint32(be.Uint16(pair))
 	}
-	socket := socketOf(in.RemoteAddr().(*net.TCPAddr), in.LocalAddr().(*net.TCPAddr))
-	for i := 0; i < nodes && socket != ""; i++ {
-		dir := fmt.Sprintf("/proc/%d/fd/", pid(i))
-		files, _ := os.ReadDir(dir)
-		for _, f := range files {
-			if target, _ := os.Readlink(dir + f.Name()); target == socket {
-				return name(i)
-			}
-		}
-	}
-	return ""
+	sum = sum>>16 + sum&0xffff
+	return ^uint16(sum + sum>>16)
 }

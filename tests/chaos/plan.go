@@ -18,6 +18,7 @@ const (
 	nodes = 5
 	spare = 2 // n-k
 
+	keepers    = 3
 	partitions = 4
 )
 
@@ -66,6 +67,16 @@ func names(list []int) (all []string) {
 	return all
 }
 
+// machines are the names of the nodes, keepers and brokers.
+func (p *plan) machines() (all []string) {
+	for i, count := range []int{nodes, keepers, max(p.Kafka, 1)} {
+		for n := range count {
+			all = append(all, fmt.Sprintf("%c%d", "nkb"[i], n+1))
+		}
+	}
+	return all
+}
+
 // The faults of one lane come one after the other. Those of different lanes overlap.
 const (
 	nodeLane = iota
@@ -90,6 +101,7 @@ var kinds = []kind{
 	{"kill", nodeLane, []int{1, 1, 1, 2, 3, nodes}, (*run).kill, nil},
 	{"pause", nodeLane, []int{1, 1, 1, 2}, (*run).pause, nil},
 	{"damage", nodeLane, []int{1}, (*run).damage, nil},
+	{"power", nodeLane, []int{1, 2, 3, nodes, nodes}, (*run).cutPower, hasDisks},
 	{"disk-full", nodeLane, []int{1, 1, 2}, (*run).fillDisks, hasDisks},
 	{"disk-frozen", nodeLane, []int{1, 1, 2}, (*run).freezeDisks, hasDisks},
 	{"disk-slow", nodeLane, []int{1, 2}, (*run).slowDisks, hasDisks},
@@ -103,6 +115,8 @@ var kinds = []kind{
 	{"hang-up", netLane, []int{1, nodes}, (*run).hangUp, nil},
 	{"flap", netLane, []int{1, 2}, (*run).flap, nil},
 	{"delay", netLane, []int{1, 2, nodes}, (*run).delay, nil},
+	{"lossy", netLane, []int{1, 2, nodes}, (*run).lossy, nil},
+	{"log-split", netLane, []int{0, 1, 1, 2}, (*run).splitLog, hasBrokers},
 	{"half-open", netLane, []int{1, 2}, (*run).halfOpen, nil},
 
 	{"log-kill", logLane, []int{0}, (*run).killLog, nil},

@@ -72,8 +72,14 @@ func (r *run) play(ctx context.Context) (err error) {
 func (r *run) start(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, *patience*time.Duration(1+r.Kafka))
 	defer cancel()
-	r.net = newNetwork()
-	o := cluster.Options{Dir: filepath.Join(r.dir, "site"), Logs: r.kept, Nodes: nodes, Partitions: partitions, Kafka: r.Kafka, Front: r.net.front}
+	wire, err := plugIn(address(0))
+	if err != nil {
+		return fmt.Errorf("the network needs /dev/net/tun: %w", err)
+	}
+	if r.net, err = newNetwork(wire, r.machines()...); err != nil {
+		return err
+	}
+	o := cluster.Options{Dir: filepath.Join(r.dir, "site"), Logs: r.kept, Nodes: nodes, Keepers: keepers, Partitions: partitions, Kafka: r.Kafka, Machine: r.net.machine}
 	if o.Bin, err = filepath.Abs(*bin); err != nil {
 		return err
 	}
@@ -98,9 +104,6 @@ func (r *run) start(ctx context.Context) (err error) {
 			return err
 		}
 		r.at = append(r.at, cl)
-	}
-	if err := r.net.watch(func(i int) int { return r.c.Node(i).PID() }); err != nil {
-		return err
 	}
 	return r.awaitWhole(ctx, *patience)
 }
@@ -194,7 +197,9 @@ func (r *run) close() error {
 	if r.c != nil {
 		errs = append(errs, r.c.Close())
 	}
-	r.net.close()
+	if r.net != nil {
+		r.net.close()
+	}
 	for _, k := range r.volumes {
 		errs = append(errs, k.Unmount())
 	}

@@ -12,7 +12,9 @@ import (
 )
 
 // Endpoint is the base URL of node i (from 0).
-func (c *Cluster) Endpoint(i int) string { return "https://" + loopback(c.topo.Nodes[i].Ports.API) }
+func (c *Cluster) Endpoint(i int) string {
+	return "https://" + c.opt.Machine.At(string(c.NodeID(i)), c.topo.Nodes[i].Ports.API)
+}
 
 // Endpoints are those of all nodes.
 func (c *Cluster) Endpoints() (out []string) {

@@ -53,6 +53,8 @@ type Options struct {
 	// "broker" for each of them): the address that the others dial, and the
 	// one where the process listens. It stands between the two from then on.
 	Front func(what, dialled, listens string) error
+	// Machine, where set, gives "n1", "k1", "b1" and so on machines of their own.
+	Machine kafka.Machine
 }
 
 // Cluster is a running one.
@@ -209,10 +211,11 @@ func (c *Cluster) plan() error {
 		return err
 	}
 	take := func() int { p := ports[0]; ports = ports[1:]; return p }
+	at := c.opt.Machine.At
 	// behind is where a process listens whose port others know.
-	behind := func(what string, port int) (string, error) {
+	behind := func(machine, what string, port int) (string, error) {
 		if c.opt.Front == nil {
-			return loopback(port), nil
+			return at(machine, port), nil
 		}
 		listens := loopback(take())
 		return listens, c.opt.Front(what, loopback(port), listens)
@@ -222,20 +225,21 @@ func (c *Cluster) plan() error {
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))
-		n := setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}, DataDir: filepath.Join(data, string(id), "data")}
-		peer, err1 := behind(string(id)+" peer", n.Ports.Peer)
-		gossip, err2 := behind(string(id)+" gossip", n.Ports.Gossip)
+		host, _ := c.opt.Machine.Of(string(id))
+		n := setup.Node{ID: id, Host: host, Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}, DataDir: filepath.Join(data, string(id), "data")}
+		peer, err1 := behind(string(id), string(id)+" peer", n.Ports.Peer)
+		gossip, err2 := behind(string(id), string(id)+" gossip", n.Ports.Gossip)
 		if err := errors.Join(err1, err2); err != nil {
 			return err
 		}
-		env := append([]string{"DSV_API_LISTEN=" + loopback(n.Ports.API), "DSV_PEER_LISTEN=" + peer, "DSV_GOSSIP_LISTEN=" + gossip}, c.opt.Env...)
+		env := append([]string{"DSV_API_LISTEN=" + at(string(id), n.Ports.API), "DSV_PEER_LISTEN=" + peer, "DSV_GOSSIP_LISTEN=" + gossip}, c.opt.Env...)
 		c.topo.Nodes = append(c.topo.Nodes, n)
 		c.nodes = append(c.nodes, c.process(string(id), env, "serve", "--config", c.lay.NodeConfig(id)))
 	}
 	for i := range c.opt.Keepers {
 		id, port := dsv.NodeID("k"+strconv.Itoa(i+1)), take()
-		c.topo.Keepers.Keepers = append(c.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))})
-		listens, err := behind(string(id)+" keeper", port)
+		c.topo.Keepers.Keepers = append(c.topo.Keepers.Keepers, dsv.KeeperAddress{Keeper: id, Addr: at(string(id), port)})
+		listens, err := behind(string(id), string(id)+" keeper", port)
 		if err != nil {
 			return err
 		}
@@ -249,7 +253,7 @@ func (c *Cluster) plan() error {
 		}
 		for i := range brokers {
 			port := base + 10*(i+1) + 1
-			c.topo.Log.Brokers = append(c.topo.Log.Brokers, loopback(port))
+			c.topo.Log.Brokers = append(c.topo.Log.Brokers, at(fmt.Sprint("b", i+1), port))
 			if c.opt.Front != nil {
 				if err := c.opt.Front("broker", loopback(port), loopback(kafka.Hidden(port))); err != nil {
 					return err
@@ -259,8 +263,8 @@ func (c *Cluster) plan() error {
 		return nil
 	}
 	port := take()
-	c.topo.Log.Brokers = []string{loopback(port)}
-	if c.brokerAt, err = behind("broker", port); err != nil {
+	c.topo.Log.Brokers = []string{at("b1", port)}
+	if c.brokerAt, err = behind("b1", "broker", port); err != nil {
 		return err
 	}
 	f := setup.Identity(c.lay.Broker())
@@ -269,7 +273,8 @@ func (c *Cluster) plan() error {
 }
 
 func (c *Cluster) process(name string, env []string, args ...string) *Process {
-	return &Process{name: name, path: filepath.Join(c.opt.Bin, "dsvnode"), args: args, env: env, dir: c.opt.Dir, out: filepath.Join(c.opt.Logs, name+".log")}
+	_, start := c.opt.Machine.Of(strings.Replace(name, "broker", "b1", 1))
+	return &Process{start: start, name: name, path: filepath.Join(c.opt.Bin, "dsvnode"), args: args, env: env, dir: c.opt.Dir, out: filepath.Join(c.opt.Logs, name+".log")}
 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -15,12 +15,13 @@ import (
 
 // Process is one process of the cluster that can be started again and again.
 type Process struct {
-	name string
-	path string
-	args []string
-	env  []string
-	dir  string
-	out  string // its standard error is appended here
+	start func(*exec.Cmd) error
+	name  string
+	path  string
+	args  []string
+	env   []string
+	dir   string
+	out   string // its standard error is appended here
 
 	mu   sync.Mutex
 	cmd  *exec.Cmd
@@ -44,7 +45,7 @@ func (p *Process) Start() error {
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.dir, out, out
 	cmd.Env = append(os.Environ(), p.env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
+	if err := p.start(cmd); err != nil {
 		return err
 	}
 	done := make(chan struct{})

@@ -55,8 +55,14 @@ func (k *Volume) Unmount() error {
 	return command("umount", k.At)
 }
 
-// CopyImage copies what has reached the disk so far.
-func (k *Volume) CopyImage(to string) error { return command("cp", "--sparse=always", k.Image, to) }
+// CutPower mounts the disk again with only what has reached it so far. No process may use it.
+func (k *Volume) CutPower() error {
+	cut := k.Image + ".cut"
+	if err := errors.Join(command("cp", "--sparse=always", k.Image, cut), k.Unmount()); err != nil {
+		return err
+	}
+	return errors.Join(os.Rename(cut, k.Image), k.Mount())
+}
 
 // Freeze makes every write wait until Thaw.
 func (k *Volume) Freeze() error {

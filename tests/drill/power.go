@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -45,19 +44,11 @@ func (d *drill) cut(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	k := d.disks[0]
-	cut := filepath.Join(d.dir, "cut")
-	if err := errors.Join(d.c.Off(), k.CopyImage(cut)); err != nil {
-		return err
-	}
+	err := d.c.Off()
 	stop()
 	<-done
 	d.Note("%d are acknowledged", d.acked.count())
-	if err := k.Unmount(); err != nil {
-		return err
-	}
-	k.Image = cut
-	return k.Mount()
+	return errors.Join(err, d.disks[0].CutPower())
 }
 
 // sealed is a step: everything starts after it was off, and nothing is served.

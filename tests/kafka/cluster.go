@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -31,6 +32,38 @@ type Options struct {
 	// Passwords of users for SASL PLAIN over TLS (SCRAM credentials are made by request). With
 	// them ACLs are on, and only who comes by plain text may do everything.
 	Users map[string]string
+
+	// Machine, where set, gives the brokers "b1", "b2" … machines of their own. Load does not know of them.
+	Machine Machine `json:"-"`
+}
+
+// Machine tells the address of a machine, and how to start a process there.
+type Machine func(name string) (host string, start func(*exec.Cmd) error)
+
+// Of is a call of m. Without one, everything runs on this machine.
+func (m Machine) Of(name string) (host string, start func(*exec.Cmd) error) {
+	if m == nil {
+		return "127.0.0.1", (*exec.Cmd).Start
+	}
+	return m(name)
+}
+
+// At is a port of a machine.
+func (m Machine) At(name string, port int) string {
+	host, _ := m.Of(name)
+	return net.JoinHostPort(host, strconv.Itoa(port))
+}
+
+// at is a port of broker i.
+func (c *Cluster) at(i, port int) string { return c.state.Options.Machine.At(fmt.Sprint("b", i), port) }
+
+// Fetch downloads the jars to where Start looks by default.
+func Fetch(ctx context.Context) error {
+	var o Options
+	if err := o.defaults(); err != nil {
+		return err
+	}
+	return fetch(ctx, o.Libs)
 }
 
 // Cluster is a running Kafka cluster. Its methods may be called from several
@@ -215,8 +248,8 @@ func (c *Cluster) addrs(port func(broker) int) []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var as []string
-	for _, b := range c.state.Brokers {
-		as = append(as, loopback(port(b)))
+	for i, b := range c.state.Brokers {
+		as = append(as, c.at(i+1, port(b)))
 	}
 	return as
 }

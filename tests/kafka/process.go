@@ -40,7 +40,8 @@ func (c *Cluster) spawn(i int) error {
 	cmd := exec.Command("java", args...)
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
+	_, start := o.Machine.Of(fmt.Sprint("b", i))
+	if err := start(cmd); err != nil {
 		return fmt.Errorf("kafka: start broker %d: %w", i, err)
 	}
 	go func() { _ = cmd.Wait() }() // no zombie while this process lives
@@ -62,7 +63,7 @@ func (c *Cluster) await(ctx context.Context, i int) error {
 	defer tick.Stop()
 	for {
 		text, _ := os.ReadFile(c.path(i, "out.log"))
-		if bytes.Contains(text, []byte(startedLine)) && takes(ctx, b.Plain) {
+		if bytes.Contains(text, []byte(startedLine)) && takes(ctx, c.at(i, b.Plain)) {
 			return nil
 		}
 		if !b.alive() {
@@ -76,9 +77,9 @@ func (c *Cluster) await(ctx context.Context, i int) error {
 	}
 }
 
-func takes(ctx context.Context, port int) bool {
+func takes(ctx context.Context, addr string) bool {
 	d := net.Dialer{Timeout: time.Second}
-	conn, err := d.DialContext(ctx, "tcp", loopback(port))
+	conn, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil {
 		return false
 	}

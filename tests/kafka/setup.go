@@ -74,14 +74,14 @@ func (c *Cluster) properties(i int) ([]byte, error) {
 	me, n := c.state.Brokers[i-1], len(c.state.Brokers)
 	var voters []string
 	for k, b := range c.state.Brokers {
-		voters = append(voters, fmt.Sprintf("%d@%s", k+1, loopback(b.Control)))
+		voters = append(voters, fmt.Sprintf("%d@%s", k+1, c.at(k+1, b.Control)))
 	}
-	listeners := "PLAINTEXT://" + loopback(me.Plain)
+	listeners := "PLAINTEXT://" + c.at(i, me.Plain)
 	if c.state.Options.TLSDir != "" {
-		listeners += ",SSL://" + loopback(me.TLS)
+		listeners += ",SSL://" + c.at(i, me.TLS)
 	}
 	if len(c.state.Options.Users) > 0 {
-		listeners += ",SASL_SSL://" + loopback(me.SASL)
+		listeners += ",SASL_SSL://" + c.at(i, me.SASL)
 	}
 	var b bytes.Buffer
 	set := func(key string, value any) { fmt.Fprintf(&b, "%s=%v\n", key, value) }
@@ -90,9 +90,9 @@ func (c *Cluster) properties(i int) ([]byte, error) {
 	set("controller.quorum.voters", strings.Join(voters, ","))
 	set("advertised.listeners", listeners)
 	if c.state.Options.Behind {
-		listeners = strings.Replace(listeners, ",SSL://"+loopback(me.TLS), ",SSL://"+loopback(Hidden(me.TLS)), 1)
+		listeners = strings.Replace(listeners, ",SSL://"+c.at(i, me.TLS), ",SSL://"+c.at(i, Hidden(me.TLS)), 1)
 	}
-	set("listeners", listeners+",CONTROLLER://"+loopback(me.Control))
+	set("listeners", listeners+",CONTROLLER://"+c.at(i, me.Control))
 	set("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT")
 	set("inter.broker.listener.name", "PLAINTEXT")
 	set("controller.listener.names", "CONTROLLER")
