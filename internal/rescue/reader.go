@@ -102,7 +102,9 @@ type Index map[[sha256.Size]byte]uint32
 func (r *Reader) Index() (Index, error) {
 	x := Index{}
 	return x, r.each(func(b []byte) error {
-		x[sha256.Sum256(b)] = r.parts
+		if len(b) >= pieceBytes { // no signature is checked yet: tiny parts would take many times their size
+			x[sha256.Sum256(b)] = r.parts
+		}
 		return nil
 	})
 }
