@@ -76,7 +76,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	memberKeys := r.newKeys(l.configs)
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
-		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore: leave it out, and look through dsvctl token list")
+		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. For any other log leave it out, and look through dsvctl token list")
 	}
 	made, err := rescue.Newer(ctx, cfg, l.now)
 	if err != nil {
