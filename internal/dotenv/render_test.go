@@ -80,7 +80,7 @@ func TestRenderLine(t *testing.T) {
 		{"python", "A=secret(S)", "a'b\n\"c\"", "A=\"a'b\\n\\\"c\\\"\""},
 		{"fish", "# c\nA=secret(S)", "it's \\", "set -gx A 'it\\'s \\\\'\n"},
 		{"powershell", "A=secret(S)", "it's", "${env:A} = 'it''s'\n"},
-		{"github", "A=secret(S)", "a\nDSV_END", "A<<DSV_END_\na\nDSV_END\nDSV_END_\n"},
+		{"github", "A=secret(S)", "a\nb", "A<<DSV_END\na\nb\nDSV_END\n"},
 	} {
 		out := render(t, parse(t, []byte(c.in)), secrets("S", c.value, "A", c.value), c.dialect)
 		if diff := cmp.Diff(c.want, string(out)); diff != "" {

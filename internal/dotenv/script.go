@@ -3,6 +3,7 @@ package dotenv
 import (
 	"bytes"
 	"cmp"
+	"crypto/rand"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -49,7 +50,7 @@ func writeGitHub(_ string, all []entry) []byte {
 	for _, e := range all {
 		end := "DSV_END"
 		for bytes.Contains(e.value, []byte(end)) {
-			end += "_"
+			end += "_" + rand.Text() // whoever chose the value cannot make this go on
 		}
 		out = append(append(out, e.name+"<<"+end+"\n"...), e.value...)
 		out = append(out, "\n"+end+"\n"...)

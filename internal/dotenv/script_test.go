@@ -76,3 +76,13 @@ func readGitHub(text []byte) (all []entry, ok bool) {
 	}
 	return all, true
 }
+
+// A value cannot end itself in the file of GitHub, and go on as other variables.
+func TestGitHubEndIsNotInTheValue(t *testing.T) {
+	const value = "a\nDSV_END\nDSV_END_\nEVIL=1"
+	out := string(render(t, parse(t, []byte("A=secret(S)")), secrets("S", value), "github"))
+	end, _, _ := strings.Cut(strings.TrimPrefix(out, "A<<"), "\n")
+	if strings.Contains(value, end) || out != "A<<"+end+"\n"+value+"\n"+end+"\n" {
+		t.Error(out)
+	}
+}
