@@ -126,5 +126,5 @@ type VersionShards struct {
 type HolderShard struct {
 	Node  NodeID `json:"node"`
 	Rank  int    `json:"rank"`
-	State string `json:"state"` // good missing damaged silent
+	State string `json:"state"` // good missing damaged silent not-asked
 }

@@ -42,7 +42,7 @@ type Coordinator struct {
 	cfg           Config
 	rep           *replica.Replica
 	peers         *peer.Peers
-	turns         sync.Map // caller -> chan struct{}, see Turn
+	turns         sync.Map // as reads and writes; a Turn takes a whole share
 	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
 	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 
@@ -61,15 +61,12 @@ func New(cfg Config) *Coordinator {
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
 // as long as this one, so it gets half a processor at most.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	own, _ := c.turns.LoadOrStore(s.Caller.ID, make(chan struct{}, 1))
-	turn := own.(chan struct{})
-	select {
-	case turn <- struct{}{}:
-		began := time.Now()
-		return sync.OnceFunc(func() { time.AfterFunc(min(time.Since(began), 2*time.Second), func() { <-turn }) }), nil
-	case <-ctx.Done():
-		return nil, &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this token keeps the node too busy", RetryAfter: time.Second}
+	release, err := takeShare(ctx, &c.turns, s.Caller.ID, maxShare)
+	if err != nil {
+		return nil, err
 	}
+	began := time.Now()
+	return sync.OnceFunc(func() { time.AfterFunc(min(time.Since(began), 2*time.Second), release) }), nil
 }
 
 const maxShare = 8 << 20 // bytes that one caller may have under way to and from each holder: half of what the queue of a connection takes

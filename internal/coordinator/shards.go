@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -34,31 +35,31 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 	}
 	// Where too few holders answer, what this node knows must do: that is when
 	// people ask.
-	for _, v := range versions {
+	for _, v := range slices.Backward(versions) { // the time may not be enough for all
 		if !v.Destroyed {
 			out.Versions = append(out.Versions, c.shardsOf(ctx, s, path, v, holders))
 		}
 	}
+	slices.Reverse(out.Versions)
 	return out, nil
 }
 
 func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.Number, ShareSet: v.ShareSet.String()}
-	for rank, h := range holders {
-		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: "silent"})
-	}
 	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))
 	defer g.Close()
-	if ctx.Err() == nil { // else the time is over, and they all count as silent
+	state := replica.ShardNotAsked.String()
+	if ctx.Err() == nil {
+		state = "silent"
 		g.More(len(holders))
 	}
-	for {
-		r, ok := g.Next(ctx, holderWait)
-		if !ok {
-			return out
-		}
+	for rank, h := range holders {
+		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: state})
+	}
+	for r, ok := g.Next(ctx, holderWait); ok; r, ok = g.Next(ctx, holderWait) {
 		if r.Err == nil {
 			out.Holders[r.Rank].State = r.Answer.State.String()
 		}
 	}
+	return out
 }

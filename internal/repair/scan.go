@@ -80,8 +80,9 @@ func (r *Repairer) scan(p dsv.Partition) (found, made int) {
 		}
 		due := holes[:0]
 		for _, h := range holes {
-			earlier := h.Due.Sub(began) > time.Minute && h.Due.Before(r.started.Add(unfixable)) // an earlier process has put it off
-			if wait := h.Due.Sub(began); earlier || wait <= 0 || wait > unfixable {             // more: the clock was set back
+			wait := h.Due.Sub(began)
+			earlier := wait > time.Minute && h.Due.Before(r.started.Add(storeless)) || wait > storeless && h.Due.Before(r.started.Add(unfixable))
+			if earlier || wait <= 0 || wait > unfixable { // an earlier process has put it off, it is due, or the clock was set back
 				due = append(due, h)
 			} else if wait > time.Minute {
 				unreadable++

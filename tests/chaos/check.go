@@ -233,7 +233,7 @@ func (r *run) readKey(ctx context.Context, node int, p dsv.Path) (map[string]uin
 		}
 		for _, v := range s.Versions {
 			for _, h := range v.Holders {
-				if h.State == "silent" { // a busy machine
+				if h.State == "silent" || h.State == "not-asked" { // a busy machine
 					err = fmt.Errorf("%s does not tell of its shard", h.Node)
 				} else if h.State != "good" {
 					lacks = fmt.Errorf("%s says that it is whole, and its shard of version %d is %s", h.Node, v.Version, h.State)

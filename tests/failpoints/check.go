@@ -100,7 +100,7 @@ func (s *stage) read(ctx context.Context, node int) (values []string, err error)
 	}
 	for i, v := range all.Versions {
 		for _, h := range v.Holders {
-			if h.State == "silent" {
+			if h.State == "silent" || h.State == "not-asked" {
 				return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(h.Node)+" does not tell of its shard")
 			} else if h.State != "good" {
 				return nil, fmt.Errorf("the shard of version %d is %s on %s", v.Version, h.State, h.Node)

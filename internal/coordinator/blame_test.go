@@ -1,0 +1,82 @@
+package coordinator_test
+
+import (
+	"bytes"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// These tests hold that a node blames nobody who is not at fault, and does not bury its log.
+
+// A watch whose time is over at a node that is behind gets no 429.
+func TestWatchAtALateNode(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		busy := 0
+		for i := range 20 {
+			c.DelayLog(1, 0)
+			time.Sleep(6 * time.Second)
+			c.CutLog(1)
+			w := put(t, c.Nodes[0], "K", strings.Repeat("v", i+1))
+			time.AfterFunc(2500*time.Millisecond, func() { c.HealLog(1) })
+			n := c.Nodes[1]
+			if _, err := n.Coord.Changes(ctx, n.Session(), path("K").NS, "", &w.Position); dsv.KindOf(err) == dsv.KindTooMany {
+				busy++
+			}
+		}
+		if busy > 0 {
+			t.Errorf("%d of 20 were told that their token keeps the node too busy", busy)
+		}
+	})
+}
+
+type sharedBuffer struct {
+	sync.Mutex
+	b bytes.Buffer
+}
+
+func (b *sharedBuffer) Write(p []byte) (int, error) { b.Lock(); defer b.Unlock(); return b.b.Write(p) }
+
+// A hole that is put off for ten minutes, since a holder has no store, is not tried each second.
+func TestPutOff(t *testing.T) {
+	log := new(sharedBuffer)
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, Log: log}, func(t *testing.T, c *core.Cluster) {
+		c.Nodes[4].Stop()
+		put(t, c.Nodes[0], "K", "v")
+		c.Nodes[1].Wipe()
+		next, _, err := c.Invite(c.Nodes[5]).Appoint("n2", "n6")
+		c.Must(err)
+		c.Enforce(next.Retire("n2"), 0, commitlog.Control)
+		c.Nodes[2].Wipe()
+		c.Nodes[2].Start()
+		c.Nodes[4].Start()
+		time.Sleep(5 * time.Minute)
+		log.Lock()
+		defer log.Unlock()
+		if n := strings.Count(log.b.String(), "again_in=10m"); n > 2 {
+			t.Errorf("two holes, %d error lines in five minutes that each say again_in=10m", n)
+		}
+	})
+}
+
+// Where the time is not enough for all versions, the newest are asked for, and the oldest say that they are not.
+func TestShardsOfALongHistory(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		for i := range 100 {
+			put(t, n, "K", strings.Repeat("v", i+1))
+		}
+		c.AllHold(path("K").NS, 100)
+		c.Net.DelayBoth(n.Host, c.Nodes[4].Host, 30*time.Millisecond)
+		got, err := n.Coord.Shards(ctx, n.Session(), path("K"))
+		c.Must(err)
+		if oldest, newest := got.Versions[0], got.Versions[99]; oldest.Holders[0].State != "not-asked" || newest.Holders[4].State != "good" || newest.Version != 100 {
+			t.Errorf("%+v, %+v", oldest, newest)
+		}
+	})
+}
