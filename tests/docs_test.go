@@ -103,7 +103,7 @@ func TestDocumentedTests(t *testing.T) {
 			}
 			for name := range strings.SplitSeq(strings.ReplaceAll(m[1], `\|`, "|"), "|") {
 				name, _, _ = strings.Cut(strings.TrimSuffix(name, "$"), "/")
-				if found++; !regexp.MustCompile(`\nfunc Test\w*` + strings.TrimPrefix(name, "Test")).MatchString(source.String()) {
+				if found++; !regexp.MustCompile(`\nfunc (Test\w*)?` + name).MatchString(source.String()) {
 					t.Errorf("%s: %s has no test %s", file, m[2], name)
 				}
 			}

@@ -223,3 +223,19 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 	mustProblem(t, call(t, n, "GET", "/v1/cluster", token, ""), 503, "not_ready")
 	mustStatus(t, call(t, n, "GET", "/readyz", "", ""), 503)
 }
+
+// TestRoutesTimesRoles believes the table of routes. So these are named here: all others ask for a right.
+func TestRoutesThatAskForNoRight(t *testing.T) {
+	got := map[api.Guard]string{}
+	for _, rt := range apitest.Serve(t, apitest.New(), nil).Server.Routes() {
+		got[rt.Guard] += " " + rt.Pattern
+	}
+	for guard, want := range map[api.Guard]string{
+		api.Public: " /livez /readyz /v1/openapi.json",
+		api.Known:  " /v1/operations/{id} /v1/ns /v1/ns/{ns}/env",
+	} {
+		if got[guard] != want {
+			t.Errorf("%q, want %q", got[guard], want)
+		}
+	}
+}

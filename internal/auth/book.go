@@ -109,7 +109,7 @@ func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bo
 	g, err := b.inForce(id, nowMicros)
 	switch {
 	case err != nil || !signed(g.Key[:]):
-		return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the administrator's token that signed this is not in force")
+		return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the administrator's token that signed this is not in force, as far as this node has read the log")
 	case g.Verbs != Admin:
 		return dsv.E(dsv.KindDenied, dsv.CodeAdministration, "the token that signed this lacks the right admin")
 	}

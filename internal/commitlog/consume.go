@@ -137,12 +137,6 @@ func (l *Log) suspect(p dsv.Partition, reason string) {
 	l.health.doubt()
 }
 
-func (c *consumer) suspected() map[dsv.Partition]string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return maps.Clone(c.suspects)
-}
-
 // diverge stops partitions for good.
 func (c *consumer) diverge(reasons map[dsv.Partition]string, begins map[dsv.Partition]int64) {
 	c.mu.Lock()

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"context"
 	"errors"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -226,7 +227,9 @@ func (l *Log) guard() {
 		var suspects map[dsv.Partition]string
 		var since time.Time // something has been missing
 		for told := ""; ; {
-			suspects = l.consumer.suspected()
+			l.consumer.mu.Lock()
+			suspects = maps.Clone(l.consumer.suspects)
+			l.consumer.mu.Unlock()
 			lost, err := l.lost()
 			if lost == "" && err == nil {
 				break

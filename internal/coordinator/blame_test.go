@@ -2,6 +2,7 @@ package coordinator_test
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -9,10 +10,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// These tests hold that a node blames nobody who is not at fault, and does not bury its log.
+// These tests hold that a node blames nobody who is not at fault, does not bury its log, and bounds the work for a caller.
 
 // A watch whose time is over at a node that is behind gets no 429.
 func TestWatchAtALateNode(t *testing.T) {
@@ -55,11 +57,21 @@ func TestPutOff(t *testing.T) {
 		c.Nodes[2].Wipe()
 		c.Nodes[2].Start()
 		c.Nodes[4].Start()
-		time.Sleep(5 * time.Minute)
+		time.Sleep(time.Minute)
+		for range 7 * 60 / 5 {
+			if time.Sleep(5 * time.Second); c.Nodes[2].Repair.Unreadable() == 0 {
+				t.Fatal("the version does not count as unreadable")
+			}
+		}
 		log.Lock()
-		defer log.Unlock()
 		if n := strings.Count(log.b.String(), "again_in=10m"); n > 2 {
-			t.Errorf("two holes, %d error lines in five minutes that each say again_in=10m", n)
+			t.Errorf("two holes, %d error lines in eight minutes that each say again_in=10m", n)
+		}
+		log.Unlock()
+		for range 3 * 60 {
+			if time.Sleep(time.Second); c.Nodes[2].Repair.Unreadable() == 0 {
+				t.Fatal("the version does not count as unreadable while it is tried again")
+			}
 		}
 	})
 }
@@ -79,4 +91,37 @@ func TestShardsOfALongHistory(t *testing.T) {
 			t.Errorf("%+v, %+v", oldest, newest)
 		}
 	})
+}
+
+// Holders decrypt a whole shard for each question about it, so these count in the caller's share.
+func TestQuestionsAboutShardsTakeAShare(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		put(t, n, "K", strings.Repeat("v", dsv.MaxValue))
+		c.AllHold(path("K").NS, 1)
+		c.Net.DelayBoth(n.Host, c.Nodes[4].Host, 100*time.Millisecond)
+		began := time.Now()
+		var wg sync.WaitGroup
+		for range 60 { // 20 fit
+			wg.Go(func() { _, _ = n.Coord.Shards(ctx, n.Session(), path("K")) })
+		}
+		if wg.Wait(); time.Since(began) < 600*time.Millisecond {
+			t.Errorf("all were asked within %v", time.Since(began))
+		}
+	})
+}
+
+// This file once kept a processor busy for three minutes. It needs real time.
+func TestRenderingEnds(t *testing.T) {
+	c := core.New(t, core.Options{})
+	text := "U=https://h/" + strings.Repeat("a", 65000) + "\nV=${U}?" + strings.Repeat("a=secret(S|default '+'|urlencode)&", 43) + "\n"
+	for i := range 115 {
+		text += fmt.Sprintf("W%d=${V}x\n", i)
+	}
+	n, began := c.Nodes[0], time.Now()
+	_, err := coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text)}, coordinator.Meta{})
+	if took := time.Since(began); dsv.KindOf(err) != dsv.KindTooLarge || took > time.Minute {
+		t.Errorf("after %v: %.200v", took, err)
+	}
+	t.Log(time.Since(began))
 }

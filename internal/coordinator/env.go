@@ -27,8 +27,9 @@ type Vault interface {
 }
 
 const (
-	envTries = 8        // a file is read again if its secrets change before it is stored
-	maxWork  = 16 << 20 // see dotenv.File.Work; it takes a second or two
+	envTries  = 8        // a file is read again if its secrets change before it is stored
+	maxWork   = 16 << 20 // see dotenv.File.Work; it takes a second or two
+	renderFor = 5 * time.Second
 )
 
 // envRun is one try of a .env file.
@@ -321,8 +322,17 @@ func (e *envRun) render(ctx context.Context, v Vault) error {
 		return err
 	}
 	defer end()
-	text, faults := dotenv.RenderTemplate(e.plan.Template, dotenv.Lookup(e.ns, e.At, e.known), to)
+	began, late, lookup := time.Now(), false, dotenv.Lookup(e.ns, e.At, e.known)
+	text, faults := dotenv.RenderTemplate(e.plan.Template, func(r dotenv.Ref) (dsv.Secret, bool) {
+		if late = time.Since(began) > renderFor; late { // Work is only an estimate. Without values, rendering soon ends
+			return dsv.Secret{}, false
+		}
+		return lookup(r)
+	}, to)
 	defer clear(text)
+	if late {
+		return errTooMuch
+	}
 	if !utf8.Valid(text) {
 		faults = []dsv.Fault{{Code: dsv.CodeUnprocessable, Detail: "a value is no text in UTF-8: use the filter b64, or ask for answer=values"}}
 	}

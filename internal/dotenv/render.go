@@ -21,7 +21,7 @@ import (
 // All faults are listed, by line, and with a fault there is no output: no
 // value (CodeNotFound), a value that this dialect cannot hold, a line that it
 // cannot read (CodeUnprocessable). No fault holds a part of a value. Rendering
-// is deterministic. The values are only read; the caller wipes them and the
+// is deterministic, but for the end mark of a value for GitHub that has the usual one in it. The values are only read; the caller wipes them and the
 // output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
 	full, all := f.WithVariables(lookup, func(string) (string, bool) { return "", false })

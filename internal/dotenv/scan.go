@@ -210,7 +210,7 @@ func (s *scanner) assignment(st *statement) string {
 		return ""
 	case s.peek() == '\'' || s.peek() == '"':
 		return s.quoted(st)
-	case s.template && s.isLiteral():
+	case s.template && (bytes.HasPrefix(s.text[s.pos:], []byte(`enc("`)) || bytes.HasPrefix(s.text[s.pos:], []byte(`enc('`))):
 		return s.literal(st)
 	}
 	s.bare(st)
@@ -267,12 +267,6 @@ func (s *scanner) onlyCommentAfter(what string) string {
 		return ""
 	}
 	return "has text behind " + what + ": remove that, or put the whole value in one pair of quotes"
-}
-
-// isLiteral reports whether enc( and a quote come next.
-func (s *scanner) isLiteral() bool {
-	rest := s.text[s.pos:]
-	return bytes.HasPrefix(rest, []byte(`enc("`)) || bytes.HasPrefix(rest, []byte(`enc('`))
 }
 
 func (s *scanner) literal(st *statement) string {

@@ -3,7 +3,7 @@ package repair
 import (
 	"math"
 	"math/rand/v2"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -51,51 +51,46 @@ func (r *Repairer) loop() {
 // scanAll is scan for all partitions. It works on two at a time: while this node stores one page, the helpers read
 // the next one.
 func (r *Repairer) scanAll() (found, made int) {
-	var mu sync.Mutex
+	var f, m atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(2)
 	for p := range dsv.Partition(r.rep.Partitions()) {
-		group.Go(func() error {
-			f, m := r.scan(p)
-			mu.Lock()
-			defer mu.Unlock()
-			found, made = found+f, made+m
-			return nil
-		})
+		group.Go(func() error { r.scan(p, &f, &m); return nil })
 	}
 	_ = group.Wait()
-	return found, made
+	return int(f.Load()), int(m.Load())
 }
 
-// scan fills the due holes of one partition. It returns how many it found and how many it made.
-func (r *Repairer) scan(p dsv.Partition) (found, made int) {
+// scan fills the due holes of one partition. It counts how many it found and how many it made.
+func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 	var after []byte
 	var unreadable int64
 	for {
-		began := time.Now()
 		holes, next, err := r.rep.Holes(p, after, pageSize)
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
-			return found + 1, made
+			found.Add(1)
+			return
 		}
 		due := holes[:0]
 		for _, h := range holes {
-			wait := h.Due.Sub(began)
-			earlier := wait > time.Minute && h.Due.Before(r.started.Add(storeless)) || wait > storeless && h.Due.Before(r.started.Add(unfixable))
-			if earlier || wait <= 0 || wait > unfixable { // an earlier process has put it off, it is due, or the clock was set back
-				due = append(due, h)
-			} else if wait > time.Minute {
+			wait := time.Until(h.Due)
+			earlier := h.Due.Before(r.started.Add(storeless)) || wait > storeless && h.Due.Before(r.started.Add(unfixable)) // another process has put it off
+			if wait > time.Minute && wait <= unfixable && !earlier {                                                        // more than unfixable: the clock was set back
 				unreadable++
+			} else if wait <= 0 || wait > onItsWay { // also in its last minute, in which it would not be counted
+				due = append(due, h)
 			}
 		}
-		found += len(due)
+		found.Add(int64(len(due)))
 		if len(due) > 0 {
 			m, u := r.remake(r.tasks.Ctx, due)
-			made, unreadable = made+m, unreadable+int64(u)
+			made.Add(int64(m))
+			unreadable += int64(u)
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
 			r.unreadable[p].Store(unreadable)
-			return found, made
+			return
 		}
 		after = next
 	}

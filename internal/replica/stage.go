@@ -37,7 +37,7 @@ func (r *Replica) ReadPrepare(b []byte) (*meta.Prepare, error) {
 // Errors of Stage, Fetch and Revoke.
 var (
 	ErrNotHolder      = dsv.E(dsv.KindInvalid, "not_holder", "this node does not hold shards of the namespace")
-	ErrNotJoined      = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node is still starting: it has not read the log to its end; try again"}
+	ErrNotJoined      = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "a node is still starting, or has no store: try again, or ask dsvctl status"}
 	ErrTooEarly       = &dsv.Error{Kind: dsv.KindUnavailable, Code: "clock_ahead", Detail: "this node is more than 10 s behind in reading the log; try again"}
 	ErrEpoch          = &dsv.Error{Kind: dsv.KindUnavailable, Code: "epoch", Detail: "the cluster's configuration has changed; try again"}
 	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
