@@ -10,7 +10,7 @@ import (
 )
 
 func logCommand(a *app) *cobra.Command {
-	var how setup.Rebuilding
+	how, brokers := setup.Rebuilding{}, []string{}
 	c := a.asOperator(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
 		Short: "Make the log anew from what the nodes have, after its topics were lost",
@@ -37,7 +37,6 @@ func logCommand(a *app) *cobra.Command {
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
 		return r.UpgradeLog(ctx, key)
 	})
-	var brokers []string
 	move := a.asOperator(&cobra.Command{
 		Use:   "move --brokers LIST --dir DIR --with FILE",
 		Short: "Move the log to another Kafka while the cluster runs",
@@ -47,9 +46,11 @@ func logCommand(a *app) *cobra.Command {
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
-		return r.MoveLog(ctx, key, brokers)
+		return r.MoveLog(ctx, key, brokers, how)
 	})
 	move.Flags().StringSliceVar(&brokers, "brokers", nil, "the new brokers: HOST:PORT, separated by commas")
+	move.Flags().AddFlag(c.Flags().Lookup("newest")) // it may ask for these two, once the old log is closed
+	move.Flags().AddFlag(c.Flags().Lookup("trust"))
 	_ = move.MarkFlagRequired("brokers")
 	return group("log", "Look after the ordered log", c, move, upgrade)
 }

@@ -260,7 +260,7 @@ func replaceMember(ctx context.Context, dir string, id dsv.NodeID, with string, 
 }
 
 func moveLog(ctx context.Context, dir, with string, brokers []string, out io.Writer) error {
-	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.MoveLog(ctx, key, brokers) })
+	return signedIn(dir, with, out, func(r *Runner, key ed25519.PrivateKey) error { return r.MoveLog(ctx, key, brokers, Rebuilding{}) })
 }
 
 func setPeople(dir, asked string, out io.Writer) error {

@@ -31,12 +31,12 @@ type Rebuilding struct {
 
 // MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
 // each node names them, and the node reaches them: writes wait until the nodes follow the new log.
-func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string) error {
+func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string, how Rebuilding) error {
 	r.t.Log.Brokers = brokers
 	if err := r.t.Check(); err != nil {
 		return err
 	}
-	return r.RebuildLog(ctx, key, Rebuilding{Close: true, moving: true})
+	return r.RebuildLog(ctx, key, Rebuilding{Newest: how.Newest, Trust: how.Trust, Close: true, moving: true})
 }
 
 // RebuildLog makes the log anew from what the nodes have applied.

@@ -77,12 +77,15 @@ func (d *drill) move() {
 	var old *cluster.Process
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
-	move := func(ctx context.Context, to string) ([]byte, error) {
-		return d.c.Ctl(ctx, "log", "move", "--brokers", to, "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)).CombinedOutput()
+	move := func(ctx context.Context, to string, flags ...string) ([]byte, error) {
+		return d.c.Ctl(ctx, append([]string{"log", "move", "--brokers", to, "--dir", d.c.Layout().Dir, "--with", d.c.Layout().OperatorKey(1)}, flags...)...).CombinedOutput()
 	}
 	d.Step("dsvctl log move does nothing while the nodes' files name other brokers", func(ctx context.Context) error {
 		if out, err := move(ctx, "127.0.0.1:1"); err == nil || !bytes.Contains(out, []byte("n5: its dsv.yaml names")) {
 			return fmt.Errorf("%w: %s", err, out)
+		}
+		if out, err := move(ctx, "127.0.0.1:1", "--newest", "--trust", "n9"); err == nil || !bytes.Contains(out, []byte("must name some of these nodes")) {
+			return fmt.Errorf("it must take the flags that it may ask for: %w: %s", err, out)
 		}
 		return d.write(ctx, 10)
 	})

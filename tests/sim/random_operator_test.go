@@ -1,12 +1,14 @@
 package sim
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -147,14 +149,43 @@ func (r *run) closeLog(rnd *rand.Rand) string {
 	if r.command {
 		return ""
 	}
+	if r.allWell() && rnd.IntN(3) > 0 {
+		return r.moveLog(rnd)
+	}
 	r.rebuild(rnd, setup.Rebuilding{Close: true}, func() {})
 	return "begins"
+}
+
+// moveLog starts another broker, names it in the files of the nodes, and runs dsvctl log move. Faults of
+// the broker hit the new one from now on. The old one ends with the command. As OPERATIONS.md asks, nobody restarts a node meanwhile.
+func (r *run) moveLog(rnd *rand.Rand) string {
+	old := r.broker
+	r.moves, r.calm = r.moves+1, true
+	r.startBroker()
+	from, to := old.Addrs()[0], r.broker.Addrs()
+	for _, s := range r.nodes {
+		text, err := os.ReadFile(r.lay.NodeConfig(s.id))
+		r.must(err)
+		r.must(os.WriteFile(r.lay.NodeConfig(s.id), bytes.ReplaceAll(text, []byte(from), []byte(to[0])), 0o600))
+	}
+	end := sync.OnceFunc(func() { _ = old.Close() })
+	r.wg.Go(func() { <-r.ctx.Done(); end() })
+	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
+		return tool.MoveLog(ctx, key, to, setup.Rebuilding{})
+	}, func() { end(); r.calm = false })
+	r.done.add("(log moves)")
+	return "on " + to[0]
+}
+
+// allWell reports whether all processes are honest members, run, and have their shards.
+func (r *run) allWell() bool {
+	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() })
 }
 
 // deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:
 // the newest state may be that of one. Its records prove it, so the operator need not give his word.
 func (r *run) deleteLog(rnd *rand.Rand) string {
-	if r.command || r.enemy != nil || len(r.ghosts) > 0 || slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() }) {
+	if r.command || !r.allWell() {
 		return ""
 	}
 	suffix, g := "", 0

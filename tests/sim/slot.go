@@ -73,10 +73,15 @@ func (w *world) start(i int) { w.boot(w.nodes[i], false) }
 
 // boot builds the node of a slot from its configuration file and starts it.
 func (w *world) boot(s *slot, newLog bool) {
-	cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
+	host, data := s.host, s.data
+	file := func() (node.Config, error) {
+		cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
+		cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = host+":8400", host+":8401", host+":8402"
+		cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, data
+		return cfg, err
+	}
+	cfg, err := file()
 	w.must(err)
-	cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = s.host+":8400", s.host+":8401", s.host+":8402"
-	cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, s.data
 	transport, err := w.net.Transport(cfg.Gossip.Listen)
 	w.must(err)
 	dead := new(atomic.Bool)
@@ -98,7 +103,7 @@ func (w *world) boot(s *slot, newLog bool) {
 		return c, nil
 	}
 	n, err := node.New(cfg, node.World{
-		Logger: w.log, Listen: w.net.Listen, Dial: dial, Gossip: transport, Insecure: !w.tls, PollKeepers: 5 * time.Second, NewLog: newLog,
+		Logger: w.log, Listen: w.net.Listen, Dial: dial, Gossip: transport, Insecure: !w.tls, PollKeepers: 5 * time.Second, NewLog: newLog, Config: file,
 	})
 	w.must(err)
 	w.must(n.Start(context.Background()))

@@ -39,6 +39,7 @@ type world struct {
 	topo    setup.Topology
 	net     *memnet.Net
 	broker  *commitlog.Broker
+	moves   int         // how often the log has gone to another broker
 	full    atomic.Bool // the broker answers and takes no records
 	log     *slog.Logger
 	token   dsv.Secret
@@ -107,7 +108,7 @@ func (w *world) must(err error) {
 // mutex while it asks the network, and simulated time stands still for good.
 func (w *world) startBroker() {
 	var err error
-	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "broker"), Listen: brokerHost + ":9092", NetListen: w.net.Listen, Logger: w.log,
+	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, fmt.Sprint("broker", w.moves)), Listen: fmt.Sprint(brokerHost, ":", 9092+w.moves), NetListen: w.net.Listen, Logger: w.log,
 		Room: func() bool { return !w.full.Load() }})
 	w.must(err)
 }
