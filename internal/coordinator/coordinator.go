@@ -59,7 +59,7 @@ func New(cfg Config) *Coordinator {
 }
 
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
-// as long as this one, so it gets half a processor at most.
+// as long as this one, 2 s at most. So it gets about half a processor, and never more than one.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
 	release, err := takeShare(ctx, &c.turns, s.Caller.ID, maxShare)
 	if err != nil {

@@ -109,7 +109,7 @@ var errMoved = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others keep
 
 var errDone = dsv.E(dsv.KindUnprocessable, dsv.CodeIdempotencyReuse, "a request under this Idempotency-Key has taken effect already, and the secrets are not as this one says; nothing more was stored")
 
-var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many variables, references in one line or bytes of values for a node: split it, or use dsvctl env render")
+var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many variables, references in one line or bytes of values for a node, or this one took too long for it just now: split it, use dsvctl env render, or try again")
 
 // refusal is the error for the faults of a file.
 func refusal(faults []dsv.Fault) error {

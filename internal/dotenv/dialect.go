@@ -30,7 +30,7 @@ type dialect struct {
 	exports bool                                     // takes export before a name
 	utf8    bool                                     // refuses other bytes
 	write   func(name string, all []entry) []byte    // a document, which is no .env file; name is that of a k8s Secret
-	names   func(string) bool                        // that a document can hold; nil: all
+	names   func(string) bool                        // that it can hold; nil: all
 }
 
 // form is one way to write a value.
@@ -75,12 +75,13 @@ var (
 		forms: []form{{}},
 		bare:  func([]byte, bool) bool { return true }, alone: true, utf8: true,
 	}
-	quotes  = []form{{}, {'\'', false}, {'`', false}, {'"', false}}
-	npm     = &dialect{name: "dotenv", read: jsGrammar{}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	node    = &dialect{name: "node", read: jsGrammar{node: true}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	next    = &dialect{name: "next", read: jsGrammar{next: true}.entries, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
-	dotenvx = &dialect{name: "dotenvx", read: jsGrammar{fills: true}.entries, forms: quotes, raw: true, bare: plain, fills: "$`", exports: true, utf8: true}
-	python  = &dialect{
+	noBrackets = func(name string) bool { return !strings.ContainsAny(name, "[]") }
+	quotes     = []form{{}, {'\'', false}, {'`', false}, {'"', false}}
+	npm        = &dialect{name: "dotenv", read: jsGrammar{}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
+	node       = &dialect{name: "node", read: jsGrammar{node: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
+	next       = &dialect{name: "next", read: jsGrammar{next: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, exports: true, utf8: true}
+	dotenvx    = &dialect{name: "dotenvx", read: jsGrammar{fills: true}.entries, names: noBrackets, forms: quotes, raw: true, bare: plain, fills: "$`", exports: true, utf8: true}
+	python     = &dialect{
 		name: "python", read: readPython,
 		forms:   []form{{}, {'"', false}},
 		escapes: "\\\"", lineEnd: true, folds: true, bare: plain, fills: "${", alone: true, exports: true, utf8: true,
@@ -91,7 +92,7 @@ var (
 		{name: "powershell", write: powershellLayout.write, utf8: true},
 		{name: "json", write: jsonLayout.write, utf8: true},
 		{name: "yaml", write: yamlLayout.write, utf8: true},
-		{name: "k8s", write: k8sLayout.write, names: func(s string) bool { return !strings.ContainsAny(s, "[]") }},
+		{name: "k8s", write: k8sLayout.write, names: noBrackets},
 		{name: "github", write: writeGitHub, names: githubName, utf8: true},
 	}
 )

@@ -17,11 +17,7 @@ func (to Dialect) document(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 	defer wipe(all)
 	var faults []dsv.Fault
 	for _, e := range all {
-		text := d.refuses(e.value)
-		if d.names != nil && !d.names(e.name) {
-			text = "it takes no such name"
-		}
-		if text != "" {
+		if text := d.refuses(e.name, e.value); text != "" {
 			faults = append(faults, cannotWrite(e.line, e.name, d, text))
 		}
 	}

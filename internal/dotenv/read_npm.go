@@ -20,11 +20,12 @@ var nextDollar = regexp.MustCompile(`\\?\$`)
 // jsLine is the expression of dotenv 18 itself.
 var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")
 
-func (g jsGrammar) entries(text []byte) ([]entry, []dsv.Fault) {
+func (g jsGrammar) entries(text []byte) (out []entry, _ []dsv.Fault) {
 	text = unixLines(text)
-	var out []entry
+	line, at := 1, 0
 	for _, m := range jsLine.FindAllSubmatchIndex(text, -1) {
-		e := entry{name: string(text[m[2]:m[3]]), line: 1 + bytes.Count(text[:m[2]], []byte{'\n'})}
+		line, at = line+bytes.Count(text[at:m[2]], []byte{'\n'}), m[2]
+		e := entry{name: string(text[m[2]:m[3]]), line: line}
 		var raw []byte
 		if m[4] >= 0 {
 			raw = bytes.TrimSpace(text[m[4]:m[5]])

@@ -101,7 +101,7 @@ func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fault) {
 	want := it.filledIn(f.text, values)
 	defer clear(want.value)
-	if text := d.refuses(want.value); text != "" {
+	if text := d.refuses(it.name, want.value); text != "" {
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
 	}
 	for _, whole := range []bool{false, true} {
@@ -161,8 +161,10 @@ func (it *item) filledIn(text []byte, values [][]byte) reading {
 }
 
 // refuses names what no form of the dialect can hold.
-func (d *dialect) refuses(value []byte) string {
+func (d *dialect) refuses(name string, value []byte) string {
 	switch {
+	case d.names != nil && !d.names(name):
+		return "it takes no such name"
 	case d.name != "k8s" && bytes.IndexByte(value, 0) >= 0:
 		return "it has a NUL byte"
 	case d.name == "powershell" && len(value) == 0:

@@ -43,6 +43,9 @@ func TestWorkBoundsTheTime(t *testing.T) {
 		"quoted": func(p string, n int) (string, string) {
 			return `A="` + strings.Repeat(p, n/len(p)) + "\"\nB=secret(S)\n", "v"
 		},
+		"assignments in a variable": func(p string, n int) (string, string) {
+			return "U='" + strings.Repeat("a="+p+"\n", n/(3+len(p))) + "'\nA[0]=\"" + strings.Repeat("${U:-}", 8) + "\"\n", ""
+		},
 		"lines": func(p string, n int) (string, string) {
 			var text strings.Builder
 			for i := 0; text.Len() < n; i++ {
