@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -156,18 +157,24 @@ func (r *run) closeLog(rnd *rand.Rand) string {
 	return "begins"
 }
 
-// moveLog starts another broker, names it in the files of the nodes, and runs dsvctl log move. Faults of
-// the broker hit the new one from now on. The old one ends with the command. As OPERATIONS.md asks, nobody restarts a node meanwhile.
-func (r *run) moveLog(rnd *rand.Rand) string {
-	old := r.broker
-	r.moves, r.calm = r.moves+1, true
-	r.startBroker()
-	from, to := old.Addrs()[0], r.broker.Addrs()
-	for _, s := range r.nodes {
-		text, err := os.ReadFile(r.lay.NodeConfig(s.id))
-		r.must(err)
-		r.must(os.WriteFile(r.lay.NodeConfig(s.id), bytes.ReplaceAll(text, []byte(from), []byte(to[0])), 0o600))
+// anotherBroker starts a second broker, and names it in the files of the nodes. Faults hit that one from now on.
+func (w *world) anotherBroker() (old *commitlog.Broker) {
+	old = w.broker
+	w.moves++
+	w.startBroker()
+	for _, s := range w.nodes {
+		text, err := os.ReadFile(w.lay.NodeConfig(s.id))
+		w.must(err)
+		w.must(os.WriteFile(w.lay.NodeConfig(s.id), bytes.ReplaceAll(text, []byte(old.Addrs()[0]), []byte(w.broker.Addrs()[0])), 0o600))
 	}
+	return old
+}
+
+// moveLog runs dsvctl log move. The old broker ends with the command. As OPERATIONS.md asks, nobody restarts a node meanwhile.
+func (r *run) moveLog(rnd *rand.Rand) string {
+	old := r.anotherBroker()
+	to := r.broker.Addrs()
+	r.calm = true
 	end := sync.OnceFunc(func() { _ = old.Close() })
 	r.wg.Go(func() { <-r.ctx.Done(); end() })
 	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
