@@ -169,8 +169,8 @@ func (d *dialect) refuses(name string, value []byte) string {
 		return "it has a NUL byte"
 	case d.name == "powershell" && len(value) == 0:
 		return "an empty value removes the variable"
-	case d.name == "github" && bytes.IndexByte(value, '\r') >= 0:
-		return "a runner may take its CR for a line end"
+	case d.name == "github" && bytes.IndexByte(value, '\r') >= 0, d.name == "docker" && bytes.IndexByte(value, '\n') >= 0:
+		return "its reader would take a character in it for the end of the line; dsvctl run passes it"
 	case d.utf8 && !utf8.Valid(value):
 		return "it is not UTF-8"
 	}

@@ -78,3 +78,15 @@ func TestWorkBoundsTheTime(t *testing.T) {
 		}
 	}
 }
+
+// Docker's reader once made an entry of each line of such a value, which took a gigabyte.
+func TestManyLinesForDockerTakeLittleMemory(t *testing.T) {
+	var before, after runtime.MemStats
+	text := "U='" + strings.Repeat("a\n", 2000) + "'\nA=" + strings.Repeat("${U}", 1000) + "\n"
+	runtime.ReadMemStats(&before)
+	_, faults := RenderTemplate([]byte(text), nil, Dialect{docker, "env"})
+	runtime.ReadMemStats(&after)
+	if took := (after.TotalAlloc - before.TotalAlloc) >> 20; len(faults) == 0 || took > 300 {
+		t.Errorf("%d MiB, and %d faults", took, len(faults))
+	}
+}
