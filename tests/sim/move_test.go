@@ -33,12 +33,8 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 		old := r.anotherBroker()
 		defer old.Close()
 		move := func(ctx context.Context, out io.Writer) error {
-			key, err := setup.OperatorKey(r.lay.OperatorKey(1))
-			r.must(err)
-			tool, err := setup.Open(r.lay.Dir, out)
-			r.must(err)
+			tool, key := r.openTool(out)
 			defer tool.Close()
-			tool.Dial = r.net.DialFrom("operator")
 			done := make(chan error, 1)
 			go func() { done <- tool.MoveLog(ctx, key, r.broker.Addrs(), setup.Rebuilding{Newest: true}) }()
 			for len(done) == 0 {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"crypto/ed25519"
 	"fmt"
 	"io"
 	"os"
@@ -14,14 +15,20 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// rebuildLog is dsvctl log rebuild. Meanwhile a node that ends for a new log starts again, as dsvnode does.
-func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
+// openTool is dsvctl on the operator's machine, with the first of his keys. The caller closes it.
+func (w *world) openTool(said io.Writer) (*setup.Runner, ed25519.PrivateKey) {
 	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 	w.must(err)
 	tool, err := setup.Open(w.lay.Dir, said)
 	w.must(err)
-	defer tool.Close()
 	tool.Dial = w.net.DialFrom("operator")
+	return tool, key
+}
+
+// rebuildLog is dsvctl log rebuild. Meanwhile a node that ends for a new log starts again, as dsvnode does.
+func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
+	tool, key := w.openTool(said)
+	defer tool.Close()
 	done := make(chan error, 1)
 	go func() { done <- tool.RebuildLog(context.Background(), key, how) }()
 	for {
