@@ -193,8 +193,8 @@ func (s *scanner) assignment(st *statement) string {
 		return ""
 	case s.peek() == ':':
 		return "has a colon: write NAME=value"
-	case s.peek() != '=':
-		return "is not like NAME=value, with a name of letters, digits, _, . and -; if it belongs to the value above, put all of that in one pair of quotes"
+	case s.peek() != '=' || len(st.name) > 256: // each fault of a line repeats its name
+		return "is not like NAME=value, with a name of letters, digits, _, . and -, 256 at most; if it belongs to the value above, put all of that in one pair of quotes"
 	}
 	s.pos++
 	st.equals = true

@@ -90,3 +90,14 @@ func TestManyLinesForDockerTakeLittleMemory(t *testing.T) {
 		t.Errorf("%d MiB, and %d faults", took, len(faults))
 	}
 }
+
+// Each fault of a line has its name. With a long one, a megabyte of text once made gigabytes of faults.
+func TestALongNameIsOneFault(t *testing.T) {
+	if _, faults := Parse([]byte(strings.Repeat("A", 256) + "=x\n")); faults != nil {
+		t.Error(faults)
+	}
+	_, faults := Parse([]byte(strings.Repeat("A", 257) + "=`" + strings.Repeat("enc(A)", 1000) + "\n"))
+	if len(faults) != 1 || faults[0].Name != "" || !strings.Contains(faults[0].Detail, "256 at most") {
+		t.Errorf("%d faults: %.300v", len(faults), faults)
+	}
+}
