@@ -85,7 +85,7 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *source
 	if _, err := a.resolve(cmd.Context(), c, e, plan, dsv.EnvRequest{Answer: dsv.AnswerValues, DryRun: e.stores()}); err != nil {
 		return err
 	}
-	rendered, faults := dotenv.RenderTemplate(plan.Template, e.lookup, to)
+	rendered, faults := dotenv.RenderTemplate(plan.Template, e.lookup, to, nil)
 	if len(faults) > 0 {
 		return dotenv.Refusal(e.name, faults)
 	}

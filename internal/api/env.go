@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// maxEnvText bounds a .env file, in bytes. Reading one takes about envMemory times as much, unless its lines are very short.
-const maxEnvText, maxEnvLines, envMemory = 1 << 20, 50_000, 128
+// These bound a .env file, in bytes and in lines.
+const maxEnvText, maxEnvLines = 1 << 20, 50_000
 
 // env is POST …/env.
 func (c *call) env() error {
@@ -40,9 +40,6 @@ func (c *call) env() error {
 	}
 	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
 		return tooLarge("text", maxEnvLines, "lines")
-	}
-	if err := c.hold(envMemory * len(q.Text)); err != nil {
-		return err
 	}
 	e, err := coordinator.Env(c.ctx, c.coord, c.session, c.path.NS, q, m)
 	if err != nil {

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"math"
 	"strconv"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
 )
 
 // errNoIdentity is the same whatever the caller sent and whatever exists, like auth.ErrDenied.
@@ -31,7 +31,7 @@ func shown(err error, write bool) *dsv.Error {
 			return dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 				"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
 		}
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "no answer in time", RetryAfter: time.Second}
+		return coordinator.ErrLate
 	case e.Kind == dsv.KindInternal:
 		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "an internal error; the node's log has it under the request id")
 	}

@@ -82,10 +82,10 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 		}
 		return match{}, nil
 	}
-	pos, err := c.snapshot(ctx, ns, s.proof(auth.Read), fresh, lookup)
+	pos, err := c.snapshot(ctx, s, auth.Read, ns, fresh, lookup)
 	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh { // the undecided write may be to a secret that nobody asks for
 		if err = c.confirmEach(ctx, s, ns, asked); err == nil {
-			pos, err = c.snapshot(ctx, ns, s.proof(auth.Read), true, lookup)
+			pos, err = c.snapshot(ctx, s, auth.Read, ns, true, lookup)
 		}
 	}
 	if err == nil && size > maxPadded {
@@ -116,7 +116,7 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 	group.SetLimit(getsAtOnce)
 	for _, q := range asked {
 		group.Go(func() error {
-			_, err := c.read(ctx, &query{share: batchShare, path: dsv.Path{NS: ns, Key: q.Key}, proof: s.proof(auth.Read), lookup: func(store.Txn) (match, error) { return match{}, nil }})
+			_, err := c.read(ctx, &query{share: batchShare, path: dsv.Path{NS: ns, Key: q.Key}, by: s, verb: auth.Read, lookup: func(store.Txn) (match, error) { return match{}, nil }})
 			return err
 		})
 	}
@@ -128,7 +128,7 @@ const batchShare = maxShare / 128
 
 // rebuild adds its value to f. index is that of its question, from 1.
 func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
-	r, err := c.read(ctx, &query{share: batchShare, path: path, proof: s.proof(auth.Read), value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
+	r, err := c.read(ctx, &query{share: batchShare, path: path, by: s, verb: auth.Read, value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
 	if f.Value = r.value; err == nil {
 		return nil
 	}

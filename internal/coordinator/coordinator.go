@@ -11,12 +11,14 @@ import (
 
 	lru "github.com/hashicorp/golang-lru/v2"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
@@ -45,6 +47,8 @@ type Coordinator struct {
 	turns         sync.Map // as reads and writes; a Turn takes a whole share
 	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
 	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	counting      singleflight.Group
+	counted       atomic.Value // []string, of the last countStolen
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -63,10 +67,47 @@ func New(cfg Config) *Coordinator {
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
 	release, err := takeShare(ctx, &c.turns, s.Caller.ID, maxShare)
 	if err != nil {
-		return nil, err
+		return func() {}, err
 	}
 	began := time.Now()
-	return sync.OnceFunc(func() { time.AfterFunc(min(time.Since(began), 2*time.Second), release) }), nil
+	return func() { time.AfterFunc(min(time.Since(began), 2*time.Second), release) }, nil
+}
+
+// ErrLate ends a request whose time is over, and which has had no effect.
+var ErrLate = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "no answer in time", RetryAfter: time.Second}
+
+// freeRows is how many rows a view scans without a turn: more than a page of names, or the intervals of a version.
+const freeRows = 2048
+
+// view gives f a snapshot. If f scans many rows, it goes on in the caller's Turn, and ends with the request.
+func (c *Coordinator) view(ctx context.Context, s *Session, f func(store.Txn) error) error {
+	return c.rep.View(func(tx store.Txn) error {
+		t := &paced{Txn: tx, ctx: ctx, c: c, s: s, end: func() {}}
+		defer func() { t.end() }()
+		return f(t)
+	})
+}
+
+type paced struct {
+	store.Txn
+	ctx  context.Context
+	c    *Coordinator
+	s    *Session
+	rows int
+	end  func() // of the turn
+}
+
+func (t *paced) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
+	rows, more, err := t.Txn.Scan(prefix, page)
+	before := t.rows
+	switch t.rows += 8 + len(rows); { // to find the first row costs as much as eight
+	case err != nil || t.rows <= freeRows:
+	case t.ctx.Err() != nil:
+		err = ErrLate
+	case before <= freeRows:
+		t.end, err = t.c.Turn(t.ctx, t.s)
+	}
+	return rows, more, err
 }
 
 const maxShare = 8 << 20 // bytes that one caller may have under way to and from each holder: half of what the queue of a connection takes

@@ -28,8 +28,8 @@ type Vault interface {
 
 const (
 	envTries  = 8        // a file is read again if its secrets change before it is stored
-	maxWork   = 16 << 20 // see dotenv.File.Work; it takes a second or two
-	renderFor = 5 * time.Second
+	maxSteps  = 24 << 20 // of dotenv.Meter, to read a file and again to render it
+	stepBytes = 4        // of memory, that a step counts as
 )
 
 // envRun is one try of a .env file.
@@ -38,7 +38,7 @@ type envRun struct {
 	s    *Session
 	ns   dsv.Namespace
 	refs []dotenv.Ref // each with its namespace
-	file *dotenv.File
+	held *int         // see metered
 	plan dotenv.Plan
 
 	found  map[string]Answer     // by Ref.ID
@@ -53,27 +53,26 @@ type envRun struct {
 // of one point. What it has read in ns is a precondition of the write, so all of that is one point in the order.
 // An enc() whose secret has the value already is done: a request can be repeated. The caller wipes the values.
 func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRequest, m Meta) (dsv.Env, error) {
-	end, err := v.Turn(ctx, s)
-	if err != nil {
-		return dsv.Env{}, err
-	}
-	defer end()
-	file, faults := dotenv.Parse(q.Text)
-	if len(faults) > 0 {
-		return dsv.Env{}, refusal(faults)
-	}
-	if err := cmp.Or(m.check(), file.CheckLimits()); err != nil {
-		return dsv.Env{}, err
-	}
-	if work, _ := file.Work(0); work > maxWork {
-		return dsv.Env{}, errTooMuch
-	}
 	values := map[string]dsv.Secret{}
 	for _, op := range q.Values {
 		values[op.Key.String()] = op.Value
 	}
-	plan, faults := file.Template(values, false)
+	var refs []dotenv.Ref
+	var plan dotenv.Plan
+	var faults []dsv.Fault
+	err := metered(ctx, v, s, new(int), func(meter dotenv.Meter) error {
+		file, bad := meter.Parse(q.Text)
+		if len(bad) > 0 {
+			return refusal(bad)
+		}
+		refs = file.References()
+		plan, faults = file.Template(values, false)
+		return cmp.Or(m.check(), file.CheckLimits())
+	})
 	defer plan.Wipe()
+	if err != nil {
+		return dsv.Env{}, err
+	}
 	if !q.DryRun {
 		for _, r := range plan.Missing {
 			faults = append(faults, dsv.Fault{Line: r.Line, Name: r.String(), Code: dsv.CodeInvalid, Detail: `has no plaintext: give it in "values"`})
@@ -85,13 +84,11 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 	if len(plan.Stores) > 0 && (!q.At.IsZero() || cmp.Or(q.Consistency, dsv.Strict) != dsv.Strict) {
 		return dsv.Env{}, dsv.Invalid("text", "has enc(), which goes with neither at nor consistency")
 	}
-	refs := file.References()
 	for i, r := range refs {
 		refs[i] = r.In(ns, q.At)
 	}
-	end()
-	for try := 1; ; try++ {
-		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, file: file, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
+	for try, held := 1, 0; ; try++ {
+		e := &envRun{EnvRequest: q, s: s, ns: ns, refs: refs, held: &held, plan: plan, found: map[string]Answer{}, known: map[string]dsv.Secret{}, stores: map[string]string{}}
 		err := e.run(ctx, v, m)
 		if err == nil && q.Answer == dsv.AnswerValues {
 			e.giveValues()
@@ -109,7 +106,29 @@ var errMoved = dsv.E(dsv.KindPrecondition, dsv.CodeVersionMismatch, "others keep
 
 var errDone = dsv.E(dsv.KindUnprocessable, dsv.CodeIdempotencyReuse, "a request under this Idempotency-Key has taken effect already, and the secrets are not as this one says; nothing more was stored")
 
-var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many variables, references in one line or bytes of values for a node, or this one took too long for it just now: split it, use dsvctl env render, or try again")
+var errTooMuch = dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, "the file has too many lines, variables, references or bytes of values for a node: split it, or use dsvctl env render")
+
+// metered does work on a file in the caller's turn. It ends the work with the request, after maxSteps, or when the
+// caller's share of memory is used up. held is for how many steps the request holds memory already.
+func metered(ctx context.Context, v Vault, s *Session, held *int, work func(dotenv.Meter) error) error {
+	end, err := v.Turn(ctx, s)
+	if err != nil {
+		return err
+	}
+	defer end()
+	steps := 0
+	return dotenv.Metered(work, func(more int) error {
+		switch steps += more; {
+		case steps > maxSteps:
+			return errTooMuch
+		case ctx.Err() != nil:
+			return ErrLate
+		}
+		more = max(0, steps-*held)
+		*held += more
+		return s.hold(stepBytes * more)
+	})
+}
 
 // refusal is the error for the faults of a file.
 func refusal(faults []dsv.Fault) error {
@@ -126,7 +145,7 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 	}
 	e.judge()
 	if len(e.out.Faults) == 0 && len(e.plan.Missing) == 0 && cmp.Or(e.Answer, dsv.AnswerRendered) == dsv.AnswerRendered {
-		if err := e.render(ctx, v); err != nil {
+		if err := metered(ctx, v, e.s, e.held, e.render); err != nil {
 			return err
 		}
 	}
@@ -208,7 +227,7 @@ func (e *envRun) read(ctx context.Context, v Vault) error {
 	for ns, list := range asked {
 		answers, err := v.Read(ctx, e.s, ns, list, e.Consistency)
 		if err != nil && errors.Is(err, context.DeadlineExceeded) && dsv.KindOf(err) == dsv.KindInternal {
-			err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no answer in time") // the API would take it for a write that is open
+			err = ErrLate // the API would take it for a write that is open
 		}
 		if err != nil {
 			return dsv.AtIndex(err, 0)
@@ -304,35 +323,13 @@ func (e *envRun) fault(r dotenv.Ref, code dsv.Code) dsv.Fault {
 	return f
 }
 
-func (e *envRun) render(ctx context.Context, v Vault) error {
+func (e *envRun) render(meter dotenv.Meter) error {
 	to, err := dotenv.ParseDialect(cmp.Or(e.Dialect, "smart"))
-	size := 0
-	for _, r := range e.refs {
-		size += r.Size(e.known[r.ID()].Len())
-	}
-	work, memory := e.file.Work(size)
-	if work > maxWork {
-		return errTooMuch
-	}
-	if err = cmp.Or(err, e.s.hold(memory)); err != nil {
-		return err
-	}
-	end, err := v.Turn(ctx, e.s)
 	if err != nil {
 		return err
 	}
-	defer end()
-	began, late, lookup := time.Now(), false, dotenv.Lookup(e.ns, e.At, e.known)
-	text, faults := dotenv.RenderTemplate(e.plan.Template, func(r dotenv.Ref) (dsv.Secret, bool) {
-		if late = time.Since(began) > renderFor; late { // Work is only an estimate. Without values, rendering soon ends
-			return dsv.Secret{}, false
-		}
-		return lookup(r)
-	}, to)
+	text, faults := dotenv.RenderTemplate(e.plan.Template, dotenv.Lookup(e.ns, e.At, e.known), to, meter)
 	defer clear(text)
-	if late {
-		return errTooMuch
-	}
 	if !utf8.Valid(text) {
 		faults = []dsv.Fault{{Code: dsv.CodeUnprocessable, Detail: "a value is no text in UTF-8: use the filter b64, or ask for answer=values"}}
 	}

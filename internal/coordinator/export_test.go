@@ -17,10 +17,10 @@ func (c *Coordinator) ReadWithLiar(s *Session, path dsv.Path, d int64) (dsv.Secr
 	if err != nil {
 		return dsv.Secret{}, err
 	}
-	r := c.newQuorumRead(&query{path: path, proof: s.proof(auth.Read), value: true, lookup: c.version(path, dsv.ReadOptions{})}, holders)
+	r := c.newQuorumRead(&query{path: path, by: s, verb: auth.Read, value: true, lookup: c.version(path, dsv.ReadOptions{})}, holders)
 	r.decided = d
 	defer r.close()
-	if err := r.look(); err != nil {
+	if err := r.look(ctx); err != nil {
 		return dsv.Secret{}, err
 	}
 	a, err := r.run(ctx)

@@ -44,7 +44,7 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 		c.moveClock(ctx, o, p)
 	}
 	open := notFinal(o, c.rep.Head(p))
-	q := &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
+	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
 	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
 	r, err := c.read(ctx, q)
 	if !value && o.Consistency == dsv.Local {

@@ -68,7 +68,7 @@ func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, f
 		counted = v.Number
 		return s.hold(versionBytes + intervalBytes*len(v.Intervals))
 	}
-	r, err := c.read(ctx, &query{path: path, proof: s.proof(auth.History), fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
+	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
 		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); len(list) == 0 {
 			m.err = errNotFound
 		}

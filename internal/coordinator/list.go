@@ -8,7 +8,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -23,7 +22,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 	p := c.rep.PartitionOf(ns)
 	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
-		out.Position, err = c.snapshot(ctx, ns, s.proof(auth.List), fresh, func(tx store.Txn) (match, error) {
+		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted})
 			out.Names, out.Next = make([]dsv.Name, len(names)), ""
 			for i, n := range names {
@@ -63,7 +62,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		}
 		for _, root := range roots {
 			var found []string
-			if err := c.rep.View(func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
+			if err := c.view(ctx, s, func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
 				return out, err
 			}
 			all := slices.Compact(slices.Sorted(slices.Values(append(found, out.Namespaces...))))
@@ -110,7 +109,7 @@ func namespacesOf(ctx context.Context, tx store.Txn, p dsv.Partition, root auth.
 // snapshot looks up something about a whole namespace, and returns the place in the log of the
 // state where it found that. It is the newest state, which the holders confirm as for one secret;
 // with fresh, this node's own is recent enough. lookup may be called more than once.
-func (c *Coordinator) snapshot(ctx context.Context, ns dsv.Namespace, proof peer.Proof, fresh bool, lookup func(store.Txn) (match, error)) (dsv.Position, error) {
-	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, proof: proof, fresh: fresh, lookup: lookup})
+func (c *Coordinator) snapshot(ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool, lookup func(store.Txn) (match, error)) (dsv.Position, error) {
+	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, by: s, verb: verb, fresh: fresh, lookup: lookup})
 	return r.position, err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
@@ -16,7 +17,8 @@ import (
 // query is what a read asks of one secret, or of a namespace.
 type query struct {
 	path   dsv.Path // without a key for a namespace
-	proof  peer.Proof
+	by     *Session
+	verb   auth.Verb
 	lookup func(store.Txn) (match, error) // finds the answer in a snapshot of this node's state
 	value  bool                           // the value is wanted too
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
@@ -94,7 +96,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err := c.rep.Usable(p); err != nil {
 		return result{}, err
 	}
-	if !c.rep.Book().Has(q.proof.Caller.ID) { // it may have waited for a position
+	if !c.rep.Book().Has(q.by.Signer.ID) { // it may have waited for a position
 		return result{}, errRevoked
 	}
 	holders, err := c.rep.Holders(q.path.NS)
@@ -103,14 +105,14 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	r := c.newQuorumRead(q, holders)
 	defer r.close()
-	if err := r.look(); err != nil {
+	if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
 	if up := crowd.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
 		return result{}, r.tooFew(up)
 	}
 	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones
-		release, err := takeShare(ctx, &c.reads, q.proof.Caller.ID, int64(size))
+		release, err := takeShare(ctx, &c.reads, q.by.Caller.ID, int64(size))
 		if err != nil {
 			return result{}, err
 		}
@@ -132,9 +134,9 @@ func (r *quorumRead) close() {
 }
 
 // look evaluates the query on a new snapshot.
-func (r *quorumRead) look() error {
+func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.c.rep.Applied(r.partition)
-	return r.c.rep.View(func(tx store.Txn) error {
+	return r.c.view(ctx, r.q.by, func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, r.partition)
 		if r.offset = head.Offset; err == nil {
 			r.match, err = r.q.lookup(tx)

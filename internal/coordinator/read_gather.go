@@ -24,7 +24,7 @@ func (r *quorumRead) ask(ctx context.Context) {
 	if r.wantsValue() {
 		req.Set, req.Version = r.match.shareSet(), r.match.version.Number
 	}
-	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.proof)
+	r.gathering = r.c.peers.Gather(ctx, r.holders, req, r.q.by.proof(r.q.verb))
 	r.gathering.ShardSize = r.shardSize()
 	// Those holders come first that had not acknowledged their shard when it was committed: if one has a hole, this read sees it.
 	if had := r.match.version.Holders; len(had) < len(r.holders) && !r.match.shareSet().IsZero() {
@@ -143,7 +143,7 @@ func (r *quorumRead) exhausted(ctx context.Context) error {
 // are asked for those.
 func (r *quorumRead) lookAgain(ctx context.Context) error {
 	before := r.match.shareSet()
-	if err := r.look(); err != nil {
+	if err := r.look(ctx); err != nil {
 		return err
 	}
 	if r.needsShards() && r.match.shareSet() != before {

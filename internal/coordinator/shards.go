@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -51,18 +52,21 @@ func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v
 	}
 	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))
 	defer g.Close()
-	state := replica.ShardNotAsked.String()
 	if ctx.Err() == nil {
-		state = "silent"
 		g.More(len(holders))
 	}
-	for rank, h := range holders {
-		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: state})
-	}
+	said := map[int]string{}
 	for r, ok := g.Next(ctx, holderWait); ok; r, ok = g.Next(ctx, holderWait) {
 		if r.Err == nil {
-			out.Holders[r.Rank].State = r.Answer.State.String()
+			said[r.Rank] = r.Answer.State.String()
 		}
+	}
+	otherwise := "silent"
+	if ctx.Err() != nil { // they have not had their time
+		otherwise = replica.ShardNotAsked.String()
+	}
+	for rank, h := range holders {
+		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(said[rank], otherwise)})
 	}
 	return out
 }

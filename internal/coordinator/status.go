@@ -102,9 +102,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.addMembers(ctx, &st, self)
 	c.setState(&st)
 	c.setMustRun(&st)
-	if err := c.addStolen(&st); err != nil {
-		return dsv.Status{}, err
-	}
+	st.Warnings = append(st.Warnings, c.stolen()...)
 	return st, ctx.Err()
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -13,14 +14,27 @@ import (
 // maxExposed is how many namespaces a status names.
 const maxExposed = 100
 
-// addStolen warns of secrets that thieves of machines can read, or could after one more theft.
-func (c *Coordinator) addStolen(st *dsv.Status) error {
+// stolen returns the warnings of countStolen. In a large store a count takes longer than a request, so one runs at a
+// time and goes on without its callers. They then get the one before.
+func (c *Coordinator) stolen() []string {
+	select {
+	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(c.countStolen()); return nil, nil }):
+		return c.counted.Load().([]string)
+	case <-time.After(c.cfg.Timeout / 8):
+		before, _ := c.counted.Load().([]string)
+		return append([]string{"the secrets whose shards were stolen are being counted; what is said of them here is from an earlier count, if there was one: ask again in a minute"}, before...)
+	}
+}
+
+// countStolen warns of secrets that thieves of machines can read, or could after one more theft.
+func (c *Coordinator) countStolen() (warnings []string) {
+	k := c.rep.Quorum().K
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.rep.Partitions()) {
 		err := c.rep.View(func(tx store.Txn) error {
 			clean, _ := c.clean.Load(p)
 			place, _ := clean.(int64)
-			list, theft, err := meta.ListExposed(tx, p, st.K, place)
+			list, theft, err := meta.ListExposed(meta.InOrder(tx), p, k, place)
 			if err == nil && len(list) == 0 {
 				c.clean.Store(p, theft)
 			}
@@ -28,7 +42,7 @@ func (c *Coordinator) addStolen(st *dsv.Status) error {
 			return err
 		})
 		if err != nil {
-			return err
+			return []string{"the secrets whose shards were stolen could not be counted: " + err.Error()}
 		}
 	}
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
@@ -36,16 +50,16 @@ func (c *Coordinator) addStolen(st *dsv.Status) error {
 	})
 	for i, e := range all {
 		if i == maxExposed {
-			st.Warnings = append(st.Warnings, fmt.Sprintf("%d more namespaces have such secrets", len(all)-i))
+			warnings = append(warnings, fmt.Sprintf("%d more namespaces have such secrets", len(all)-i))
 			break
 		}
 		todo := fmt.Sprintf("give them new values: dsvctl secret list -n %s --stolen names them", e.NS)
 		if e.Read > 0 {
-			st.Warnings = append(st.Warnings, fmt.Sprintf("treat %d secrets of %s as read, because thieves have %d shards of each or more. Change these values now wherever they are used, and %s", e.Read, e.NS, st.K, todo))
+			warnings = append(warnings, fmt.Sprintf("treat %d secrets of %s as read, because thieves have %d shards of each or more. Change these values now wherever they are used, and %s", e.Read, e.NS, k, todo))
 		}
 		if e.Near > 0 {
-			st.Warnings = append(st.Warnings, fmt.Sprintf("thieves have %d shards of %d secrets of %s, and %d are enough to read them: %s", st.K-1, e.Near, e.NS, st.K, todo))
+			warnings = append(warnings, fmt.Sprintf("thieves have %d shards of %d secrets of %s, and %d are enough to read them: %s", k-1, e.Near, e.NS, k, todo))
 		}
 	}
-	return nil
+	return warnings
 }

@@ -33,7 +33,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 	p := c.rep.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
 	if from == nil {
-		out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), false, func(store.Txn) (match, error) { return match{}, nil })
+		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, func(store.Txn) (match, error) { return match{}, nil })
 		return out, err
 	}
 	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
@@ -54,13 +54,8 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 			return out, nil
 		}
 	}
-	end, err := c.Turn(ctx, s)
-	if err != nil {
-		return out, err
-	}
-	defer end()
 	var changed []meta.Listed
-	out.Position, err = c.snapshot(ctx, ns, s.proof(auth.Watch), true, func(tx store.Txn) (m match, err error) {
+	out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
 		more := false
 		changed, more, err = meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: prefix, Since: from.Offset, Limit: maxChanged, Deleted: true})
 		if more {

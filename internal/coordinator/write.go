@@ -159,7 +159,7 @@ func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespac
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	path := dsv.Path{NS: ns, Key: op.Key}
-	got, err := c.read(ctx, &query{path: path, proof: s.proof(auth.Read), lookup: c.version(path, dsv.ReadOptions{}), value: true,
+	got, err := c.read(ctx, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
 		onlySize: shard.PaddedSize(op.Value.Len())})
 	defer got.value.Wipe()
 	switch {

@@ -33,6 +33,7 @@ func (f *File) fitsURL(secret, value []byte, at span) bool {
 	if len(secret) == 0 || !utf8.Valid(secret) || upward.Match(secret) || len(value) > maxURL {
 		return false
 	}
+	f.meter.pass(value, "$")
 	shape := expanded.ReplaceAllString(f.base(value[:at.from]), "x") + "\x00" + expanded.ReplaceAllString(string(value[at.to:]), "x")
 	return !strings.ContainsAny(shape, " \t\r\n\"'`<>\\;|") && inURL.MatchString(shape)
 }
@@ -47,7 +48,7 @@ func (f *File) base(text []byte) string {
 	if len(lines) != 1 || f.items[lines[0]].value.to-f.items[lines[0]].value.from > maxURL {
 		return string(text)
 	}
-	first, _ := f.items[lines[0]].fill(f.text, func(int) []byte { return []byte{'x'} })
+	first, _ := f.items[lines[0]].fill(f, func(int) []byte { return []byte{'x'} })
 	return string(first.value) + string(text[len(m[0]):])
 }
 
@@ -73,12 +74,12 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 		if it.alone || it.literal {
 			continue
 		}
-		read, at := it.fill(f.text, func(int) []byte { return []byte{'x'} })
+		read, at := it.fill(f, func(int) []byte { return []byte{'x'} })
 		for n, r := range it.refs {
 			v, _ := lookup(r)
 			plain := fitsText.Match(v.Reveal())
 			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
-			if !fits && len(it.parts) > 1 && (r.filter == "" || !r.fitsFiltered(read.value, at, it.refs, at[n])) {
+			if !fits && len(it.parts) > 1 && (r.filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
 				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {
@@ -120,8 +121,8 @@ func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Sec
 		return false
 	}
 	x := func(int) []byte { return []byte{'x'} }
-	url, at := f.items[lines[0]].fill(f.text, x)
-	more, _ := f.items[item].fill(f.text, x)
+	url, at := f.items[lines[0]].fill(f, x)
+	more, _ := f.items[item].fill(f, x)
 	value := append(url.value, more.value[from:]...)
 	for n, r := range f.items[lines[0]].refs {
 		if v, _ := lookup(r); !fitsText.Match(v.Reveal()) && !(r.Encoded && f.fitsURL(v.Reveal(), value, at[n])) {

@@ -45,7 +45,7 @@ func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 	own := string(f.text[it.outer.from:it.value.from]) // the quote that it has, if any
 	for _, q := range [...]string{own, "", `"`, `'`} {
 		line := apply(was, []edit{{span{it.outer.from - it.all.from, it.outer.to - it.all.from}, []byte(q + "secret(X)" + q)}})
-		probe, faults := Parse(line)
+		probe, faults := f.meter.Parse(line)
 		if faults != nil || len(probe.items) != 1 || len(probe.items[0].parts) != 1 {
 			continue
 		}

@@ -56,7 +56,7 @@ func (f *File) filled(values [][][]byte) []entry {
 		if it.alone {
 			continue
 		}
-		e := entry{name: it.name, line: it.line, reading: it.filledIn(f.text, values[i])}
+		e := entry{name: it.name, line: it.line, reading: it.filledIn(f, values[i])}
 		if at, twice := places[it.name]; twice {
 			clear(all[at].value)
 			all[at] = e
@@ -82,7 +82,7 @@ func (f *File) PlainValues() map[string][]byte {
 	out := map[string][]byte{}
 	for _, it := range f.items {
 		if !it.alone {
-			out[it.name] = it.own(f.text).value
+			out[it.name] = it.own(f).value
 		}
 	}
 	return out

@@ -23,6 +23,7 @@ type File struct {
 	items []*item
 	names map[string][]int // items of a name
 	crlf  bool             // lines end with CR LF
+	meter Meter
 
 	misfits []dsv.Fault // set by WithVariables
 }
@@ -52,12 +53,16 @@ type Assignment struct {
 // Parse reads a file. Every fault is listed, by line; with a fault there is no
 // File. The text is not copied: the caller does not change it while the File
 // is in use.
-func Parse(text []byte) (*File, []dsv.Fault) {
+func Parse(text []byte) (*File, []dsv.Fault) { return Meter(nil).Parse(text) }
+
+// Parse is Parse with a meter, which also counts what File.Template and Render do with the file.
+func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
+	m.pass(text, "\n(")
 	statements, faults := templateGrammar.scan(text)
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		faults = append(faults, invalid(1+bytes.Count(text[:i], []byte{'\n'}), "", "has a NUL byte"))
 	}
-	f := &File{text: text, items: make([]*item, 0, len(statements)), names: make(map[string][]int)}
+	f := &File{text: text, meter: m, items: make([]*item, 0, len(statements)), names: make(map[string][]int)}
 	f.crlf = crlf(text, statements)
 	for i, st := range statements {
 		it, bad := f.item(st)
@@ -142,7 +147,7 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 	if wrapped.Match(st.value.of(f.text)) {
 		return it, append(faults, invalid(line, st.name, "has a reference in braces, which would become part of the value: write secret(NAME) alone"))
 	}
-	for _, r := range it.swallowed(f.text) {
+	for _, r := range it.swallowed(f) {
 		faults = append(faults, invalid(r.Line, st.name, r.String()+" stands inside a $ expansion, or behind a $ or back-tick: remove that or, if it is meant as text, store the whole value as one secret, and write "+st.name+"=secret("+st.name+")"))
 	}
 	return it, faults
@@ -172,18 +177,20 @@ func (it *item) cut() {
 
 // fill returns the value with the references replaced, its active parts, and
 // where the references came to stand.
-func (it *item) fill(text []byte, with func(n int) []byte) (reading, []span) {
+func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	var value []byte
 	var candidates []int
 	var filled []span
 	for _, p := range it.parts {
 		if p.ref >= 0 {
 			from := len(value)
+			f.meter.pass(with(p.ref), "")
 			value = append(value, with(p.ref)...)
 			filled = append(filled, span{from, len(value)})
 			continue
 		}
-		lit, places := smartGrammar.decode(p.raw.of(text), it.quote)
+		f.meter.pass(p.raw.of(f.text), "$`")
+		lit, places := smartGrammar.decode(p.raw.of(f.text), it.quote)
 		for _, c := range places {
 			candidates = append(candidates, len(value)+c)
 		}
@@ -193,8 +200,8 @@ func (it *item) fill(text []byte, with func(n int) []byte) (reading, []span) {
 }
 
 // own is the value without its references.
-func (it *item) own(text []byte) reading {
-	read, _ := it.fill(text, func(int) []byte { return nil })
+func (it *item) own(f *File) reading {
+	read, _ := it.fill(f, func(int) []byte { return nil })
 	return read
 }
 
@@ -203,8 +210,8 @@ func (it *item) own(text []byte) reading {
 var opens = regexp.MustCompile("(\\$[{(]?|`)$")
 
 // swallowed lists the references that stand inside an expansion, or would become one.
-func (it *item) swallowed(text []byte) []Ref {
-	read, filled := it.fill(text, func(n int) []byte { return it.refs[n].at.of(text) })
+func (it *item) swallowed(f *File) []Ref {
+	read, filled := it.fill(f, func(n int) []byte { return it.refs[n].at.of(f.text) })
 	var out []Ref
 	active := read.active
 	for n, s := range filled {

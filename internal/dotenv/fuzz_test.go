@@ -177,7 +177,7 @@ func checkCompose(t *testing.T, file *File, value, out []byte) {
 		for n := range with {
 			with[n] = value
 		}
-		want := it.filledIn(file.text, with)
+		want := it.filledIn(file, with)
 		if g, ok := got[it.name]; ok && g != string(want.value) {
 			t.Fatalf("compose-go reads %q as %q in %q", want.value, g, out)
 		}

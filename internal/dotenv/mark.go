@@ -183,7 +183,7 @@ func (f *File) TwoWays(to Dialect) []dsv.Fault {
 		if it.alone || it.literal {
 			continue
 		}
-		read := it.own(f.text)
+		read := it.own(f)
 		rest := read
 		if vars := f.variables(it); len(vars) > 0 && !slices.ContainsFunc(vars, func(m [][]byte) bool { return !d.fillsIn(m[0]) }) {
 			rest.active = nil // variables that d fills in by itself

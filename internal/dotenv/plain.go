@@ -62,7 +62,7 @@ func (f *File) Plain() []string {
 
 // ownText reports text in a value beside references and variables, in ${NAME:-text}, or in a default.
 func (f *File) ownText(it *item) bool {
-	own := it.own(f.text)
+	own := it.own(f)
 	clear(own.value)
 	size := len(own.value)
 	for _, m := range f.variables(it) {

@@ -61,7 +61,7 @@ func TestAnyValueIsWrittenOrRefused(t *testing.T) {
 			}
 			if d == smart || d == compose {
 				with := [][]byte{v, v}[:len(f.items[0].refs)]
-				if want, got := string(f.items[0].filledIn(f.text, with).value), values(t, out)["A"]; got != want && d == smart {
+				if want, got := string(f.items[0].filledIn(f, with).value), values(t, out)["A"]; got != want && d == smart {
 					rt.Fatalf("%q in %q is read as %q from %q", v, f.text, got, out)
 				}
 			}

@@ -13,25 +13,19 @@ import (
 // a fault; what a shell would replace is active.
 func readSh(text []byte) (out []entry, faults []dsv.Fault) {
 	r := shReader{cursor{text: text, line: 1}}
-	for ; r.more() && len(faults) < maxShFaults; r.through('\n') {
+	for ; r.more(); r.through('\n') {
 		r.blanks()
 		if c := r.peek(); c == '\n' || c == '#' {
 			continue
 		}
-		start := r
-		if e, what := r.statement(); what == "" {
-			out = append(out, e)
-		} else {
-			faults = append(faults, invalid(start.line, "", what))
-			r = start
+		e, fault := r.statement()
+		if fault != "" { // where the next statement begins is not known
+			return out, []dsv.Fault{invalid(e.line, "", fault)}
 		}
+		out = append(out, e)
 	}
-	return out, faults
+	return out, nil
 }
-
-// maxShFaults bounds the work on a text in which every line is a fault that
-// only the end of the text proves.
-const maxShFaults = 100
 
 type shReader struct{ cursor }
 

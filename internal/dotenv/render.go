@@ -16,7 +16,7 @@ import (
 // dialect, see the package comment. lookup is asked once for every reference,
 // also for Enc and Literal ones; false means that there is no value.
 //
-// For a reader that fills in no variables, "${APP_NAME}" becomes its value, see WithVariables.
+// For a reader that fills in no variables, "${APP_NAME}" becomes its value or is a fault, see WithVariables.
 //
 // All faults are listed, by line, and with a fault there is no output: no
 // value (CodeNotFound), a value that this dialect cannot hold, a line that it
@@ -24,7 +24,14 @@ import (
 // is deterministic, but for the end mark of a value for GitHub that has the usual one in it. The values are only read; the caller wipes them and the
 // output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
-	full, all := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
+	full, all := f.WithVariables(func(r Ref) (dsv.Secret, bool) {
+		v, ok := lookup(r)
+		f.meter.pass(v.Reveal(), "")
+		return v, ok
+	}, func(string) (string, bool) { return "", false })
+	if faults := full.Unfilled(); to.of().fills == "" && len(faults) > 0 {
+		return nil, faults
+	}
 	_, faults := full.lookup(all)
 	if faults = append(faults, full.misfits...); len(faults) > 0 {
 		return nil, faults
@@ -99,7 +106,7 @@ func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 
 // renderItem returns the replacement of one value.
 func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fault) {
-	want := it.filledIn(f.text, values)
+	want := it.filledIn(f, values)
 	defer clear(want.value)
 	if text := d.refuses(it.name, want.value); text != "" {
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
@@ -145,13 +152,13 @@ func (d *dialect) line(f *File, it *item, value []byte) edit {
 }
 
 // filledIn is the value with the references replaced by values.
-func (it *item) filledIn(text []byte, values [][]byte) reading {
+func (it *item) filledIn(f *File, values [][]byte) reading {
 	if it.literal {
 		return reading{value: bytes.Clone(values[0])}
 	}
-	want, _ := it.fill(text, func(n int) []byte { return values[n] })
+	want, _ := it.fill(f, func(n int) []byte { return values[n] })
 	if len(want.active) > 0 {
-		own := it.own(text)
+		own := it.own(f)
 		if !own.expands() {
 			want.active = nil // a password hash, which no reader may change
 		}
@@ -240,6 +247,7 @@ func (d *dialect) endIsClear(how form, value []byte) bool {
 func (d *dialect) reads(f *File, it *item, e edit, want reading) bool {
 	line := apply(it.all.of(f.text), []edit{{span{e.from - it.all.from, e.to - it.all.from}, e.with}})
 	defer clear(line)
+	f.meter.pass(line, "$")
 	got, faults := d.read(line)
 	defer wipe(got)
 	return len(faults) == 0 && len(got) == 1 && d.same(got[0], it, want)
@@ -268,7 +276,7 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 		it := &item{statement: st}
 		it.cut()
 		var who []string
-		want := it.filledIn(text, nil)
+		want := it.filledIn(f, nil)
 		again := slices.ContainsFunc(want.active, func(a span) bool {
 			return slices.ContainsFunc(variableName.FindAll(a.of(want.value), -1), func(name []byte) bool { return dollars[string(name)] })
 		})
@@ -318,6 +326,7 @@ func (d *dialect) activeAt(r reading) []int {
 
 // verify reads the whole output again.
 func (d *dialect) verify(f *File, values [][][]byte, out []byte) []dsv.Fault {
+	f.meter.pass(out, "$")
 	got, faults := d.read(out)
 	defer wipe(got)
 	for i := range faults {
@@ -334,7 +343,7 @@ func (d *dialect) verify(f *File, values [][][]byte, out []byte) []dsv.Fault {
 		if it.alone || d == smart && len(it.refs) == 0 {
 			continue
 		}
-		want := it.filledIn(f.text, values[i])
+		want := it.filledIn(f, values[i])
 		same := d.same(got[i], it, want)
 		clear(want.value)
 		if !same {

@@ -33,25 +33,6 @@ func (r Ref) filters() (text string) {
 	return text
 }
 
-// Size returns how many bytes a value of n bytes takes at most after the filters.
-func (r Ref) Size(n int) int {
-	if r.filter == "" && !r.Encoded {
-		return n
-	}
-	return 10 * (n + 4)
-}
-
-// Work estimates from above how often a byte is looked at when f is rendered with values of size bytes in all, and
-// how many bytes of memory that takes. Each reference looks at its line, and each variable may at any other.
-func (f *File) Work(size int) (work, memory int) {
-	variables := 0
-	for _, it := range f.items {
-		work += (it.all.to - it.all.from) * (1 + len(it.refs))
-		variables += bytes.Count(it.value.of(f.text), []byte("$"))
-	}
-	return (work + size) * (1 + variables), 8 * (size + min(variables, 1)*maxFilled)
-}
-
 // In returns r in a request to the namespace ns for the time at, which is zero for now.
 func (r Ref) In(ns dsv.Namespace, at time.Time) Ref {
 	if r.NS.IsZero() {
@@ -84,7 +65,8 @@ func Lookup(ns dsv.Namespace, at time.Time, known map[string]dsv.Secret) func(Re
 
 // fitsFiltered reports whether what b64 or json makes of any secret is harmless at its place in a value.
 // Base64 is, except in a URL or path, where / and + mean something. A string of JSON is, where JSON has a value.
-func (r Ref) fitsFiltered(value []byte, places []span, refs []Ref, at span) bool {
+func (f *File) fitsFiltered(r Ref, value []byte, places []span, refs []Ref, at span) bool {
+	f.meter.pass(value, "")
 	switch {
 	case r.Encoded:
 		return false
@@ -95,6 +77,7 @@ func (r Ref) fitsFiltered(value []byte, places []span, refs []Ref, at span) bool
 	}
 	var edits []edit
 	for n, place := range places {
+		f.meter.pass(nil, "")
 		if refs[n].filter == "json" {
 			edits = append(edits, edit{place, []byte(`"x"`)})
 		} else {
@@ -105,17 +88,14 @@ func (r Ref) fitsFiltered(value []byte, places []span, refs []Ref, at span) bool
 }
 
 // RenderTemplate is Render for the text of a template. It leaves out a byte order mark, which many programs
-// take for a part of the first name, and refuses variables that neither it nor the reader fills in.
-func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
-	f, faults := Parse(bytes.TrimPrefix(template, []byte("\ufeff")))
+// take for a part of the first name.
+func RenderTemplate(template []byte, lookup func(Ref) (dsv.Secret, bool), to Dialect, m Meter) ([]byte, []dsv.Fault) {
+	f, faults := m.Parse(bytes.TrimPrefix(template, []byte(bom)))
 	if len(faults) > 0 {
 		return nil, faults
 	}
-	if full, _ := f.WithVariables(lookup, func(string) (string, bool) { return "", false }); to.of().fills == "" && len(full.Unfilled()) > 0 {
-		return nil, full.Unfilled()
-	}
 	rendered, faults := Render(f, lookup, to)
-	if len(faults) > 0 && bytes.Contains(template, []byte("\r\n")) {
+	if len(faults) > 0 && faults[0].Code == dsv.CodeUnprocessable && bytes.Contains(template, []byte("\r\n")) {
 		faults[0].Detail += ". The cause may be the line ends of Windows: save the file with LF"
 	}
 	return rendered, faults

@@ -61,7 +61,7 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 				values[i] = append(values[i], r.fill(value))
 			}
 		}
-		v.above[it.name] = append([]byte{}, it.filledIn(f.text, values[i]).value...)
+		v.above[it.name] = append([]byte{}, it.filledIn(f, values[i]).value...)
 		delete(v.refs, it.name)
 		if len(it.refs) == 1 && len(it.parts) == 1 && it.refs[0].Kind == Secret {
 			v.refs[it.name] = it.refs[0]
@@ -92,7 +92,7 @@ func (f *File) variables(it *item) [][][]byte {
 	if it.alone || it.literal {
 		return nil
 	}
-	own := it.own(f.text)
+	own := it.own(f)
 	if !own.expands() {
 		return nil
 	}

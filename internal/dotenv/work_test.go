@@ -1,8 +1,9 @@
 package dotenv
 
 import (
+	"errors"
 	"flag"
-	"fmt"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"syscall"
@@ -12,7 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-var everyPiece = flag.Bool("pieces", false, "TestWorkBoundsTheTime tries all pieces, for minutes")
+var hostileFiles = flag.Int("files", 150, "how many files TestStepsBoundTimeAndMemory makes")
 
 // busy is the processor time of f: unlike the time of day, other programs do not add to it.
 func busy(f func()) time.Duration {
@@ -27,55 +28,65 @@ func busy(f func()) time.Duration {
 	return used() - before
 }
 
-// A node renders what Work allows, and cannot stop in the middle. So the time must not grow faster than Work does.
-func TestWorkBoundsTheTime(t *testing.T) {
-	pieces := []string{"_", "'", `\`, "\n"}
-	if *everyPiece {
-		pieces = append(pieces, `"`, "`", "$", "${", "${A:-", "$A", "#", " #", " ", "\r", "=", "a", "’", `\n`, `\"`, `'"`, "\\\n", "\nA=", "\n#", "\nexport ", "{{", "(", "enc(", "/", "://", "<<", "DSV_END")
-	}
-	shapes := map[string]func(piece string, n int) (text, value string){
-		"value": func(p string, n int) (string, string) {
-			return "A=secret(S)\n", "DSV_END" + strings.Repeat(p, n/len(p))
-		},
-		"bare": func(p string, n int) (string, string) {
-			return "A=x" + strings.Repeat(p, n/len(p)) + "x\nB=secret(S)\n", "v"
-		},
-		"quoted": func(p string, n int) (string, string) {
-			return `A="` + strings.Repeat(p, n/len(p)) + "\"\nB=secret(S)\n", "v"
-		},
-		"assignments in a variable": func(p string, n int) (string, string) {
-			return "U='" + strings.Repeat("a="+p+"\n", n/(3+len(p))) + "'\nA[0]=\"" + strings.Repeat("${U:-}", 8) + "\"\n", ""
-		},
-		"lines": func(p string, n int) (string, string) {
-			var text strings.Builder
-			for i := 0; text.Len() < n; i++ {
-				fmt.Fprintf(&text, "A%d=x%s\n", i, p)
-			}
-			return text.String() + "B=secret(S)\n", "v"
-		},
-	}
-	for _, d := range dialects {
-		for name, shape := range shapes {
-			for _, piece := range pieces {
-				render := func(n int) (took time.Duration, work int) {
-					text, value := shape(piece, n)
-					return busy(func() {
-						f, faults := Parse([]byte(text))
-						if faults != nil || f.CheckLimits() != nil {
-							return
-						}
-						if work, _ = f.Work(len(value)); work < 1<<30 {
-							RenderTemplate([]byte(text), func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(value)), true }, Dialect{d, "env"})
-						}
-					}), work
-				}
-				small, little := render(4 << 10)
-				large, much := render(64 << 10)
-				if growth := max(16, much/max(little, 1)); large > 200*time.Millisecond && large > 5*time.Duration(growth)*small {
-					t.Errorf("%s, %s of %q: %d times the work takes %v after %v", d.name, name, piece, growth, large, small)
-				}
-			}
+// hostile makes a file of a few kinds of lines, each with pieces that are repeated, and a value for its secrets.
+func hostile(r *rand.Rand) (text, value string) {
+	one := func(of ...string) string { return of[r.IntN(len(of))] }
+	often := func(s string, bytes int) string { return strings.Repeat(s, max(1, bytes>>r.IntN(14)/max(1, len(s)))) }
+	piece := func() string {
+		if r.IntN(3) > 0 {
+			return one("a", "a=", "&", "/", " ", "${A}", "${B}", "${A:-}", "$A", "${N}", "secret(S)", "&a=urlencode(S)", "secret(S|json),", " secret(S|b64)", "secret(S|default 'a b')")
 		}
+		return one("_", "'", `\`, "\n", `"`, "`", "$", "$$", "$(", "${", "${A:-", "#", " #", "\r", "=", "’", `\n`, `\"`, "\\\n", "\nA=", "\n#", "\nexport ", "{{", "enc(", "enc(A)", "DSV_END", "\x01", "*", ":~")
+	}
+	for i := range 1 + r.IntN(3) {
+		q := one("", `"`, "'")
+		line := one("", "", "export ") + "ABC"[i:i+1] + one("", "", "", strings.Repeat("x", 250)) + "=" + q + one("", "https://h/?", "${A}", "${B}", "[") +
+			often(piece(), 64<<10) + often(piece()+piece(), 64<<10) + q + "\n"
+		text += one(line, often(line, 256<<10))
+	}
+	return text, often(piece()+piece(), 256<<10)
+}
+
+// A node ends the work on a file after so many steps. That protects it only if no file does much that is not counted.
+func TestStepsBoundTimeAndMemory(t *testing.T) {
+	plain := []byte(strings.Repeat("a", 1<<20))
+	perByte := float64(busy(func() { jsLine.FindSubmatch(append([]byte("A="), plain...)) })) / (1 << 20) // the slowest look at a byte, on this machine
+	var rendered, ended int
+	var slowest, largest float64
+	for seed := range *hostileFiles {
+		r := rand.New(rand.NewPCG(uint64(seed), 0))
+		text, value := hostile(r)
+		to := Dialect{dialects[r.IntN(len(dialects))], "env"}
+		steps, most := 1<<20, 4<<20 // the first million stand for what a small file may take, like maxFilled
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		took := busy(func() {
+			_ = Metered(func(m Meter) error {
+				if f, _ := m.Parse([]byte(text)); f != nil {
+					plan, _ := f.Template(nil, false)
+					if out, _ := RenderTemplate(plan.Template, Lookup(dsv.Namespace{}, time.Time{}, map[string]dsv.Secret{"S": dsv.SecretOf([]byte(value))}), to, m); len(out) > 0 {
+						rendered++
+					}
+				}
+				return nil
+			}, func(more int) error {
+				if steps+more > most {
+					ended++
+					return errors.New("too much")
+				}
+				steps += more
+				return nil
+			})
+		})
+		runtime.ReadMemStats(&after)
+		looks, bytes := float64(took)/perByte/float64(steps), float64(after.TotalAlloc-before.TotalAlloc)/float64(steps)
+		if slowest, largest = max(slowest, looks), max(largest, bytes); looks > 10 || bytes > 16 {
+			t.Errorf("file %d for %s: a step takes %.1f looks at a byte, and allocates %.1f bytes: %.90q, %.20q", seed, to.of().name, looks, bytes, text, value)
+		}
+	}
+	t.Logf("%d rendered, %d ended; a step took %.0f ns and allocated %.1f bytes at most", rendered, ended, slowest*perByte, largest)
+	if min(rendered, ended) < *hostileFiles/20 {
+		t.Error("these files prove little")
 	}
 }
 
@@ -84,7 +95,7 @@ func TestManyLinesForDockerTakeLittleMemory(t *testing.T) {
 	var before, after runtime.MemStats
 	text := "U='" + strings.Repeat("a\n", 2000) + "'\nA=" + strings.Repeat("${U}", 1000) + "\n"
 	runtime.ReadMemStats(&before)
-	_, faults := RenderTemplate([]byte(text), nil, Dialect{docker, "env"})
+	_, faults := RenderTemplate([]byte(text), nil, Dialect{docker, "env"}, nil)
 	runtime.ReadMemStats(&after)
 	if took := (after.TotalAlloc - before.TotalAlloc) >> 20; len(faults) == 0 || took > 300 {
 		t.Errorf("%d MiB, and %d faults", took, len(faults))
