@@ -12,13 +12,16 @@ const (
 	worthIt   = 16  // so many of them must be asked for, or it would have been cheaper to get each
 )
 
-// InOrder returns tx for somebody who looks up many versions in the order of their paths. It reads
-// neighbouring rows at once, which costs a tenth of getting each, and gives that up where the versions lie
-// far apart. The answers are those of tx. The caller must not change rows of this package in it.
-func InOrder(tx store.Txn) store.Txn { return &inOrder{tx, map[[prefixLen]byte]*window{}} }
+// InOrder returns tx for somebody who gets many rows of each kind in the order of their keys. It reads
+// neighbouring rows at once, which costs a tenth of getting each, and gives that up where the rows lie
+// far apart. It does so for the rows of this package, and those that begin with two bytes of also. The caller must not change these.
+func InOrder(tx store.Txn, also ...string) store.Txn {
+	return &inOrder{tx, also, map[[prefixLen]byte]*window{}}
+}
 
 type inOrder struct {
 	store.Txn
+	also    []string
 	windows map[[prefixLen]byte]*window // by partition and kind of row
 }
 
@@ -35,7 +38,7 @@ func (w *window) covers(key []byte) bool {
 }
 
 func (t *inOrder) Get(key []byte) (_ []byte, err error) {
-	if len(key) < prefixLen || key[0] != 'm' {
+	if len(key) < prefixLen || key[0] != 'm' && !slices.Contains(t.also, string(key[:2])) {
 		return t.Txn.Get(key)
 	}
 	kind := [prefixLen]byte(key)
@@ -49,7 +52,7 @@ func (t *inOrder) Get(key []byte) (_ []byte, err error) {
 		return t.Txn.Get(key)
 	default:
 		next := window{from: bytes.Clone(key)}
-		if next.rows, next.more, err = t.Scan(kind[:], store.Page{From: key, Limit: readAhead}); err != nil {
+		if next.rows, next.more, err = t.Scan(kind[:], store.Page{From: key, Limit: readAhead, Bytes: readAhead << 10}); err != nil {
 			return nil, err
 		}
 		*w = next

@@ -39,7 +39,7 @@ func get(tx store.Txn, key []byte, msg proto.Message) ([]byte, error) {
 
 // Scan calls visit with every row under prefix, until it returns an error.
 func Scan(tx store.Txn, prefix []byte, visit func(store.Row) error) error {
-	return scan(tx, prefix, store.Page{Limit: scanPage}, func(it store.Row) (bool, error) { return true, visit(it) })
+	return scan(tx, prefix, store.Page{Limit: scanPage, Bytes: 1 << 20}, func(it store.Row) (bool, error) { return true, visit(it) })
 }
 
 // scan walks the rows under prefix, page by page, until visit returns false.

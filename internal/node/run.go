@@ -6,24 +6,42 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strconv"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
-// gcPercent lets the heap grow to four times the live data before it is collected. The heap
-// of a node is small, and this saves processor time. GOGC overrides it.
-const gcPercent = 300
+// paceRuntime fits Go's runtime to what the node does, unless GOGC or GOMAXPROCS say otherwise.
+//
+// A small heap may grow to four times its live data before it is collected, which saves processor time. While Badger
+// merges tables it has hundreds of megabytes of buffers, and the heap may only grow by half. And while the node fills
+// an empty disk, it leaves half of the processors to the other programs of its machine.
+func (n *Node) paceRuntime(ctx context.Context) {
+	live, procs := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, runtime.GOMAXPROCS(0)
+	defer runtime.GOMAXPROCS(procs)
+	for percent := 0; sleep.For(ctx, time.Second); {
+		metrics.Read(live)
+		if now := 50 * min(1+int(512<<20/(1+live[0].Value.Uint64())), 6); now != percent && os.Getenv("GOGC") == "" {
+			percent = now
+			debug.SetGCPercent(now)
+		}
+		if rep := n.Replica(); rep != nil && rep.Filling() && os.Getenv("GOMAXPROCS") == "" {
+			runtime.GOMAXPROCS((procs + 1) / 2)
+		} else {
+			runtime.GOMAXPROCS(procs)
+		}
+	}
+}
 
 // Serve runs a node until ctx ends or the node cannot go on.
 func Serve(ctx context.Context, cfg Config, world World) error {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
 	err := serve(ctx, cfg, world)
 	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
@@ -50,12 +68,15 @@ func serve(ctx context.Context, cfg Config, world World) error {
 		return err
 	}
 	n.log.Info("listening", "api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen, "data_dir", n.cfg.Node.DataDir)
+	pacing, stop := context.WithCancel(ctx)
+	n.wg.Go(func() { n.paceRuntime(pacing) })
 	select {
 	case <-ctx.Done():
 		n.log.Info("stopping", "drain", n.cfg.API.Drain)
 		n.Drain()
 	case <-n.Failed():
 	}
+	stop()
 	err = n.Close()
 	return cmp.Or(n.Err(), err)
 }

@@ -111,11 +111,12 @@ func decodeAnswer(b []byte) (a replica.Answer, err error) {
 }
 
 func encodeLost(l replica.Lost) *wire.Lost {
-	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version}
+	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version, ShareSet: l.Set.Bytes()}
 }
 
 func decodeLost(m *wire.Lost) (l replica.Lost, err error) {
 	l.Version = m.GetVersion()
+	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // else it is not named
 	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
 	return l, err
 }

@@ -9,11 +9,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crowd"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // maxChoices bounds the choices of helpers for one page.
@@ -21,8 +19,7 @@ const maxChoices = 64
 
 // job is a lost shard that is made again.
 type job struct {
-	hole  replica.Hole
-	v     meta.Version
+	replica.Hole
 	lacks []int   // ranks that are not asked again now: most have lost theirs, too
 	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
 	later bool    // a helper could not tell, or refused: it is worth another try soon
@@ -30,27 +27,19 @@ type job struct {
 	unreadable bool // all that answer were asked, and too few have a shard
 }
 
-// remake makes shards of this node again. It returns how many, and of how many too few holders that answer have one.
+// remake makes shards of this node in one partition again. It returns how many, and of how many too few holders that answer have one.
 func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unreadable int) {
 	ctx, cancel := context.WithTimeout(ctx, remakeFor)
 	defer cancel()
-	jobs, err := r.jobs(holes)
-	if err != nil {
-		r.cfg.Logger.Error("lost shards could not be looked up", "err", err)
-		return 0, 0
+	jobs := make([]*job, len(holes))
+	for i, h := range holes {
+		jobs[i] = &job{Hole: h}
 	}
-	for len(jobs) > 0 {
-		of, err := r.rep.Holders(jobs[0].v.Path.NS)
-		if err != nil {
-			break
-		}
-		n, size := 0, 0 // how many go into one question: they have the same holders
-		for _, j := range jobs {
-			holders, err := r.rep.Holders(j.v.Path.NS)
-			if err != nil || size > replica.HelpBytes>>r.slow.Load() || !slices.Equal(holders, of) {
-				break
-			}
-			n, size = n+1, size+shard.EncodedSize(j.v.PaddedSize, r.rep.Quorum().K)
+	of, err := r.rep.Holders(holes[0].Path.NS)
+	for err == nil && len(jobs) > 0 {
+		n := 0 // how many go into one question
+		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
+			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
 		}
 		made += r.remakeGroup(ctx, of, jobs[:n])
 		unreadable += crowd.Count(jobs[:n], func(j *job) bool { return j.unreadable })
@@ -59,35 +48,16 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unre
 	return made, unreadable
 }
 
-// jobs looks up the versions of holes in one partition. A hole without a version belongs to a
-// version that was destroyed just now.
-func (r *Repairer) jobs(holes []replica.Hole) (jobs []*job, err error) {
-	err = r.rep.View(func(tx store.Txn) error {
-		tx = meta.InOrder(tx)
-		for _, h := range holes {
-			v, ok, err := meta.LookupVersion(tx, h.Set.Tx.Partition, h.Path, h.Version)
-			if err != nil {
-				return err
-			}
-			if ok && !v.Destroyed {
-				jobs = append(jobs, &job{hole: h, v: v})
-			}
-		}
-		return nil
-	})
-	return jobs, err
-}
-
 // remakeGroup tries one choice of helpers after the other, until all shards are made again.
 func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
-	own, err := r.rep.Rank(jobs[0].v.Path.NS)
+	own, err := r.rep.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
 	}
 	var others, doubted []int
 	away, wait := false, unfixable // away: a store that is in force does not answer
 	for rank, h := range holders {
-		if rank != own && r.rep.StoreOf(jobs[0].v.ShareSet.Tx.Partition, h) == (dsv.StoreID{}) { // as after a theft
+		if rank != own && r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == (dsv.StoreID{}) { // as after a theft
 			wait = storeless
 			continue
 		}
@@ -134,9 +104,9 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	var lost []replica.Hole
 	for _, j := range jobs {
 		if !j.later && (owner || len(j.lacks) == 0) { // else the owner of this rank can still help those who lack theirs
-			lost = append(lost, j.hole)
+			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.hole.Path, "version", j.hole.Version, "again_in", wait)
+				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
@@ -185,10 +155,12 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, rank := range choice {
-		q.Stores[rank] = r.rep.StoreOf(jobs[0].v.ShareSet.Tx.Partition, holders[rank])
+		q.Stores[rank] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[rank])
 	}
 	for _, j := range jobs {
-		q.Lost = append(q.Lost, replica.Lost{Path: j.v.Path, Version: j.v.Number})
+		if q.Lost = append(q.Lost, j.Lost); len(j.wrong) > 0 {
+			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // so each helper checks its own shard against its digest
+		}
 	}
 	h, err := shard.NewHelpers(r.rep.Quorum(), own, q.Stores)
 	if err != nil {
@@ -235,11 +207,11 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			}
 		}
 		if len(parts) == len(choice) {
-			b, err := h.Remake(j.v.ShareSet, j.v.PaddedSize, j.v.Digests[own], parts)
+			b, err := h.Remake(j.Set, j.PaddedSize, j.Digest, parts)
 			if err == nil {
 				defer clear(b)
 				r.blame(holders, choice, j)
-				remade = append(remade, replica.Remade{Version: j.v, Shard: b})
+				remade = append(remade, replica.Remade{Lost: j.Lost, Shard: b})
 				continue
 			}
 		}
@@ -287,7 +259,7 @@ func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
 		always := !slices.ContainsFunc(j.wrong, func(c []int) bool { return !slices.Contains(c, rank) })
 		if always && !slices.Contains(worked, rank) {
 			r.doubted.Store(holders[rank], nil)
-			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[rank], "path", j.v.Path, "version", j.v.Number)
+			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[rank], "path", j.Path, "version", j.Version)
 		}
 	}
 }

@@ -251,7 +251,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	}
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
 	if d := eff.Decided; d != nil {
-		if err := r.decide(tx, d, out); err != nil {
+		if err := r.decide(tx, d, rec.commit.Msg.GetOps(), out); err != nil {
 			return err
 		}
 		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})

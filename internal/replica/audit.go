@@ -98,7 +98,7 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 					return err
 				}
 				if state == ShardMissing || state == ShardDamaged {
-					lost = append(lost, Lost{v.Path, v.Number})
+					lost = append(lost, lostOf(v))
 				}
 			}
 			return nil

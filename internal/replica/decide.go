@@ -13,7 +13,7 @@ import (
 // decide changes this node's rows for a decided transaction. Staged shards stay if it
 // committed and are removed if not. Shards of replaced and destroyed share sets are
 // removed. A shard that this node should hold now and has not staged is a hole.
-func (r *Replica) decide(tx store.Txn, d *meta.Decision, out *applied) error {
+func (r *Replica) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *applied) error {
 	committed := d.Status.State == meta.TxCommitted
 	st, err := r.dropStaged(tx, d.Tx, out)
 	if err != nil {
@@ -36,8 +36,8 @@ func (r *Replica) decide(tx store.Txn, d *meta.Decision, out *applied) error {
 		if rank < 0 || !o.HasShards || have {
 			continue
 		}
-		h := Hole{Path: o.Path, Version: o.Version, Set: o.ShareSet, State: ShardMissing, Due: r.due(d.Tx.Partition)}
-		if err := r.putHole(tx, d.Tx.Partition, h, out); err != nil {
+		h := Hole{Lost{o.Path, o.Version, o.ShareSet}, int(ops[o.Op].GetPaddedSize()), ops[o.Op].GetDigests()[rank], ShardMissing, r.due(d.Tx.Partition)}
+		if err := r.putHole(tx, h, out); err != nil {
 			return err
 		}
 	}
@@ -72,14 +72,11 @@ func dropShards(tx store.Txn, out *applied, sets ...dsv.ShareSet) error {
 	return nil
 }
 
-func (r *Replica) putHole(tx store.Txn, p dsv.Partition, h Hole, out *applied) error {
-	key := holeKey(p, h.Path, h.Version)
-	if old, err := valueOf(tx, key); err != nil {
-		return err
-	} else if old == nil {
+func (r *Replica) putHole(tx store.Txn, h Hole, out *applied) error {
+	if r.cfg.Clean || absent(tx, holeKey(h.Set)) { // a store that has lost rows may apply a record again
 		out.delta.holes++
 	}
-	return tx.Put(key, h.encode())
+	return tx.Put(holeKey(h.Set), h.encode())
 }
 
 // sweepAtOnce is how many staged transactions one store transaction removes at most.
@@ -154,7 +151,7 @@ func (r *Replica) dropDestroyed(tx store.Txn, g meta.GoneSet, out *applied) erro
 	if err := dropShards(tx, out, g.ShareSet); err != nil {
 		return err
 	}
-	n, err := tx.Delete(holeKey(g.ShareSet.Tx.Partition, g.Path, g.Version))
+	n, err := tx.Delete(holeKey(g.ShareSet))
 	out.delta.holes -= int64(n)
 	return err
 }

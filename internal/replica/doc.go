@@ -9,8 +9,7 @@
 //
 //	'r' 's' share-set(28)                     a shard, encrypted (seal.go)
 //	'r' 'x' txid(26)                          a staged transaction: what it will change here
-//	'r' 'h' partition(2) ns 0x00 key 0x00 version(8)
-//	                                          a hole: share-set(28) due(8) state(1)
+//	'r' 'h' share-set(28)                     a hole
 //	'r' 'a' share-set(28)                     when its shard was first found to belong to no version(8)
 //	'r' 'd' partition(2) ns 0x00 key 0x00     destroyed versions whose shards have to go: above this(8) up to this(8)
 //	'r' 'i'                                   what the keys of this store are made of

@@ -87,7 +87,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		}
 		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
 		if ok && !v.Destroyed && v.ShareSet == q.Set { // else anybody could fill the queue
-			r.reportLost(tx, Lost{q.Path, q.Version})
+			r.reportLost(tx, v)
 		}
 		return err
 	})

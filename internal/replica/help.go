@@ -23,6 +23,7 @@ type HelpRequest struct {
 type Lost struct {
 	Path    dsv.Path
 	Version uint64
+	Set     dsv.ShareSet // may be zero. With it a helper need not look the version up
 }
 
 // Part is what a helper gives for one lost shard. State is that of the helper's own
@@ -49,10 +50,11 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*
 		return nil, ctx.Err()
 	}
 	out := make([]*Part, len(q.Lost))
-	secrets := map[dsv.Partition]map[int][]byte{}
+	secrets, audited := map[dsv.Partition]map[int][]byte{}, r.audited()
 	err = r.View(func(tx store.Txn) error {
-		size := 0
-		tx = meta.InOrder(tx)
+		leftovers, _, err := tx.Scan([]byte("rd"), store.Page{Limit: 1})
+		size, tidy := 0, audited && err == nil && len(leftovers) == 0
+		tx = meta.InOrder(tx, "rs")
 		for i, l := range q.Lost {
 			if ctx.Err() != nil || size > HelpBytes {
 				return ctx.Err()
@@ -62,6 +64,9 @@ func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*
 				if secrets[p], err = r.helpSecrets(p, from, q); err != nil {
 					return err
 				}
+			}
+			if !tidy { // it may have shards of destroyed versions
+				l.Set = dsv.ShareSet{}
 			}
 			if out[i], err = r.help(tx, h, l, secrets[p]); err != nil {
 				return err
@@ -107,14 +112,9 @@ func (r *Replica) helpSecrets(p dsv.Partition, from dsv.NodeID, q HelpRequest) (
 
 // help returns this node's part of one lost shard.
 func (r *Replica) help(tx store.Txn, h *shard.Helpers, l Lost, shared map[int][]byte) (*Part, error) {
-	v, ok, err := meta.LookupVersion(tx, r.PartitionOf(l.Path.NS), l.Path, l.Version)
-	if err != nil || !ok || v.Destroyed {
-		return nil, err
-	}
-	state, b, err := r.ownShard(tx, v)
+	state, b, err := r.committedShard(tx, l)
 	defer clear(b)
 	if err != nil || state != ShardGood {
-		r.reportLost(tx, l)
 		return &Part{State: uint32(state)}, err
 	}
 	s, err := shard.Parse(b)
@@ -123,6 +123,25 @@ func (r *Replica) help(tx store.Txn, h *shard.Helpers, l Lost, shared map[int][]
 	}
 	part, err := h.Part(s, shared)
 	return &Part{State: uint32(ShardGood), Part: part}, err
+}
+
+// committedShard reads this node's shard of a version that is not destroyed. A shard that is there and is not staged
+// is one, so the version is looked up only in doubt: see docs/decisions/0012-a-lost-shard-is-made-again.md.
+func (r *Replica) committedShard(tx store.Txn, l Lost) (ShardState, []byte, error) {
+	if rank, err := r.Rank(l.Path.NS); err == nil && !l.Set.IsZero() && absent(tx, stagedKey(l.Set.Tx)) {
+		if state, b, err := r.readShard(tx, l.Path, l.Set, rank); state == ShardGood {
+			return state, b, err
+		}
+	}
+	v, ok, err := meta.LookupVersion(tx, r.PartitionOf(l.Path.NS), l.Path, l.Version)
+	if err != nil || !ok || v.Destroyed {
+		return ShardNotAsked, nil, err
+	}
+	state, b, err := r.ownShard(tx, v)
+	if state != ShardGood {
+		r.reportLost(tx, v)
+	}
+	return state, b, err
 }
 
 // secretWith returns what only this store and another node's store know.

@@ -71,6 +71,33 @@ func TestHelp(t *testing.T) {
 	})
 }
 
+// To name a share set gets nobody a part of what is only staged, is of another path, or is destroyed and not yet removed.
+func TestHelpByShareSet(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		h, n := c.Begin("app", create("K", "v"), create("GONE", "v")), c.Nodes[0]
+		n.Applied(0, h.All())
+		q := replica.HelpRequest{Rank: c.Nodes[4].Rank(h.NS), Stores: map[int]dsv.StoreID{}}
+		for _, m := range c.Nodes[:3] {
+			q.Stores[m.Rank(h.NS)] = m.Rep.StoreID()
+		}
+		gives := func(key string, set dsv.ShareSet) bool {
+			q.Lost = []replica.Lost{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
+			parts, err := n.Rep.Help(t.Context(), c.Nodes[4].ID, q)
+			c.Must(err)
+			return len(parts[0].GetPart()) > 0
+		}
+		staged := c.Begin("app", create("STAGED", "v"))
+		staged.Stage(0)
+		if own, foreign, open := gives("GONE", h.Set(1)), gives("K", h.Set(1)), gives("STAGED", staged.Set(0)); !own || foreign || open {
+			t.Errorf("committed: %v, under another path: %v, staged: %v", own, foreign, open)
+		}
+		change(c, n, func(tx store.Txn) error { return tx.Put([]byte("rd\x00\x00app\x00GONE\x00"), make([]byte, 16)) })
+		if gives("GONE", h.Set(1)) {
+			t.Error("it gives a part of a shard that waits for its removal")
+		}
+	})
+}
+
 // A node that asks for help without end does not keep others from theirs.
 func TestHelpForEachInTurn(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

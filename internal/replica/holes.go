@@ -14,15 +14,22 @@ import (
 // at the next read.
 const maxMissing = 256
 
+// absent reports whether there is certainly no such row.
+func absent(tx store.Txn, key []byte) bool {
+	_, err := tx.Get(key)
+	return errors.Is(err, store.ErrNotFound)
+}
+
+func lostOf(v meta.Version) Lost { return Lost{v.Path, v.Number, v.ShareSet} }
+
 // reportLost has a shard of this node noted as a hole, which repair fills, unless it is one
 // already. It does not block.
-func (r *Replica) reportLost(tx store.Txn, l Lost) {
-	if _, err := tx.Get(holeKey(r.PartitionOf(l.Path.NS), l.Path, l.Version)); !errors.Is(err, store.ErrNotFound) {
-		return
-	}
-	select {
-	case r.missing <- l:
-	default:
+func (r *Replica) reportLost(tx store.Txn, v meta.Version) {
+	if absent(tx, holeKey(v.ShareSet)) {
+		select {
+		case r.missing <- lostOf(v):
+		default:
+		}
 	}
 }
 
@@ -55,7 +62,7 @@ func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
 			if h.State == ShardDamaged {
 				out.delta.damaged++
 			}
-			if err := r.putHole(tx, h.Set.Tx.Partition, h, out); err != nil {
+			if err := r.putHole(tx, h, out); err != nil {
 				return err
 			}
 		}
@@ -66,8 +73,7 @@ func (r *Replica) NoteHoles(ctx context.Context, lost ...Lost) error {
 // holeAt looks for this node's shard of a version. State is ShardNotAsked if it is good or not to
 // be here; else known tells whether the hole is stored.
 func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
-	p := r.PartitionOf(l.Path.NS)
-	v, ok, err := meta.LookupVersion(tx, p, l.Path, l.Version)
+	v, ok, err := meta.LookupVersion(tx, r.PartitionOf(l.Path.NS), l.Path, l.Version)
 	if err != nil || !ok || v.Destroyed {
 		return h, false, err
 	}
@@ -76,11 +82,13 @@ func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
 	if err != nil || state != ShardMissing && state != ShardDamaged {
 		return h, false, err
 	}
-	row, err := valueOf(tx, holeKey(p, l.Path, l.Version))
-	if err != nil || row == nil {
-		return Hole{Path: l.Path, Version: l.Version, Set: v.ShareSet, State: state, Due: time.Now()}, false, err
+	row, err := valueOf(tx, holeKey(v.ShareSet))
+	if rank, gone := r.Rank(l.Path.NS); err != nil || gone != nil {
+		return h, false, err
+	} else if row == nil {
+		return Hole{lostOf(v), v.PaddedSize, v.Digests[rank], state, time.Now()}, false, nil
 	}
-	h, err = decodeHole(holeKey(p, l.Path, l.Version), row)
+	h, err = decodeHole(holeKey(v.ShareSet), row)
 	return h, true, err
 }
 

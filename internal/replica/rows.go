@@ -27,6 +27,7 @@ func epochKey(p dsv.Partition) []byte   { return partKey('e', p) }
 func knownKey(p dsv.Partition) []byte   { return partKey('k', p) }
 
 func shardKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 's'}) }
+func holeKey(s dsv.ShareSet) []byte  { return s.AppendBinary([]byte{'r', 'h'}) }
 func strayKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 'a'}) }
 func stagedKey(t dsv.TxID) []byte    { return t.AppendBinary([]byte{'r', 'x'}) }
 
@@ -35,10 +36,6 @@ func appendPath(b []byte, p dsv.Path) []byte {
 	b = append(b, 0)
 	b = append(b, p.Key.String()...)
 	return append(b, 0)
-}
-
-func holeKey(p dsv.Partition, path dsv.Path, version uint64) []byte {
-	return binary.BigEndian.AppendUint64(appendPath(holePrefix(p), path), version)
 }
 
 // walkKey is there while a partition has to be looked through for shards that this node has not got yet.
@@ -65,36 +62,28 @@ var filledKey = []byte{'r', 'f'}
 // memberKey has the public key of this member, as compareKeys has noted it.
 var memberKey = []byte{'r', 'm'}
 
-// Hole is a version whose shard this node should have and has not.
+// Hole is a version whose shard this node should have and has not. It has all that it takes to make the shard again.
 type Hole struct {
-	Path    dsv.Path
-	Version uint64
-	Set     dsv.ShareSet
-	State   ShardState // missing or damaged
-	Due     time.Time  // when it is to be made again, by this node's clock
+	Lost
+	PaddedSize int
+	Digest     []byte     // of the shard
+	State      ShardState // missing or damaged
+	Due        time.Time  // when it is to be made again, by this node's clock
 }
 
 // holeGrace is how long after its COMMIT a shard may still be on its way.
 const holeGrace = 2 * time.Second
 
 func (h Hole) encode() []byte {
-	b := h.Set.AppendBinary(make([]byte, 0, dsv.ShareSetSize+9))
-	b = binary.BigEndian.AppendUint64(b, uint64(h.Due.UnixMicro()))
-	return append(b, byte(h.State))
+	return wire.Marshal(&wire.HoleRow{Path: appendPath(nil, h.Path), Version: h.Version, PaddedSize: uint32(h.PaddedSize), Digest: h.Digest, State: uint32(h.State), DueUs: h.Due.UnixMicro()})
 }
 
 func decodeHole(key, value []byte) (Hole, error) {
-	if len(value) != dsv.ShareSetSize+9 || len(key) < 4+2+8 {
-		return Hole{}, errRow
-	}
-	var h Hole
-	h.Set, _ = dsv.ShareSetFromBytes(value[:dsv.ShareSetSize])
-	h.Due = time.UnixMicro(int64(binary.BigEndian.Uint64(value[dsv.ShareSetSize:])))
-	h.State = ShardState(value[len(value)-1])
-	h.Version = binary.BigEndian.Uint64(key[len(key)-8:])
-	var err error
-	h.Path, err = readPath(key[4 : len(key)-8])
-	return h, err
+	var row wire.HoleRow
+	err1 := wire.Unmarshal(value, &row, 0)
+	path, err2 := readPath(row.Path)
+	set, err3 := dsv.ShareSetFromBytes(key[2:])
+	return Hole{Lost{path, row.Version, set}, int(row.PaddedSize), row.Digest, ShardState(row.State), time.UnixMicro(row.DueUs)}, errors.Join(err1, err2, err3)
 }
 
 // readPath reads what appendPath has appended.

@@ -221,7 +221,7 @@ func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status met
 			if err := shard.Check(r.cfg.Quorum, s, v.ShareSet, rank, v.Digests[rank]); err != nil {
 				return err
 			}
-			late = append(late, Remade{v, s})
+			late = append(late, Remade{lostOf(v), s})
 		}
 		return nil
 	})

@@ -47,7 +47,7 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 }
 
 // formatVersion grows when rows that older versions wrote cannot be read any more.
-const formatVersion = 2
+const formatVersion = 3
 
 // openEngine opens Badger.
 func openEngine(opt badger.Options) (db *badger.DB, err error) {

@@ -101,6 +101,7 @@ type Page struct {
 	After []byte // the first row comes after this key; nil: no bound
 	From  []byte // the first row has this key or a later one; nil: no bound
 	Limit int    // the most rows returned; 0: no limit
+	Bytes int    // no further row is returned once the values have so many; 0: no limit
 }
 
 // Options of OpenBadger.

@@ -216,15 +216,16 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 	}
 	it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
-	for it.Seek(from); it.Valid(); it.Next() {
-		if page.Limit > 0 && len(rows) == page.Limit {
+	it.Seek(from)
+	for size := 0; it.Valid(); it.Next() {
+		if page.Limit > 0 && len(rows) == page.Limit || page.Bytes > 0 && size >= page.Bytes {
 			return rows, true, nil
 		}
 		value, err := it.Item().ValueCopy([]byte{})
 		if err != nil {
 			return nil, false, fmt.Errorf("%w: %w", ErrCorrupt, err)
 		}
-		rows = append(rows, Row{it.Item().KeyCopy(nil), value})
+		rows, size = append(rows, Row{it.Item().KeyCopy(nil), value}), size+len(value)
 	}
 	return rows, false, nil
 }

@@ -508,6 +508,7 @@ type Lost struct {
 	Namespace     string                 `protobuf:"bytes,1,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Key           string                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Version       uint64                 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	ShareSet      []byte                 `protobuf:"bytes,4,opt,name=share_set,json=shareSet,proto3" json:"share_set,omitempty"` // may be left out
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -561,6 +562,13 @@ func (x *Lost) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *Lost) GetShareSet() []byte {
+	if x != nil {
+		return x.ShareSet
+	}
+	return nil
 }
 
 // Help asks a holder for its parts of shards that the asking node has lost. See
@@ -1574,6 +1582,91 @@ func (x *StagedOp) GetKind() uint32 {
 	return 0
 }
 
+// HoleRow is the row 'h' of a replica: see replica.Hole.
+type HoleRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Path          []byte                 `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	Version       uint64                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	PaddedSize    uint32                 `protobuf:"varint,3,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
+	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`
+	State         uint32                 `protobuf:"varint,5,opt,name=state,proto3" json:"state,omitempty"`
+	DueUs         int64                  `protobuf:"varint,6,opt,name=due_us,json=dueUs,proto3" json:"due_us,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *HoleRow) Reset() {
+	*x = HoleRow{}
+	mi := &file_wire_proto_msgTypes[20]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *HoleRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*HoleRow) ProtoMessage() {}
+
+func (x *HoleRow) ProtoReflect() protoreflect.Message {
+	mi := &file_wire_proto_msgTypes[20]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use HoleRow.ProtoReflect.Descriptor instead.
+func (*HoleRow) Descriptor() ([]byte, []int) {
+	return file_wire_proto_rawDescGZIP(), []int{20}
+}
+
+func (x *HoleRow) GetPath() []byte {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *HoleRow) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *HoleRow) GetPaddedSize() uint32 {
+	if x != nil {
+		return x.PaddedSize
+	}
+	return 0
+}
+
+func (x *HoleRow) GetDigest() []byte {
+	if x != nil {
+		return x.Digest
+	}
+	return nil
+}
+
+func (x *HoleRow) GetState() uint32 {
+	if x != nil {
+		return x.State
+	}
+	return 0
+}
+
+func (x *HoleRow) GetDueUs() int64 {
+	if x != nil {
+		return x.DueUs
+	}
+	return 0
+}
+
 var File_wire_proto protoreflect.FileDescriptor
 
 const file_wire_proto_rawDesc = "" +
@@ -1614,11 +1707,12 @@ const file_wire_proto_rawDesc = "" +
 	"\x06staged\x18\x03 \x03(\fR\x06staged\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\rR\x05state\x12\x14\n" +
 	"\x05shard\x18\x05 \x01(\fR\x05shard\x12\x16\n" +
-	"\x06owners\x18\x06 \x01(\x03R\x06owners\"P\n" +
+	"\x06owners\x18\x06 \x01(\x03R\x06owners\"m\n" +
 	"\x04Lost\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"p\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x1b\n" +
+	"\tshare_set\x18\x04 \x01(\fR\bshareSet\"p\n" +
 	"\x04Help\x12\x12\n" +
 	"\x04rank\x18\x01 \x01(\rR\x04rank\x12-\n" +
 	"\ahelpers\x18\x02 \x03(\v2\x13.dsv.wire.v1.HelperR\ahelpers\x12%\n" +
@@ -1706,7 +1800,15 @@ const file_wire_proto_rawDesc = "" +
 	"\arevoked\x18\x06 \x01(\bR\arevoked\"0\n" +
 	"\bStagedOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04kind\x18\x02 \x01(\rR\x04kindB&Z$github.com/dsvault/dsv/internal/wireb\x06proto3"
+	"\x04kind\x18\x02 \x01(\rR\x04kind\"\x9d\x01\n" +
+	"\aHoleRow\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\fR\x04path\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x1f\n" +
+	"\vpadded_size\x18\x03 \x01(\rR\n" +
+	"paddedSize\x12\x16\n" +
+	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x14\n" +
+	"\x05state\x18\x05 \x01(\rR\x05state\x12\x15\n" +
+	"\x06due_us\x18\x06 \x01(\x03R\x05dueUsB&Z$github.com/dsvault/dsv/internal/wireb\x06proto3"
 
 var (
 	file_wire_proto_rawDescOnce sync.Once
@@ -1720,7 +1822,7 @@ func file_wire_proto_rawDescGZIP() []byte {
 	return file_wire_proto_rawDescData
 }
 
-var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_wire_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_wire_proto_goTypes = []any{
 	(*Hello)(nil),      // 0: dsv.wire.v1.Hello
 	(*StoreProof)(nil), // 1: dsv.wire.v1.StoreProof
@@ -1742,6 +1844,7 @@ var file_wire_proto_goTypes = []any{
 	(*State)(nil),      // 17: dsv.wire.v1.State
 	(*StagedRow)(nil),  // 18: dsv.wire.v1.StagedRow
 	(*StagedOp)(nil),   // 19: dsv.wire.v1.StagedOp
+	(*HoleRow)(nil),    // 20: dsv.wire.v1.HoleRow
 }
 var file_wire_proto_depIdxs = []int32{
 	1,  // 0: dsv.wire.v1.Hello.stores:type_name -> dsv.wire.v1.StoreProof
@@ -1772,7 +1875,7 @@ func file_wire_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_wire_proto_rawDesc), len(file_wire_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   20,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

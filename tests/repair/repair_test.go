@@ -94,7 +94,7 @@ func TestWrongShardIsRepaired(t *testing.T) {
 		wrong := bytes.Clone(before[n.Rank(path("K").NS)])
 		wrong[len(wrong)-1] ^= 1
 		v, _ := c.Version(0, path("K"), 1)
-		c.Must(n.Rep.Refill(ctx, []replica.Remade{{Version: v, Shard: wrong}}))
+		c.Must(n.Rep.Refill(ctx, []replica.Remade{{Lost: replica.Lost{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
 		lose(c, v.ShareSet, asked(c, 2)[1])
 		get(t, c.Nodes[0], "K", "v", 1)
 		again(c, "K", before)
@@ -230,7 +230,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
-		c.Must(c.Nodes[1].Rep.Refill(ctx, []replica.Remade{{Version: v, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
+		c.Must(c.Nodes[1].Rep.Refill(ctx, []replica.Remade{{Lost: replica.Lost{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
 			holes, _, err := n.Rep.Holes(0, nil, 10)
 			c.Must(err)

@@ -212,7 +212,7 @@ func TestRollingUpgrade(t *testing.T) {
 		}
 		return err
 	})
-	w.tooOld(this)                                                                    // not the version of BASE: that one crashes after five seconds of such waiting
+	w.tooOld(this)
 	if err := errors.Join(w.Node(0).Stop(), os.RemoveAll(w.DataDir(0))); err != nil { // now it reads the log up to there
 		t.Fatal(err)
 	}
