@@ -15,7 +15,7 @@ func (c *call) json(status int, v any) error {
 	if err != nil {
 		return err
 	}
-	return c.bytes(status, jsonType, b)
+	return c.bytes(status, mediaJSON, b)
 }
 
 // reply answers with what the coordinator has returned.
@@ -42,9 +42,9 @@ func (c *call) empty(status int) error {
 }
 
 // bytes answers with b itself.
-func (c *call) bytes(status int, contentType []string, b []byte) error {
+func (c *call) bytes(status int, contentType string, b []byte) error {
 	h := c.begin(status)
-	h["Content-Type"] = contentType
+	h.Set("Content-Type", contentType)
 	h["Content-Length"] = []string{strconv.Itoa(len(b))}
 	c.w.WriteHeader(status)
 	_, _ = c.w.Write(b) // there is nobody to tell of a broken connection
@@ -55,9 +55,9 @@ func (c *call) bytes(status int, contentType []string, b []byte) error {
 func (c *call) begin(status int) http.Header {
 	c.status = status
 	h := c.w.Header()
-	h["Cache-Control"] = noStore
+	h.Set("Cache-Control", "no-store")
 	if h["Dsv-Code"] == nil { // a problem has set its own
-		h["Dsv-Code"] = codeOK // no login page has it
+		h.Set("Dsv-Code", "ok") // no login page has it
 	}
 	h["X-Request-Id"] = []string{c.id}
 	return h

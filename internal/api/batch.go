@@ -35,7 +35,7 @@ func (c *call) batch() error {
 	if err := c.hold(len(b)); err != nil {
 		return err
 	}
-	return c.bytes(http.StatusOK, jsonType, b)
+	return c.bytes(http.StatusOK, mediaJSON, b)
 }
 
 func wipe(ops []dsv.Op) {

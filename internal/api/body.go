@@ -12,8 +12,8 @@ import (
 // base64 takes 4/3, text with escapes usually less than 3.
 const jsonSlack = 64 << 10
 
-// The media types of a request body.
-const mediaJSON, mediaBytes = "application/json", "application/octet-stream"
+// The media types of requests and answers.
+const mediaJSON, mediaBytes, mediaText = "application/json", "application/octet-stream", "text/plain; charset=utf-8"
 
 // mediaType reads Content-Type and refuses what no call takes.
 func (c *call) mediaType() (string, error) {

@@ -54,7 +54,7 @@ func (c *call) env() error {
 	all := slices.Concat(b, []byte(","), rest[1:])
 	clear(b)
 	defer clear(all)
-	return c.bytes(http.StatusOK, jsonType, all)
+	return c.bytes(http.StatusOK, mediaJSON, all)
 }
 
 // readEnv reads the body: JSON, or the file itself.

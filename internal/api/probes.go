@@ -11,7 +11,7 @@ import (
 var openapi []byte
 
 // fixed handles a route whose answer is always the same, sealed or not: /livez tells only that the process answers.
-func fixed(contentType []string, body []byte) func(*call) error {
+func fixed(contentType string, body []byte) func(*call) error {
 	return func(c *call) error { return c.bytes(http.StatusOK, contentType, body) }
 }
 
@@ -31,12 +31,12 @@ func (c *call) readyz() error {
 		}
 	}
 	if !ready {
-		return c.bytes(http.StatusServiceUnavailable, textType, append(out.Bytes(), "not ready\n"...))
+		return c.bytes(http.StatusServiceUnavailable, mediaText, append(out.Bytes(), "not ready\n"...))
 	}
 	if !c.r.URL.Query().Has("verbose") {
 		out.Reset()
 	}
-	return c.bytes(http.StatusOK, textType, append(out.Bytes(), "ok\n"...))
+	return c.bytes(http.StatusOK, mediaText, append(out.Bytes(), "ok\n"...))
 }
 
 func (c *call) checks() []Check {

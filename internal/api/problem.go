@@ -43,22 +43,12 @@ func (c *call) problem(e *dsv.Error) {
 	h := c.w.Header()
 	h["Dsv-Code"] = []string{string(e.Code)} // an answer to HEAD has no body
 	if e.Kind == dsv.KindUnauthenticated {
-		h["Www-Authenticate"] = bearer
+		h.Set("Www-Authenticate", `Bearer realm="dsv"`)
 	}
 	if e.RetryAfter > 0 {
 		h["Retry-After"] = []string{strconv.Itoa(max(1, int(math.Ceil(e.RetryAfter.Seconds()))))}
 	}
 	setHeader(h, "Dsv-Operation", e.Operation)
 	b, _ := json.Marshal(e.Problem(c.id)) // plain fields always encode
-	_ = c.bytes(e.Kind.Status(), problemType, b)
+	_ = c.bytes(e.Kind.Status(), dsv.ProblemType, b)
 }
-
-var (
-	problemType = []string{dsv.ProblemType}
-	jsonType    = []string{"application/json"}
-	bytesType   = []string{"application/octet-stream"}
-	textType    = []string{"text/plain; charset=utf-8"}
-	noStore     = []string{"no-store"}
-	codeOK      = []string{"ok"}
-	bearer      = []string{`Bearer realm="dsv"`}
-)

@@ -26,12 +26,12 @@ func (c *call) get() error {
 	c.setPosition(f.Position, f.Lag, isLocal(o))
 	if wantsBytes(c.header("Accept")) {
 		setFound(c.w.Header(), f)
-		return c.bytes(http.StatusOK, bytesType, f.Value.Reveal())
+		return c.bytes(http.StatusOK, mediaBytes, f.Value.Reveal())
 	}
 	c.w.Header()["Etag"] = etag(f.Version)
 	b := dsv.AppendWithValue(nil, f, f.Value)
 	defer clear(b)
-	return c.bytes(http.StatusOK, jsonType, b)
+	return c.bytes(http.StatusOK, mediaJSON, b)
 }
 
 // head is HEAD …/secrets/{key}.
@@ -109,11 +109,8 @@ func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.Mi
 func wantsBytes(accept string) bool {
 	for part := range strings.SplitSeq(accept, ",") {
 		t, _, _ := strings.Cut(part, ";")
-		switch strings.TrimSpace(t) {
-		case "application/octet-stream":
-			return true
-		case "application/json":
-			return false
+		if t = strings.TrimSpace(t); t == mediaBytes || t == mediaJSON {
+			return t == mediaBytes
 		}
 	}
 	return false
