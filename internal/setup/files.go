@@ -13,8 +13,6 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
@@ -140,12 +138,8 @@ func (r *Runner) node(n Node) error {
 	}
 	var c node.Config // without defaults, so that the file has only what the topology says
 	r.t.configure(&c, n)
-	text, err := yaml.Marshal(c)
-	if err != nil {
-		return err
-	}
 	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/OPERATIONS.md.\n"
-	return r.write(path, append([]byte(head), text...), 0o600)
+	return r.writeYAML(path, head, c)
 }
 
 // copyKey copies a shared key to a node's folder. It refuses a folder with another key.

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
@@ -107,7 +106,7 @@ func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 
 // following are the nodes that read the log, or may read it again.
 func (r *Runner) following(nodes []*reported) []*reported {
-	return slices.DeleteFunc(r.answered(nodes), func(n *reported) bool { return !n.Follows })
+	return those(r.answered(nodes), func(n *reported) bool { return n.Follows })
 }
 
 // awaitNodes returns when all nodes that have answered follow the new log.

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -192,7 +191,7 @@ func (t *Topology) configure(c *node.Config, n Node) {
 		c.Members = append(c.Members, node.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer),
 			Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)})
 	}
-	c.Identity = identity.Files{CA: caFile, Cert: certFile, Key: keyFile}
+	c.Identity = Identity("")
 	c.Keys = node.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
 }
 
