@@ -91,9 +91,7 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 	if len(faults) > 0 {
 		return nil, nil, dotenv.Refusal(name, faults)
 	}
-	for _, f := range m.Left {
-		a.note("left as it is: line %d: %s %s", f.Line, f.Name, f.Detail)
-	}
+	a.tellLines("left as it is", m.Left)
 	a.tellRequoted(m.Requoted)
 	for n, v := range m.Values {
 		if _, twice := values[n]; twice {

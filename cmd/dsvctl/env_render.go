@@ -167,7 +167,7 @@ func (a *app) tellUnlike(rendered []byte) {
 	tell("docker --env-file or systemd", dotenv.UnlikeInServices(rendered))
 }
 
-// tellLines names lines of a file that can be used, and may not do what was meant.
+// tellLines names lines of a file that do not stop the command, and may not do what was meant.
 func (a *app) tellLines(level string, lines []dsv.Fault) {
 	for _, f := range lines {
 		a.note("%s: line %d: %s %s", level, f.Line, f.Name, f.Detail)

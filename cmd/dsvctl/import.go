@@ -136,9 +136,7 @@ func (in *importer) readDotenv(ctx context.Context, name string, literal bool) e
 		}
 	}
 	m, faults := e.file.Mark(nil, literal, except...)
-	for _, f := range m.Left {
-		in.note("left out: line %d: %s %s", f.Line, f.Name, f.Detail)
-	}
+	in.tellLines("left out", m.Left)
 	in.tellCutOff(m.Text)
 	in.all, in.faults = m.Values, faults
 	return nil
