@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -170,28 +169,20 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 		return r.result(dsv.Secret{})
 	}
 	r.ask(ctx)
-	for {
+	var err error
+	for err == nil {
 		switch {
 		case !r.confirmed && r.replies >= r.k:
-			if err := r.confirm(ctx); err != nil {
-				return result{}, err
-			}
-			continue
+			err = r.confirm(ctx)
 		case r.confirmed && !r.needsShards():
 			return r.result(dsv.Secret{})
 		case r.confirmed && len(r.shards) >= r.k:
-			value, err := r.combine()
-			if err == nil {
-				return r.result(value)
-			}
-			if !errors.Is(err, errBadShard) {
-				return result{}, err
-			}
-		}
-		if err := r.next(ctx); err != nil {
-			return result{}, err
+			return r.combine()
+		default:
+			err = r.next(ctx)
 		}
 	}
+	return result{}, err
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {

@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -47,16 +46,14 @@ func (r *quorumRead) next(ctx context.Context) error {
 	switch {
 	case ok:
 		r.take(reply)
-		return nil
 	case ctx.Err() != nil:
 		return r.tooFew(len(r.shards))
 	case r.gathering.Left() > 0:
 		r.gathering.More(r.gathering.Left())
-		return nil
-	case r.gathering.Outstanding() > 0:
-		return nil
+	case r.gathering.Outstanding() == 0:
+		return r.exhausted(ctx)
 	}
-	return r.exhausted(ctx)
+	return nil
 }
 
 func (r *quorumRead) take(reply peer.Reply) {
@@ -97,23 +94,14 @@ func (r *quorumRead) take(reply peer.Reply) {
 	}
 }
 
-var errBadShard = errors.New("coordinator: too few good shards")
-
-// combine rebuilds the value. With errBadShard, the bad shards are dropped and
-// others are needed.
-func (r *quorumRead) combine() (dsv.Secret, error) {
+// combine rebuilds the value from k shards. Each fits its digest (see take), so other shards would not help after an error.
+func (r *quorumRead) combine() (result, error) {
 	b := shard.Binding{ClusterID: r.c.rep.ClusterID(), Path: r.q.path, Set: r.match.version.ShareSet}
-	v, bad, err := shard.Combine(r.c.rep.Quorum(), b, r.match.version.Digests, r.shards)
-	for rank := range bad {
-		delete(r.shards, rank)
+	value, _, err := shard.Combine(r.c.rep.Quorum(), b, r.match.version.Digests, r.shards)
+	if err != nil {
+		return result{}, &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: "combine", Path: r.q.path.String(), Err: err}
 	}
-	switch {
-	case errors.Is(err, shard.ErrTooFew):
-		return dsv.Secret{}, errBadShard
-	case err != nil:
-		return dsv.Secret{}, &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: "combine", Path: r.q.path.String(), Err: err}
-	}
-	return v, nil
+	return r.result(value)
 }
 
 // exhausted decides what to do once every holder has answered or failed. A
