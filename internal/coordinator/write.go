@@ -69,7 +69,7 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	for i, o := range ops {
 		list[i] = txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 	}
-	if len(m.checks) > 0 && c.rep.Level(ns) < 2 {
+	if len(m.checks) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level < 2 {
 		m.checks = nil
 	}
 	return &txn.Request{NS: ns, Ops: list, Checks: m.checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,

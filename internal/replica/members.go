@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -20,7 +21,7 @@ import (
 // tool writes it to the control topic first.
 func (r *Replica) Config() (c meta.Config) {
 	for _, p := range r.all() {
-		if conf := p.conf.Load(); conf != nil && conf.Epoch > c.Epoch {
+		if conf := r.ConfigOf(p.id); conf.Epoch > c.Epoch {
 			c = *conf
 		}
 	}
@@ -67,7 +68,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 // checkMemberKey refuses a key that the newest CONFIG does not name: nobody would count what this
 // node signs.
 func (r *Replica) checkMemberKey(c meta.Config) error {
-	if i := slices.Index(c.Members, r.cfg.Node); i >= 0 && !bytes.Equal(c.MemberKeys[i], r.member.Public().(ed25519.PublicKey)) {
+	if key := c.KeyOf(r.cfg.Node); key != nil && !bytes.Equal(key, r.member.Public().(ed25519.PublicKey)) {
 		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here", r.cfg.Node)
 	}
 	return nil
@@ -158,52 +159,29 @@ func (r *Replica) PartitionOf(ns dsv.Namespace) dsv.Partition {
 	return meta.PartitionOf(ns, r.cfg.Partitions)
 }
 
-// placement returns the partition of a namespace, and the CONFIG that is applied there, nil before one.
-func (r *Replica) placement(ns dsv.Namespace) (dsv.Partition, *meta.Config) {
-	p := r.PartitionOf(ns)
-	return p, r.parts[p].conf.Load()
+// ConfigOf returns the CONFIG that is applied here in a partition, the zero Config before one. The caller must not change it.
+func (r *Replica) ConfigOf(p dsv.Partition) *meta.Config {
+	return cmp.Or(r.part(p).conf.Load(), &noConfig)
 }
 
-// Epoch returns the epoch of the CONFIG that is applied here for a namespace, 0 before one.
-func (r *Replica) Epoch(ns dsv.Namespace) uint64 {
-	if _, conf := r.placement(ns); conf != nil {
-		return conf.Epoch
-	}
-	return 0
-}
-
-// Level is Epoch for the level of records.
-func (r *Replica) Level(ns dsv.Namespace) uint32 {
-	if _, conf := r.placement(ns); conf != nil {
-		return conf.Level
-	}
-	return 0
-}
+var noConfig meta.Config
 
 // Holders returns the n members that hold shards of a namespace, in rank order. Before
 // the partition's CONFIG is applied it returns a not_ready error. The caller must not
 // change the slice.
 func (r *Replica) Holders(ns dsv.Namespace) ([]dsv.NodeID, error) {
-	p, conf := r.placement(ns)
-	if conf == nil {
-		return nil, errUnconfigured
+	p := r.PartitionOf(ns)
+	if conf := r.ConfigOf(p); conf.Epoch > 0 {
+		return conf.Owners[p], nil
 	}
-	return conf.Owners[p], nil
-}
-
-// Heirs returns by rank who is to take over from the Holders of a namespace, "" where nobody is. They
-// get the shards of new versions, too.
-func (r *Replica) Heirs(ns dsv.Namespace) []dsv.NodeID {
-	if p, conf := r.placement(ns); conf != nil {
-		return conf.Heirs(p)
-	}
-	return nil
+	return nil, errUnconfigured
 }
 
 // Rank returns which shards of a namespace this node has, as a holder or as the heir of one.
 func (r *Replica) Rank(ns dsv.Namespace) (int, error) {
-	p, conf := r.placement(ns)
-	if conf == nil {
+	p := r.PartitionOf(ns)
+	conf := r.ConfigOf(p)
+	if conf.Epoch == 0 {
 		return -1, errUnconfigured
 	}
 	if rank := conf.Rank(p, r.cfg.Node); rank >= 0 {

@@ -77,8 +77,8 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 	if !r.joined(p.id) {
 		return false, ErrNotJoined
 	}
-	r.awaitRecords(ctx, p, func() bool { return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.Epoch(q.NS) })
-	if q.Msg.GetEpoch() != r.Epoch(q.NS) {
+	r.awaitRecords(ctx, p, func() bool { return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch })
+	if q.Msg.GetEpoch() != r.ConfigOf(p.id).Epoch {
 		return false, ErrEpoch
 	}
 	st, rows, err := r.stageRows(q, rank)

@@ -29,10 +29,7 @@ type PartitionStats struct {
 func (r *Replica) Stats() Stats {
 	s := Stats{
 		Shards: r.stats.shards.Load(), Holes: r.stats.holes.Load(), Staged: r.stats.staged.Load(),
-		Damaged: r.stats.damaged.Load(), StagedBytes: r.stats.stagedBytes.Used(),
-	}
-	if c := r.parts[0].conf.Load(); c != nil {
-		s.Level = c.Level
+		Damaged: r.stats.damaged.Load(), StagedBytes: r.stats.stagedBytes.Used(), Level: r.ConfigOf(0).Level,
 	}
 	for _, p := range r.parts {
 		p.mu.Lock()

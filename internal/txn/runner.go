@@ -2,6 +2,7 @@ package txn
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -61,13 +62,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 func (r *Runner) Admit(req *Request) error {
 	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
 	holders, err := r.rep.Holders(req.NS)
-	if err != nil {
-		return err
-	}
-	if err := r.rep.Usable(p); err != nil {
-		return err
-	}
-	if err := r.rep.Room(); err != nil {
+	if err := cmp.Or(err, r.rep.Usable(p), r.rep.Room()); err != nil {
 		return err
 	}
 	if r.rep.Log().Silent(p) || r.rep.Log().Blocked(p) || r.rep.Ended(p) {
@@ -102,24 +97,21 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	if err := r.Admit(req); err != nil {
 		return Result{}, err
 	}
-	p, epoch := r.rep.PartitionOf(req.NS), r.rep.Epoch(req.NS) // before the holders, which may be newer then
-	holders, err := r.rep.Holders(req.NS)
-	if err != nil {
-		return Result{}, err
-	}
+	p := r.rep.PartitionOf(req.NS)
+	conf := r.rep.ConfigOf(p) // Admit has seen that there is one
 	if err := r.rep.SyncClock(ctx, p); err != nil {
 		return Result{}, err
 	}
 	a := &attempt{
-		r: r, req: req, need: r.rep.Quorum().W, holders: holders, heirs: r.rep.Heirs(req.NS), preimage: make([]byte, 32),
-		acks:  make(chan ackMsg, len(holders)),
+		r: r, req: req, need: r.rep.Quorum().W, holders: conf.Owners[p], heirs: conf.Heirs(p), preimage: make([]byte, 32),
+		acks:  make(chan ackMsg, conf.Q.N),
 		log:   make(chan error, 1),
-		acked: make([]*metapb.Ack, len(holders)),
+		acked: make([]*metapb.Ack, conf.Q.N),
 	}
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
 	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
-	if err := a.seal(epoch); err != nil {
+	if err := a.seal(conf.Epoch); err != nil {
 		return Result{}, err
 	}
 	return a.run(ctx)

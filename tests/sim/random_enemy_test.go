@@ -179,7 +179,7 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 	}
 	p, c := rep.PartitionOf(ns), &metapb.Commit{Preimage: noise(rnd, 32)}
 	c.Prepare, err = proto.Marshal(&metapb.Prepare{Txid: dsv.TxIDOf(p, rep.EstimateE(p), e.id, c.Preimage).Bytes(), Coordinator: string(e.id), Namespace: ns.String(),
-		Ops: []*metapb.Op{{Key: pick(rnd, keys), Kind: metapb.OpKind_DESTROY, All: true}}, Caller: "token:0123456789abcdef", Epoch: rep.Epoch(ns)})
+		Ops: []*metapb.Op{{Key: pick(rnd, keys), Kind: metapb.OpKind_DESTROY, All: true}}, Caller: "token:0123456789abcdef", Epoch: rep.ConfigOf(rep.PartitionOf(ns)).Epoch})
 	if err != nil {
 		return err
 	}
