@@ -61,16 +61,8 @@ func (w *waiters) publish(events []Event) {
 	defer w.mu.Unlock()
 	for _, e := range events {
 		for _, c := range w.tx[e.Tx] {
-			select {
-			case c <- e:
-			default:
-				if e.Decided != nil {
-					select { // only this goroutine sends, so one place is free after this
-					case <-c:
-					default:
-					}
-					c <- e
-				}
+			if room := cap(c) - len(c); room > 1 || room == 1 && e.Decided != nil { // the last place is kept for the decision
+				c <- e
 			}
 		}
 	}
