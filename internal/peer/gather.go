@@ -114,16 +114,12 @@ func (g *Gathering) More(n int) {
 		return slices.Contains(now, rank)
 	})
 	g.open += len(now)
-	local := -1
-	for _, rank := range now { // remote ones first: they answer while this node reads its own
+	for _, rank := range now {
 		if g.holders[rank] == g.peers.self {
-			local = rank
-			continue
+			defer g.askLocal(rank) // last: the others answer while this node reads its own
+		} else {
+			g.askRemote(rank)
 		}
-		g.askRemote(rank)
-	}
-	if local >= 0 {
-		g.askLocal(local)
 	}
 }
 

@@ -36,10 +36,11 @@ func (p *Pool) admit(raw net.Conn) {
 	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
 	p.handshakes.Enter(raw, host, maxHandshakes)
 	p.wg.Go(func() {
-		m, err := p.receive(raw)
+		ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
+		m, err := establish(ctx, raw, p.receive)
+		cancel()
 		p.handshakes.Leave(raw)
 		if err != nil {
-			_ = raw.Close()
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return
 		}
@@ -75,13 +76,8 @@ func (p *Pool) logRefusal(addr string, err error) {
 	}
 }
 
-// receive authenticates both sides of an accepted connection and installs it.
-func (p *Pool) receive(raw net.Conn) (*mux, error) {
-	raw = eagerly(raw)
-	ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
-	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	defer stop()
+// receive authenticates both sides of an accepted connection.
+func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 	l, err := p.handshake(ctx, raw, tls.Server, p.cfg.ServerTLS)
 	if err != nil {
 		return nil, err
@@ -110,15 +106,7 @@ func (p *Pool) receive(raw net.Conn) (*mux, error) {
 	if _, err := l.nc.Write(appendHello(nil, mine)); err != nil {
 		return nil, err
 	}
-	if !stop() {
-		return nil, ctx.Err()
-	}
-	m := newMux(p, r, h, l)
-	if err := r.install(m); err != nil {
-		m.cancel()
-		return nil, err
-	}
-	return m, nil
+	return newMux(p, r, h, l), nil
 }
 
 // judge checks who says hello. name is the certificate's, "" without TLS.

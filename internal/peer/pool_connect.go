@@ -108,21 +108,25 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw = eagerly(raw)
+	return establish(ctx, raw, func(ctx context.Context, raw net.Conn) (*mux, error) { return p.greet(ctx, r, raw, stores, n) })
+}
+
+// establish installs a dialed or accepted connection if its hellos succeed before ctx ends. Otherwise it closes it.
+func establish(ctx context.Context, raw net.Conn, hellos func(context.Context, net.Conn) (*mux, error)) (*mux, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	m, err := p.greet(ctx, r, raw, stores, n)
-	if err == nil && !stop() {
-		err = ctx.Err()
-	}
-	if err == nil {
-		err = r.install(m)
-	}
+	defer stop()
+	m, err := hellos(ctx, eagerly(raw))
 	if err != nil {
-		stop()
 		_ = raw.Close()
 		return nil, err
 	}
-	return m, nil
+	if !stop() {
+		err = ctx.Err()
+	} else if err = m.remote.install(m); err == nil {
+		return m, nil
+	}
+	m.fail(err)
+	return nil, err
 }
 
 func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores, n uint64) (*mux, error) {
