@@ -68,13 +68,8 @@ func (c Config) Fewest(of []dsv.NodeID) int { return c.FewestOf(c, of) }
 func (c Config) FewestOf(now Config, of []dsv.NodeID) int {
 	least := c.Q.N
 	for p, owners := range c.Owners {
-		n := 0
-		for _, m := range owners {
-			if slices.Contains(of, m) && now.Rank(dsv.Partition(p), m) >= 0 {
-				n++
-			}
-		}
-		least = min(least, n)
+		absent := func(m dsv.NodeID) bool { return !slices.Contains(of, m) || now.Rank(dsv.Partition(p), m) < 0 }
+		least = min(least, len(slices.DeleteFunc(slices.Clone(owners), absent)))
 	}
 	return least
 }
@@ -88,12 +83,7 @@ func (c Config) validOwners() bool {
 		if len(owners) != c.Q.N || c.Next != nil && len(c.Next[p]) != c.Q.N {
 			return false
 		}
-		all := slices.Clone(owners)
-		for _, m := range c.Heirs(dsv.Partition(p)) {
-			if m != "" {
-				all = append(all, m)
-			}
-		}
+		all := slices.DeleteFunc(slices.Concat(owners, c.Heirs(dsv.Partition(p))), func(m dsv.NodeID) bool { return m == "" })
 		slices.Sort(all)
 		if len(slices.Compact(all)) != len(all) {
 			return false
@@ -115,13 +105,8 @@ func (c Config) validOwners() bool {
 // keepsRanks reports whether every member keeps the ranks it has in before, or is removed for
 // good. Only the CONFIG that removes a member may mark it as stolen.
 func (c Config) keepsRanks(before Config) bool {
-	removed := slices.Clone(before.Removed)
-	for _, m := range before.Members {
-		if !slices.Contains(c.Members, m) {
-			removed = append(removed, m)
-		}
-	}
-	slices.Sort(removed)
+	leaving := slices.DeleteFunc(slices.Clone(before.Members), func(m dsv.NodeID) bool { return slices.Contains(c.Members, m) })
+	removed := slices.Sorted(slices.Values(append(leaving, before.Removed...)))
 	stolen := slices.DeleteFunc(slices.Clone(c.Stolen), func(m dsv.NodeID) bool { return !slices.Contains(before.Removed, m) })
 	if !slices.Equal(removed, c.Removed) || !slices.Equal(stolen, before.Stolen) {
 		return false

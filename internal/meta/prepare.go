@@ -94,7 +94,7 @@ func (p *Prepare) readOps() (void string) {
 	if len(ops) == 0 || len(ops) > dsv.MaxBatchOps {
 		return VoidOps
 	}
-	named := 0
+	named, seen := 0, map[dsv.Key]bool{}
 	p.Keys = make([]dsv.Key, len(ops))
 	for i, op := range ops {
 		var err error
@@ -105,18 +105,13 @@ func (p *Prepare) readOps() (void string) {
 			return VoidDigests
 		}
 		named += len(op.GetVersions())
+		seen[p.Keys[i]] = true
 	}
 	if named > MaxDestroyed {
 		return VoidMalformed
 	}
-	if len(ops) > 1 {
-		seen := make(map[dsv.Key]struct{}, len(ops))
-		for _, k := range p.Keys {
-			seen[k] = struct{}{}
-		}
-		if len(seen) < len(ops) {
-			return VoidDoubleKey
-		}
+	if len(seen) < len(ops) {
+		return VoidDoubleKey
 	}
 	return ""
 }

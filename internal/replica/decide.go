@@ -137,7 +137,7 @@ const clearAtOnce = 1000
 // of all it removes no more than left; clearDestroyed does the rest.
 func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied, left *int) error {
 	for _, g := range o.Gone {
-		if err := r.dropDestroyed(tx, g, out); err != nil {
+		if err := r.dropDestroyed(tx, g.ShareSet, out); err != nil {
 			return err
 		}
 	}
@@ -147,11 +147,11 @@ func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied, left *i
 	return r.clearSome(tx, o.ShareSet.Tx.Partition, o.Path, o.GoneAfter, o.Version, left, out)
 }
 
-func (r *Replica) dropDestroyed(tx store.Txn, g meta.GoneSet, out *applied) error {
-	if err := dropShards(tx, out, g.ShareSet); err != nil {
+func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) error {
+	if err := dropShards(tx, out, set); err != nil {
 		return err
 	}
-	n, err := tx.Delete(holeKey(g.ShareSet))
+	n, err := tx.Delete(holeKey(set))
 	out.delta.holes -= int64(n)
 	return err
 }
@@ -178,7 +178,7 @@ func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after,
 		}
 		for _, set := range sets {
 			after++
-			if err := r.dropDestroyed(tx, meta.GoneSet{Path: path, Version: after, ShareSet: set}, out); err != nil {
+			if err := r.dropDestroyed(tx, set, out); err != nil {
 				return err
 			}
 		}
