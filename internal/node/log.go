@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,22 +170,14 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 	if err := o.rep.Start(n.peers.Info); err != nil {
 		return err
 	}
-	tick := time.Tick(20 * time.Millisecond)
-	for {
-		err := o.rep.Ready()
-		if err == nil {
-			n.log.Info("this node follows the log")
-			return nil
-		}
+	for err := o.rep.Ready(); err != nil; err = o.rep.Ready() {
 		n.waitFor(err)
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-o.rep.Failed():
-			return o.rep.Err()
-		case <-tick:
+		if o.rep.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
+			return cmp.Or(o.rep.Err(), ctx.Err())
 		}
 	}
+	n.log.Info("this node follows the log")
+	return nil
 }
 
 // connect tries again until the log answers. Topics with wrong settings are an error, unless
