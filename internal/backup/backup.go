@@ -67,6 +67,9 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 	if err != nil {
 		return "", fmt.Errorf("--out %s: %w", o.Out, err)
 	}
+	if len(files) == 0 {
+		o.Note("%s is new or empty: if it should have earlier backups, check its name and that it is mounted", o.Out)
+	}
 	var file string
 	if err := ask(ctx, func(r *rescue.Reader) error {
 		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {

@@ -48,7 +48,7 @@ type Coordinator struct {
 	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
 	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 	counting      singleflight.Group
-	counted       atomic.Value // []string, of the last countStolen
+	counted       atomic.Pointer[stolenCount] // the last one
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -63,51 +63,46 @@ func New(cfg Config) *Coordinator {
 }
 
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
-// as long as this one, 2 s at most. So it gets about half a processor, and never more than one.
+// as long as this one in whole milliseconds, 2 s at most. So it gets about half a processor, and never more than one.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
 	release, err := takeShare(ctx, &c.turns, s.Caller.ID, maxShare)
 	if err != nil {
 		return func() {}, err
 	}
 	began := time.Now()
-	return func() { time.AfterFunc(min(time.Since(began), 2*time.Second), release) }, nil
+	return func() { time.AfterFunc(min(time.Since(began).Truncate(time.Millisecond), 2*time.Second), release) }, nil
 }
 
 // ErrLate ends a request whose time is over, and which has had no effect.
 var ErrLate = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "no answer in time", RetryAfter: time.Second}
 
-// freeRows is how many rows a view scans without a turn: more than a page of names, or the intervals of a version.
-const freeRows = 2048
-
-// view gives f a snapshot. If f scans many rows, it goes on in the caller's Turn, and ends with the request.
-func (c *Coordinator) view(ctx context.Context, s *Session, f func(store.Txn) error) error {
+// view gives f a snapshot. After so many free scans f goes on in the caller's Turn, and ends with the request.
+func (c *Coordinator) view(ctx context.Context, s *Session, free int, f func(store.Txn) error) error {
+	end := func() {}
+	defer func() { end() }()
 	return c.rep.View(func(tx store.Txn) error {
-		t := &paced{Txn: tx, ctx: ctx, c: c, s: s, end: func() {}}
-		defer func() { t.end() }()
-		return f(t)
+		return f(paced{tx, func() (err error) {
+			if free--; free < 0 && ctx.Err() != nil {
+				err = ErrLate
+			} else if free == -1 {
+				end, err = c.Turn(ctx, s)
+			}
+			return err
+		}})
 	})
 }
 
+// paced is a transaction that asks before each scan.
 type paced struct {
 	store.Txn
-	ctx  context.Context
-	c    *Coordinator
-	s    *Session
-	rows int
-	end  func() // of the turn
+	may func() error
 }
 
-func (t *paced) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
-	rows, more, err := t.Txn.Scan(prefix, page)
-	before := t.rows
-	switch t.rows += 8 + len(rows); { // to find the first row costs as much as eight
-	case err != nil || t.rows <= freeRows:
-	case t.ctx.Err() != nil:
-		err = ErrLate
-	case before <= freeRows:
-		t.end, err = t.c.Turn(t.ctx, t.s)
+func (t paced) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
+	if err := t.may(); err != nil {
+		return nil, false, err
 	}
-	return rows, more, err
+	return t.Txn.Scan(prefix, page)
 }
 
 const maxShare = 8 << 20 // bytes that one caller may have under way to and from each holder: half of what the queue of a connection takes

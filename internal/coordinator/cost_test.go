@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -57,42 +56,5 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 				t.Errorf("%v after %d passes, want %v", err, calls, want)
 			}
 		}
-	})
-}
-
-// A list that looks through many deleted names waits for its token's turn. A page of live ones does not.
-func TestLongScansTakeTurns(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n, ns := c.Nodes[0], path("K").NS
-		for i := range 10 {
-			for _, kind := range []dsv.OpKind{dsv.OpCreate, dsv.OpDelete} {
-				ops := make([]dsv.Op, dsv.MaxBatchOps)
-				for j := range ops {
-					if ops[j] = (dsv.Op{Kind: kind, Key: path(fmt.Sprint("K", i, "_", j)).Key}); kind == dsv.OpCreate {
-						ops[j].Value = dsv.SecretOf([]byte("v"))
-					}
-				}
-				_, err := n.Coord.Batch(ctx, n.Session(), ns, ops, coordinator.Meta{})
-				c.Must(err)
-			}
-		}
-		list := func(ctx context.Context, deleted bool) (time.Duration, error) {
-			began := time.Now()
-			_, err := n.Coord.List(ctx, n.Session(), ns, dsv.ListOptions{Limit: 1000, Deleted: deleted, Consistency: dsv.Local})
-			return time.Since(began), err
-		}
-		end, err := n.Coord.Turn(ctx, n.Session())
-		c.Must(err)
-		time.AfterFunc(time.Second, end)
-		if took, err := list(ctx, true); took > 0 || err != nil {
-			t.Errorf("one page: %v after %v", err, took)
-		}
-		if took, err := list(ctx, false); took != 2*time.Second || err != nil {
-			t.Errorf("all names: %v after %v", err, took)
-		}
-		gone, hangUp := context.WithCancel(ctx)
-		hangUp()
-		_, err = list(gone, false)
-		kind(t, "a list that nobody waits for", err, dsv.KindUnavailable)
 	})
 }

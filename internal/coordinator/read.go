@@ -83,6 +83,9 @@ type quorumRead struct {
 // bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
 const bytesPerByte = 3
 
+// notLooked is below every offset.
+const notLooked = -2
+
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
@@ -104,7 +107,9 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	}
 	r := c.newQuorumRead(q, holders)
 	defer r.close()
-	if err := r.look(ctx); err != nil {
+	if q.path.Key.IsZero() && !q.fresh {
+		r.applied = notLooked // that can take long, so it is done once, when the holders have answered
+	} else if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
 	if up := crowd.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
@@ -135,7 +140,11 @@ func (r *quorumRead) close() {
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.c.rep.Applied(r.partition)
-	return r.c.view(ctx, r.q.by, func(tx store.Txn) error {
+	free := 0
+	if !r.q.path.Key.IsZero() {
+		free = 1 // for the intervals of a version, or a short history
+	}
+	return r.c.view(ctx, r.q.by, free, func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, r.partition)
 		if r.offset = head.Offset; err == nil {
 			r.match, err = r.q.lookup(tx)

@@ -14,16 +14,31 @@ import (
 // maxExposed is how many namespaces a status names.
 const maxExposed = 100
 
+// stolenCount is what countStolen has found, and when it began.
+type stolenCount struct {
+	at       time.Time
+	thefts   int
+	warnings []string
+}
+
 // stolen returns the warnings of countStolen. In a large store a count takes longer than a request, so one runs at a
-// time and goes on without its callers. They then get the one before.
+// time and goes on without its callers. They then get the one before, with its age.
 func (c *Coordinator) stolen() []string {
-	select {
-	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(c.countStolen()); return nil, nil }):
-		return c.counted.Load().([]string)
-	case <-time.After(c.cfg.Timeout / 8):
-		before, _ := c.counted.Load().([]string)
-		return append([]string{"the secrets whose shards were stolen are being counted; what is said of them here is from an earlier count, if there was one: ask again in a minute"}, before...)
+	asked, thefts := time.Now(), len(c.rep.Config().Stolen)
+	if thefts == 0 {
+		return nil
 	}
+	select {
+	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(&stolenCount{asked, thefts, c.countStolen()}); return nil, nil }):
+	case <-time.After(c.cfg.Timeout / 8):
+	}
+	last := c.counted.Load()
+	if last == nil || last.thefts < thefts {
+		return []string{"machines were stolen, and this node still counts the secrets that need new values: ask again in a minute"}
+	} else if age := asked.Sub(last.at); age >= time.Second && last.warnings != nil {
+		return append([]string{fmt.Sprintf("the stolen secrets were counted %v ago; each status starts a new count", age.Round(time.Second))}, last.warnings...)
+	}
+	return last.warnings
 }
 
 // countStolen warns of secrets that thieves of machines can read, or could after one more theft.

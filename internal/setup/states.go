@@ -220,7 +220,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	todo := "All nodes have answered. To give up what is named here, add --newest: then " + nothing
 	if silent > 0 {
 		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
-		todo = "Start all nodes and run this again. If some can never start, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
+		todo = "Start all nodes and run this again. If some can never start, or are new or have lost their disk for good, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {
 		return nil, nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("this may not be the newest state:\n  %s\n%s", strings.Join(doubts, "\n  "), first+todo))

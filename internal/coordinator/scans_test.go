@@ -1,0 +1,160 @@
+package coordinator_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// slowNames stands for a large store: each scan of names takes a while.
+type slowNames struct {
+	store.Store
+	takes atomic.Int64
+}
+
+type slowNamesTxn struct {
+	store.Txn
+	s *slowNames
+}
+
+func (s *slowNames) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
+	tx, err := s.Store.Begin(ctx, m)
+	return slowNamesTxn{tx, s}, err
+}
+
+func (t slowNamesTxn) Scan(prefix []byte, p store.Page) ([]store.Row, bool, error) {
+	if strings.HasPrefix(string(prefix), "m\x00\x00s") {
+		time.Sleep(time.Duration(t.s.takes.Load()))
+	}
+	return t.Txn.Scan(prefix, p)
+}
+
+func slowed(n *core.Node) *slowNames {
+	n.Stop()
+	s := &slowNames{Store: n.Store}
+	n.Store = s
+	n.Start()
+	n.Ready()
+	return s
+}
+
+// A status that begins after the second theft must not pass off a count from before it as new.
+func TestCountFromBeforeATheft(t *testing.T) {
+	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		s := slowed(n)
+		put(t, n, "A", "old")
+		rob := func(old, heir int) {
+			next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
+			c.Must(err)
+			c.Nodes[old].Stop()
+			c.Enforce(next.Rob(c.Nodes[old].ID), commitlog.Control, 0)
+			time.Sleep(3 * time.Second)
+		}
+		look := func() []string {
+			st, err := n.Coord.Status(ctx, n.Session())
+			c.Must(err)
+			return st.Warnings
+		}
+		rob(3, 5)
+		s.takes.Store(int64(5 * time.Second))
+		end := time.Now().Add(4800 * time.Millisecond)
+		look()
+		rob(4, 6)
+		time.Sleep(time.Until(end))
+		if len(look()) == 0 {
+			t.Error("no warning after two thefts")
+		}
+		look()
+		time.Sleep(time.Minute)
+		if got := strings.Join(look(), "\n"); !strings.Contains(got, "counted 1m") || !strings.Contains(got, "thieves have 2 shards of 1 secrets") {
+			t.Errorf("after the count: %s", got)
+		}
+		time.Sleep(time.Minute) // the last count ends
+	})
+}
+
+// Strict lists of one token, while the partition gets writes: those that fit into the time must be answered.
+func TestStrictListsAtOnce(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, ns := c.Nodes[0], path("K").NS
+		s := slowed(n)
+		deletedNames(c, n, ns)
+		s.takes.Store(int64(20 * time.Millisecond))
+		for _, write := range []bool{false, true} {
+			var wg sync.WaitGroup
+			var good atomic.Int32
+			for range 64 {
+				wg.Go(func() {
+					if _, err := n.Coord.List(ctx, n.Session(), ns, dsv.ListOptions{Limit: 1000}); err == nil {
+						good.Add(1)
+					}
+				})
+			}
+			if time.Sleep(time.Millisecond); write {
+				c.Tick(0)
+			}
+			wg.Wait()
+			if t.Logf("a record meanwhile: %v, %d of 64 answered", write, good.Load()); good.Load() < 9 {
+				t.Fail()
+			}
+			time.Sleep(5 * time.Second)
+		}
+	})
+}
+
+// deletedNames leaves ten pages of deleted names in a namespace.
+func deletedNames(c *core.Cluster, n *core.Node, ns dsv.Namespace) {
+	for i := range 10 {
+		for _, kind := range []dsv.OpKind{dsv.OpCreate, dsv.OpDelete} {
+			ops := make([]dsv.Op, dsv.MaxBatchOps)
+			for j := range ops {
+				if ops[j] = (dsv.Op{Kind: kind, Key: path(fmt.Sprint("K", i, "_", j)).Key}); kind == dsv.OpCreate {
+					ops[j].Value = dsv.SecretOf([]byte("v"))
+				}
+			}
+			_, err := n.Coord.Batch(ctx, n.Session(), ns, ops, coordinator.Meta{})
+			c.Must(err)
+		}
+	}
+}
+
+// Whatever looks through names waits for its token's turn, and ends with its request. A read of one secret does not wait.
+func TestScansTakeTurns(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, ns := c.Nodes[0], path("K").NS
+		s, page := slowed(n), dsv.ListOptions{Limit: 1000, Consistency: dsv.Local}
+		from := put(t, n, "K", "v").Position
+		deletedNames(c, n, ns)
+		for name, ask := range map[string]func() (any, error){
+			"list":       func() (any, error) { return n.Coord.List(ctx, n.Session(), ns, page) },
+			"namespaces": func() (any, error) { return n.Coord.Namespaces(ctx, n.Session(), page) },
+			"watch":      func() (any, error) { return n.Coord.Changes(ctx, n.Session(), ns, "K1_", &from) },
+			"get":        func() (any, error) { return n.Coord.Get(ctx, n.Session(), path("K"), dsv.ReadOptions{}) },
+		} {
+			end, err := n.Coord.Turn(ctx, n.Session())
+			c.Must(err)
+			time.AfterFunc(time.Second, end)
+			began := time.Now()
+			if _, err := ask(); err != nil || (time.Since(began) < 2*time.Second) != (name == "get") {
+				t.Errorf("%s: %v after %v", name, err, time.Since(began))
+			}
+		}
+		time.Sleep(time.Minute)
+		s.takes.Store(int64(time.Second))
+		began := time.Now()
+		if _, err := n.Coord.List(ctx, n.Session(), ns, page); dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > 5*time.Second {
+			t.Errorf("ten slow pages: %v after %v", err, time.Since(began))
+		}
+	})
+}
