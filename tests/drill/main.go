@@ -36,6 +36,7 @@ type drill struct {
 	clients []*client.Client // each asks another node first, and then the others
 	nodes   []*client.Client // each asks one node alone
 	acked   ledger
+	took    map[string][]time.Duration // by timed reads of each kind
 }
 
 // limit of one drill.
@@ -102,7 +103,7 @@ func run(ctx context.Context, names []string) error {
 		}
 		fmt.Printf("\n%s: %s\n", this.name, this.what)
 		logs := filepath.Join(dir, "logs", this.name)
-		d := &drill{dir: filepath.Join(dir, this.name)}
+		d := &drill{dir: filepath.Join(dir, this.name), took: map[string][]time.Duration{}}
 		d.acked.values = map[dsv.Path]string{}
 		d.options = cluster.Options{Dir: filepath.Join(d.dir, "site"), Bin: bin, Logs: logs}
 		this.plan(d)

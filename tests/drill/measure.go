@@ -35,11 +35,12 @@ func (d *drill) refill() {
 		return err
 	})
 	d.Step("all nodes are healthy", d.healthy)
-	d.Step("reads alone", d.readsBeside(idle))
-	d.Step("reads while n3 starts with an empty disk, until it is whole", d.readsBeside(func(ctx context.Context) error {
+	d.reads(alone, idle)
+	d.reads("while n3 starts with an empty disk, until it is whole", func(ctx context.Context) error {
 		return cmp.Or(d.emptyDisk(ctx, 2), d.healthy(ctx))
-	}))
-	d.Step("reads alone", d.readsBeside(idle))
+	})
+	d.reads(alone, idle)
+	d.Step("all reads of a kind together", d.ratios)
 	d.Step("n4 and n5 are off, and the secrets are read", d.readThree)
 	d.Step("all nodes are back, and healthy", d.healthy)
 }
@@ -48,21 +49,37 @@ func (d *drill) refill() {
 func (d *drill) flood() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
-	d.Step("reads alone", d.readsBeside(idle))
-	for _, n := range []int{3000, 10_000} {
-		d.Step(fmt.Sprintf("reads while a stranger opens %d connections", n), d.readsBeside(func(ctx context.Context) error { return d.flooder(ctx, n, "") }))
-	}
-	d.Step("reads alone", d.readsBeside(idle))
 	var least auth.Token
 	d.Step("a token may read one namespace", func(ctx context.Context) (err error) {
 		least, err = d.c.Issue(ctx, d.nodes[0], auth.Request{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
 		return err
 	})
-	d.Step("reads while it begins 1,100 requests that never end", d.readsBeside(func(ctx context.Context) error {
-		return d.flooder(ctx, 1100, fmt.Sprintf("POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
-			"Content-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", least.Text().Reveal()))
-	}))
-	d.Step("reads alone", d.readsBeside(idle))
+	d.reads(alone, idle)
+	for range 5 { // in turn: the quiet p99 itself moves by a factor of two within a minute
+		d.reads("while a stranger opens 10,000 connections", func(ctx context.Context) error { return d.flooder(ctx, 10_000, "") })
+		d.reads("while the token begins 1,100 requests that never end", func(ctx context.Context) error {
+			return d.flooder(ctx, 1100, fmt.Sprintf("POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
+				"Content-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", least.Text().Reveal()))
+		})
+		d.reads(alone, idle)
+	}
+	d.Step("all reads of a kind together", d.ratios)
+}
+
+const alone = "alone"
+
+func p99(took []time.Duration) time.Duration {
+	slices.Sort(took)
+	return took[len(took)*99/100]
+}
+
+func (d *drill) ratios(context.Context) error {
+	text := ""
+	for _, kind := range slices.Sorted(maps.Keys(d.took)) {
+		text += fmt.Sprintf("\n\tp99 %v, %.2f times the quiet one: %s", p99(d.took[kind]), float64(p99(d.took[kind]))/float64(p99(d.took[alone])), kind)
+	}
+	d.Note("%s", text)
+	return nil
 }
 
 var connections = flag.Int("hold", 0, "only for the drill flood, which starts this program again as its attacker")
@@ -107,9 +124,9 @@ func idle(context.Context) error {
 	return nil
 }
 
-// readsBeside is a step: one client reads through n1 until work ends, 200 times a second at most. No read may fail.
-func (d *drill) readsBeside(work func(context.Context) error) func(context.Context) error {
-	return func(ctx context.Context) error {
+// reads adds a step: one client reads through n1 until work ends, 200 times a second at most. No read may fail.
+func (d *drill) reads(kind string, work func(context.Context) error) {
+	d.Step("reads "+kind, func(ctx context.Context) error {
 		paths, done := slices.Collect(maps.Keys(d.acked.values)), make(chan error, 1)
 		go func() { done <- work(ctx) }()
 		var took []time.Duration
@@ -127,7 +144,8 @@ func (d *drill) readsBeside(work func(context.Context) error) func(context.Conte
 			time.Sleep(5*time.Millisecond - time.Since(began))
 		}
 		slices.Sort(took)
-		d.Note("p50 %v, p99 %v of %d; n1 took %d MiB at most", took[len(took)/2], took[len(took)*99/100], len(took), resident>>20)
+		d.Note("p50 %v, p99 %v of %d; n1 took %d MiB at most", took[len(took)/2], p99(took), len(took), resident>>20)
+		d.took[kind] = append(d.took[kind], took...)
 		return <-done
-	}
+	})
 }
