@@ -211,7 +211,11 @@ func TestFetchFindsHoles(t *testing.T) {
 			return nil
 		})
 		holes, _, _ := n.Rep.Holes(0, nil, 10)
-		if len(holes) != 2 || holes[0].State != replica.ShardMissing || holes[1].State != replica.ShardDamaged {
+		states := map[dsv.ShareSet]replica.ShardState{} // holes come in the order of their share sets, which is random here
+		for _, h := range holes {
+			states[h.Set] = h.State
+		}
+		if len(holes) != 2 || states[a.Set(0)] != replica.ShardMissing || states[b.Set(0)] != replica.ShardDamaged {
 			t.Errorf("%+v", holes)
 		}
 		page, next, err := n.Rep.Holes(0, nil, 1)

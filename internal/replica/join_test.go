@@ -300,6 +300,7 @@ func TestLagAfterAStart(t *testing.T) {
 		n := c.Nodes[0]
 		n.Stop()
 		at := c.Tick(0)
+		c.DelayLog(0, 10*time.Millisecond) // else the node may have read the record before Start returns
 		n.Start()
 		if n.Rep.Applied(0) >= at || n.Rep.Lag(0) == 0 {
 			t.Errorf("at the start: %d of %d records, lag %v", n.Rep.Applied(0), at, n.Rep.Lag(0))
