@@ -161,7 +161,7 @@ func DefaultConfig() Config {
 		Log:       LogConfig{Partitions: 12, Keep: 7 * 24 * time.Hour, TLS: true},
 		Keepers:   dsv.KeeperSet{Threshold: 2},
 		Repair:    RepairConfig{TriggerBuffer: 1},
-		Limits:    LimitsConfig{StagedBytes: 256 << 20, FreeFloorBytes: 256 << 20, BallastBytes: 64 << 20},
+		Limits:    LimitsConfig{StagedBytes: 256 << 20, FreeFloorBytes: 512 << 20, BallastBytes: 64 << 20},
 		Telemetry: TelemetryConfig{LogLevel: "info", LogFormat: "json"},
 	}
 }

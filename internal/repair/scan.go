@@ -3,7 +3,6 @@ package repair
 import (
 	"math"
 	"math/rand/v2"
-	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -49,12 +48,11 @@ func (r *Repairer) loop() {
 	}
 }
 
-// scanAll is scan for all partitions. With two processors it works on two at a time: while this node stores one page, the helpers read
-// the next one.
+// scanAll is scan for all partitions. It works on two at a time: while this node stores one page, the helpers read the next one.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
 	var group errgroup.Group
-	group.SetLimit(min(runtime.GOMAXPROCS(0), 2))
+	group.SetLimit(2)
 	for p := range dsv.Partition(r.rep.Partitions()) {
 		group.Go(func() error { r.scan(p, &f, &m); return nil })
 	}

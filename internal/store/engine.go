@@ -37,6 +37,8 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 	o.MemTableSize = opt.memTable
 	o.NumMemtables = 2
 	o.NumCompactors = 2
+	// A merge copies the five newest tables and the base level, and has half of the floor for it. A large base level halves the work of a large store.
+	o.BaseLevelSize = min(max(o.BaseLevelSize, opt.FreeFloor/2-5*opt.memTable), 256<<20)
 	o.BlockCacheSize = 16 << 20
 	// Where the indexes of the tables do not fit, each read decrypts one again. A million secrets need more than 16 MiB.
 	// With 0 and encryption, Badger panics at the first flush.

@@ -113,7 +113,7 @@ type Options struct {
 
 	// FreeFloor is the free space in bytes below which transactions that put get
 	// ErrDiskFull; for ReadWriteReserve it is half of that. It is checked every 100 ms, so it
-	// must be more than is written in that time. 256 MiB is a good value. 0: no limit.
+	// must be more than is written in that time. Merges of tables use half of it. 512 MiB is a good value. 0: no limit.
 	FreeFloor int64
 	// Ballast is the size in bytes of the file BALLAST in Dir. Open deletes it if the disk is
 	// too full to open the store, and the store writes it again when there is room. 64 MiB is
