@@ -65,7 +65,11 @@ func New(cfg Config) *Coordinator {
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest
 // as long as this one in whole milliseconds, 2 s at most. So it gets about half a processor, and never more than one.
 func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
-	release, err := takeShare(ctx, &c.turns, s.Caller.ID, maxShare)
+	return c.turn(ctx, s.Caller.ID)
+}
+
+func (c *Coordinator) turn(ctx context.Context, queue string) (end func(), _ error) {
+	release, err := takeShare(ctx, &c.turns, queue, maxShare)
 	if err != nil {
 		return func() {}, err
 	}
@@ -76,8 +80,8 @@ func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error
 // ErrLate ends a request whose time is over, and which has had no effect.
 var ErrLate = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "no answer in time", RetryAfter: time.Second}
 
-// view gives f a snapshot. After so many free scans f goes on in the caller's Turn, and ends with the request.
-func (c *Coordinator) view(ctx context.Context, s *Session, free int, f func(store.Txn) error) error {
+// view gives f a snapshot. After so many free scans f goes on in a Turn of this queue, and ends with the request.
+func (c *Coordinator) view(ctx context.Context, queue string, free int, f func(store.Txn) error) error {
 	end := func() {}
 	defer func() { end() }()
 	return c.rep.View(func(tx store.Txn) error {
@@ -85,7 +89,7 @@ func (c *Coordinator) view(ctx context.Context, s *Session, free int, f func(sto
 			if free--; free < 0 && ctx.Err() != nil {
 				err = ErrLate
 			} else if free == -1 {
-				end, err = c.Turn(ctx, s)
+				end, err = c.turn(ctx, queue)
 			}
 			return err
 		}})

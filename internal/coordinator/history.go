@@ -58,7 +58,7 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 const versionBytes, intervalBytes = 1024, 256
 
 // versions reads every version of a secret, the first one first. With an error, it still returns
-// the versions that this node knows.
+// the versions that this node knows, if it has read them all.
 func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, fresh bool) (list []meta.Version, pos dsv.Position, err error) {
 	counted := uint64(0) // a read may look several times
 	count := func(v meta.Version) error {
@@ -69,8 +69,8 @@ func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, f
 		return s.hold(versionBytes + intervalBytes*len(v.Intervals))
 	}
 	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
-		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); len(list) == 0 {
-			m.err = errNotFound
+		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); err != nil || len(list) == 0 {
+			list, m.err = nil, errNotFound // a part of the list would lack the newest
 		}
 		return m, err
 	}})

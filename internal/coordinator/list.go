@@ -62,7 +62,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		}
 		for _, root := range roots {
 			var found []string
-			if err := c.view(ctx, s, 0, func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
+			if err := c.view(ctx, s.Caller.ID, 0, func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
 				return out, err
 			}
 			all := slices.Compact(slices.Sorted(slices.Values(append(found, out.Namespaces...))))

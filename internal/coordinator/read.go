@@ -140,11 +140,14 @@ func (r *quorumRead) close() {
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.c.rep.Applied(r.partition)
-	free := 0
-	if !r.q.path.Key.IsZero() {
-		free = 1 // for the intervals of a version, or a short history
+	queue, free := r.q.by.Caller.ID, 0
+	switch {
+	case r.q.verb == auth.Watch:
+		queue += " watches" // writers cause these scans, and must not hold up the token's other work
+	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
+		free = 4 // for the intervals of versions that were undeleted, or a short history
 	}
-	return r.c.view(ctx, r.q.by, free, func(tx store.Txn) error {
+	return r.c.view(ctx, queue, free, func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, r.partition)
 		if r.offset = head.Offset; err == nil {
 			r.match, err = r.q.lookup(tx)

@@ -16,10 +16,11 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// slowNames stands for a large store: each scan of names takes a while.
+// slowNames stands for a large store: each scan of names takes a while. With versions, those of versions do instead.
 type slowNames struct {
 	store.Store
-	takes atomic.Int64
+	versions atomic.Bool
+	takes    atomic.Int64
 }
 
 type slowNamesTxn struct {
@@ -33,7 +34,7 @@ func (s *slowNames) Begin(ctx context.Context, m store.Mode) (store.Txn, error) 
 }
 
 func (t slowNamesTxn) Scan(prefix []byte, p store.Page) ([]store.Row, bool, error) {
-	if strings.HasPrefix(string(prefix), "m\x00\x00s") {
+	if strings.HasPrefix(string(prefix), map[bool]string{false: "m\x00\x00s", true: "m\x00\x00v"}[t.s.versions.Load()]) {
 		time.Sleep(time.Duration(t.s.takes.Load()))
 	}
 	return t.Txn.Scan(prefix, p)
@@ -48,36 +49,64 @@ func slowed(n *core.Node) *slowNames {
 	return s
 }
 
+// rob gives the ranks of a stolen node to its heir, in these partitions.
+func rob(c *core.Cluster, old, heir int, in ...dsv.Partition) {
+	next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
+	c.Must(err)
+	c.Nodes[old].Stop()
+	c.Enforce(next.Rob(c.Nodes[old].ID), in...)
+}
+
+func warnings(c *core.Cluster, n *core.Node) string {
+	st, err := n.Coord.Status(ctx, n.Session())
+	c.Must(err)
+	return strings.Join(st.Warnings, "\n")
+}
+
+// A count may begin when only the control topic has the second theft. It finds nothing, and must not pass for an all-clear, then or later.
+func TestCountBeforeThePartitionHasTheTheft(t *testing.T) {
+	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		s := slowed(n)
+		put(t, n, "A", "old")
+		rob(c, 3, 5, commitlog.Control, 0)
+		time.Sleep(time.Minute)
+		rob(c, 4, 6, commitlog.Control) // the nodes bring it to the partition
+		time.Sleep(100 * time.Millisecond)
+		if got := warnings(c, n); !strings.Contains(got, "not counted all") {
+			t.Errorf("between the topics: %q", got)
+		}
+		s.takes.Store(int64(600 * time.Millisecond))
+		for _, want := range []string{"not counted all", "thieves have 2 shards of 1 secrets"} {
+			time.Sleep(5 * time.Minute)
+			if got := warnings(c, n); !strings.Contains(got, want) {
+				t.Errorf("%q lacks %q", got, want)
+			}
+		}
+		time.Sleep(time.Minute) // the last count ends
+	})
+}
+
 // A status that begins after the second theft must not pass off a count from before it as new.
 func TestCountFromBeforeATheft(t *testing.T) {
 	bubble(t, core.Options{Nodes: 7, Quorum: dsv.Quorum{K: 3, N: 5, W: 4}, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		s := slowed(n)
 		put(t, n, "A", "old")
-		rob := func(old, heir int) {
-			next, _, err := c.Config().Appoint(c.Nodes[old].ID, c.Nodes[heir].ID)
-			c.Must(err)
-			c.Nodes[old].Stop()
-			c.Enforce(next.Rob(c.Nodes[old].ID), commitlog.Control, 0)
-			time.Sleep(3 * time.Second)
-		}
-		look := func() []string {
-			st, err := n.Coord.Status(ctx, n.Session())
-			c.Must(err)
-			return st.Warnings
-		}
-		rob(3, 5)
+		look := func() string { return warnings(c, n) }
+		rob(c, 3, 5, commitlog.Control, 0)
+		time.Sleep(3 * time.Second)
 		s.takes.Store(int64(5 * time.Second))
 		end := time.Now().Add(4800 * time.Millisecond)
 		look()
-		rob(4, 6)
+		rob(c, 4, 6, commitlog.Control, 0)
 		time.Sleep(time.Until(end))
 		if len(look()) == 0 {
 			t.Error("no warning after two thefts")
 		}
 		look()
 		time.Sleep(time.Minute)
-		if got := strings.Join(look(), "\n"); !strings.Contains(got, "counted 1m") || !strings.Contains(got, "thieves have 2 shards of 1 secrets") {
+		if got := look(); !strings.Contains(got, "counted 1m") || !strings.Contains(got, "thieves have 2 shards of 1 secrets") {
 			t.Errorf("after the count: %s", got)
 		}
 		time.Sleep(time.Minute) // the last count ends
@@ -129,26 +158,34 @@ func deletedNames(c *core.Cluster, n *core.Node, ns dsv.Namespace) {
 	}
 }
 
-// Whatever looks through names waits for its token's turn, and ends with its request. A read of one secret does not wait.
+// Whatever looks through names waits for its token's turn, and ends with its request. Reads of secrets do not wait, and watches have turns of their own.
 func TestScansTakeTurns(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, ns := c.Nodes[0], path("K").NS
 		s, page := slowed(n), dsv.ListOptions{Limit: 1000, Consistency: dsv.Local}
 		from := put(t, n, "K", "v").Position
+		for _, kind := range []dsv.OpKind{dsv.OpDelete, dsv.OpUndelete} { // now it has intervals to scan
+			_, err := n.Coord.Write(ctx, n.Session(), ns, dsv.Op{Kind: kind, Key: path("K").Key}, coordinator.Meta{})
+			c.Must(err)
+		}
 		deletedNames(c, n, ns)
 		for name, ask := range map[string]func() (any, error){
 			"list":       func() (any, error) { return n.Coord.List(ctx, n.Session(), ns, page) },
 			"namespaces": func() (any, error) { return n.Coord.Namespaces(ctx, n.Session(), page) },
 			"watch":      func() (any, error) { return n.Coord.Changes(ctx, n.Session(), ns, "K1_", &from) },
 			"get":        func() (any, error) { return n.Coord.Get(ctx, n.Session(), path("K"), dsv.ReadOptions{}) },
+			"batch": func() (any, error) {
+				return n.Coord.Batch(ctx, n.Session(), ns, []dsv.Op{{Kind: dsv.OpGet, Key: path("K").Key}}, coordinator.Meta{})
+			},
 		} {
 			end, err := n.Coord.Turn(ctx, n.Session())
 			c.Must(err)
 			time.AfterFunc(time.Second, end)
 			began := time.Now()
-			if _, err := ask(); err != nil || (time.Since(began) < 2*time.Second) != (name == "get") {
+			if _, err := ask(); err != nil || (time.Since(began) < 2*time.Second) == (name == "list" || name == "namespaces") {
 				t.Errorf("%s: %v after %v", name, err, time.Since(began))
 			}
+			time.Sleep(2 * time.Second) // the turn ends
 		}
 		time.Sleep(time.Minute)
 		s.takes.Store(int64(time.Second))
@@ -156,5 +193,46 @@ func TestScansTakeTurns(t *testing.T) {
 		if _, err := n.Coord.List(ctx, n.Session(), ns, page); dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > 5*time.Second {
 			t.Errorf("ten slow pages: %v after %v", err, time.Since(began))
 		}
+	})
+}
+
+// Each write has all watchers of a token look through the names, one after the other. Its other work does not wait for that.
+func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, ns := c.Nodes[0], path("K").NS
+		s := slowed(n)
+		from := put(t, n, "K", "v").Position
+		put(t, n, "J", "v")
+		s.takes.Store(int64(40 * time.Millisecond))
+		var wg sync.WaitGroup
+		var answered atomic.Int32
+		for range 150 {
+			wg.Go(func() { _, _ = n.Coord.Changes(ctx, n.Session(), ns, "K", &from); answered.Add(1) })
+		}
+		time.Sleep(time.Second)
+		began := time.Now()
+		_, err := coordinator.Env(ctx, n.Coord, n.Session(), ns, dsv.EnvRequest{Text: []byte("K=secret(K)\n")}, coordinator.Meta{})
+		if err != nil || time.Since(began) > 100*time.Millisecond || answered.Load() > 20 {
+			t.Errorf("%v after %v, and %d watchers have had their turn", err, time.Since(began), answered.Load())
+		}
+		wg.Wait()
+		time.Sleep(5 * time.Second)
+	})
+}
+
+// The time ends in the middle of a long history. Its first pages are no answer: they lack the live version.
+func TestShardsOfAHistoryThatIsCutShort(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		s := slowed(n)
+		for i := range 1300 { // more pages than need no turn
+			put(t, n, "K", fmt.Sprint(i))
+		}
+		s.versions.Store(true)
+		s.takes.Store(int64(210 * time.Millisecond))
+		if got, err := n.Coord.Shards(ctx, n.Session(), path("K")); dsv.KindOf(err) != dsv.KindUnavailable {
+			t.Errorf("%d versions, %v", len(got.Versions), err)
+		}
+		time.Sleep(5 * time.Second)
 	})
 }

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -17,7 +18,7 @@ const maxExposed = 100
 // stolenCount is what countStolen has found, and when it began.
 type stolenCount struct {
 	at       time.Time
-	thefts   int
+	thefts   int // that all partitions knew of
 	warnings []string
 }
 
@@ -29,23 +30,24 @@ func (c *Coordinator) stolen() []string {
 		return nil
 	}
 	select {
-	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(&stolenCount{asked, thefts, c.countStolen()}); return nil, nil }):
+	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(c.countStolen()); return nil, nil }):
 	case <-time.After(c.cfg.Timeout / 8):
 	}
-	last := c.counted.Load()
-	if last == nil || last.thefts < thefts {
-		return []string{"machines were stolen, and this node still counts the secrets that need new values: ask again in a minute"}
-	} else if age := asked.Sub(last.at); age >= time.Second && last.warnings != nil {
-		return append([]string{fmt.Sprintf("the stolen secrets were counted %v ago; each status starts a new count", age.Round(time.Second))}, last.warnings...)
+	last := cmp.Or(c.counted.Load(), &stolenCount{})
+	if last.thefts < thefts {
+		return append([]string{"machines were stolen, and this node has not counted all secrets that need new values yet: ask again in a minute"}, last.warnings...)
+	} else if age := asked.Sub(last.at); age >= time.Second {
+		return append([]string{fmt.Sprintf("the stolen secrets were counted %v ago: ask again for a newer count", age.Round(time.Second))}, last.warnings...)
 	}
 	return last.warnings
 }
 
 // countStolen warns of secrets that thieves of machines can read, or could after one more theft.
-func (c *Coordinator) countStolen() (warnings []string) {
-	k := c.rep.Quorum().K
+func (c *Coordinator) countStolen() *stolenCount {
+	k, began, thefts := c.rep.Quorum().K, time.Now(), math.MaxInt
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.rep.Partitions()) {
+		thefts = min(thefts, len(c.rep.ConfigOf(p).Stolen)) // a partition learns of a theft after the control topic
 		err := c.rep.View(func(tx store.Txn) error {
 			clean, _ := c.clean.Load(p)
 			place, _ := clean.(int64)
@@ -57,12 +59,13 @@ func (c *Coordinator) countStolen() (warnings []string) {
 			return err
 		})
 		if err != nil {
-			return []string{"the secrets whose shards were stolen could not be counted: " + err.Error()}
+			return &stolenCount{began, thefts, []string{"the secrets whose shards were stolen could not be counted: " + err.Error()}}
 		}
 	}
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
 		return cmp.Or(b.Read-a.Read, b.Near-a.Near, cmp.Compare(a.NS.String(), b.NS.String()))
 	})
+	var warnings []string
 	for i, e := range all {
 		if i == maxExposed {
 			warnings = append(warnings, fmt.Sprintf("%d more namespaces have such secrets", len(all)-i))
@@ -76,5 +79,5 @@ func (c *Coordinator) countStolen() (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("thieves have %d shards of %d secrets of %s, and %d are enough to read them: %s", k-1, e.Near, e.NS, k, todo))
 		}
 	}
-	return warnings
+	return &stolenCount{began, thefts, warnings}
 }
