@@ -333,7 +333,7 @@ func (e *envRun) render(meter dotenv.Meter) error {
 	if !utf8.Valid(text) {
 		faults = []dsv.Fault{{Code: dsv.CodeUnprocessable, Detail: "a value is no text in UTF-8: use the filter b64, or ask for answer=values"}}
 	}
-	e.out.Rendered, e.out.Faults = string(text), faults
+	e.out.Rendered, e.out.Faults = string(text), faults[:min(len(faults), meta.MaxChecks)]
 	return nil
 }
 

@@ -102,6 +102,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 			if misfits[u.item] == "" && (u.at.from > 0 || u.at.to < len(u.value) && !f.extendsURL(next[0], u.item, u.at.to, lookup)) {
 				v, _ := lookup(r)
 				misfits[u.item] = r.misfit(f.items[u.item].name, v.Reveal(), f.fitsURL(v.Reveal(), u.value, u.at))
+				f.meter.pass([]byte(misfits[u.item]), "") // it repeats text of another line
 			}
 			spread(f.items[u.item].name, r)
 		}

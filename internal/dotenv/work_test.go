@@ -112,3 +112,19 @@ func TestALongNameIsOneFault(t *testing.T) {
 		t.Errorf("%d faults: %.300v", len(faults), faults)
 	}
 }
+
+// Each line that uses a variable gets a fault with that variable's reference in it, default and all.
+func TestFaultsThatRepeatAnotherLineAreCounted(t *testing.T) {
+	text := "A=secret(S|default '" + strings.Repeat("<", 1000) + "')\n" + strings.Repeat("B='a://x?a=$A'\n", 500)
+	steps, said := 0, 0
+	_ = Metered(func(m Meter) error {
+		_, faults := RenderTemplate([]byte(text), Lookup(dsv.Namespace{}, time.Time{}, map[string]dsv.Secret{"S": dsv.SecretOf([]byte("p@ss"))}), Dialect{smart, "env"}, m)
+		for _, f := range faults {
+			said += len(f.Detail)
+		}
+		return nil
+	}, func(more int) error { steps += more; return nil })
+	if said < 500*1000 || steps < said {
+		t.Errorf("%d bytes of faults in %d steps", said, steps)
+	}
+}
