@@ -62,7 +62,7 @@ func backupCommand(a *app) *cobra.Command {
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
 	get.Flags().StringVar(&sum, "sha256", "", "what dsvctl restore has printed for this backup: no other file is taken")
 	verify := &cobra.Command{
-		Use: "verify BACKUP --cluster cluster.yaml", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery", Args: args(1, 1),
+		Use: "verify BACKUP --cluster cluster.yaml", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery; exit code 6 if it may lack something", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if cluster == "" {
 				return usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
@@ -75,7 +75,11 @@ func backupCommand(a *app) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it %s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"))
+			owned, _, text := b.Owned()
+			fmt.Fprintf(a.stdout, "%s has no damage: node %s of cluster %s, as of %s, when it %s\n%s\n", b.File, b.Node, info.Name, b.Time.Format("2006-01-02 15:04:05 MST"), cmp.Or(b.Gap(), "had all its shards"), text)
+			if owned == 0 || b.Gap() != "" {
+				return exitError(exitDegraded)
+			}
 			return nil
 		},
 	}

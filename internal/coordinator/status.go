@@ -109,7 +109,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 // cut is what is wrong with a log that is Cut.
 const cut = "the log has lost its first records, so a node with an empty disk could not start"
 
-const lagging = "this node is behind in reading the log, or Kafka is slow to answer, so writes and revocations wait: if that stays, see \"The log is flooded\" in docs/OPERATIONS.md"
+const lagging = "this node is behind in reading the log, Kafka is slow to answer, or a topic is gone, so writes and revocations wait: ask again in ten seconds, and if that stays, see \"The log is flooded\" in docs/OPERATIONS.md"
 
 // backlog reports whether this node needs more than a quarter of a request's time for the records that are in the log now, or cannot tell.
 func (c *Coordinator) backlog(ctx context.Context, ends map[dsv.Partition]int64) (behind bool) {

@@ -75,6 +75,13 @@ func (h Header) Gap() string {
 	return ""
 }
 
+// Owned returns how many partitions the node owned, of how many, and says what that means.
+func (h Header) Owned() (owned, of int, text string) {
+	c, _ := h.Config() // without one it owned none
+	owned, _ = c.Work(h.Node)
+	return owned, c.Partitions, fmt.Sprintf("%s owned %d of %d partitions, and a restore needs backups of %d owners of each", h.Node, owned, c.Partitions, c.Q.K)
+}
+
 // Config returns the newest CONFIG of a backup, or an error if its CONFIGs are not those of its cluster.
 func (h Header) Config() (meta.Config, error) {
 	_, now, err := meta.ReadChain(h.Configs, h.ClusterID)

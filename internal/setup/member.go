@@ -124,7 +124,8 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
 		return err
 	}
-	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s", r.lay.PeopleCluster(), r.Dir)
+	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s. "+
+		"Make new backups when this command has ended: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
 	if ch.Old == "" {
 		return nil
 	}
