@@ -7,6 +7,9 @@ import (
 	"github.com/go-chi/chi/v5"
 )
 
+// Handler is the whole API, without a listener.
+func (s *Server) Handler() http.Handler { return s.router }
+
 // Routes is the table of routes.
 func (s *Server) Routes() []Route { return table() }
 

@@ -115,9 +115,6 @@ func New(cfg Config) *Server {
 // the node closes. It may be called at any time.
 func (s *Server) SetCoordinator(c Coordinator) { s.coord.Store(&c) }
 
-// Handler is the whole API, for a server of the caller's own.
-func (s *Server) Handler() http.Handler { return s.router }
-
 // Serve answers on l until Shutdown, then returns nil. It owns l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
