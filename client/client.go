@@ -101,7 +101,7 @@ func New(cfg Config) (*Client, error) {
 }
 
 // Close lets idle connections go. The client stays usable.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() { c.trust.transport().CloseIdleConnections() }
 
 // transport keeps many connections per node alive: each carries one request
 // at a time (HTTP/1.1), which is the fastest way under load.
@@ -168,8 +168,6 @@ func (t *trust) transport() *http.Transport {
 func (t *trust) RoundTrip(req *http.Request) (*http.Response, error) {
 	return t.transport().RoundTrip(req)
 }
-
-func (t *trust) CloseIdleConnections() { t.transport().CloseIdleConnections() }
 
 // endpoint is s as "https://host:port", or what is wrong with it.
 func endpoint(s string) (string, string) {
