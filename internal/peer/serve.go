@@ -154,10 +154,7 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 	if err != nil {
 		return err
 	}
-	if path.Key.IsZero() {
-		return caller.AllowNamespace(verbs, path.NS)
-	}
-	return caller.Allow(verbs, path.NS, path.Key)
+	return caller.AllowNamespace(verbs, path.NS)
 }
 
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
