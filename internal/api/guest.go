@@ -27,7 +27,6 @@ const maxUnsent = 64 << 10
 type guest struct {
 	crowd.Metered
 	crowd *crowd.Crowd
-	from  string
 
 	mu     sync.Mutex
 	known  int // requests of known callers
@@ -49,9 +48,8 @@ func (d door) Accept() (net.Conn, error) {
 		raw, _ := tcp.SyscallConn() // it fails for a nil connection only
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
 	}
-	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	d.crowd.Enter(conn, from, maxGuests)
-	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: d.crowd, from: from}
+	d.crowd.Admit(conn, maxGuests)
+	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: d.crowd}
 	g.Allow(maxUnused)
 	return g, nil
 }
@@ -69,7 +67,7 @@ func (g *guest) leave() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.known--; g.known == 0 && !g.closed {
-		g.crowd.Enter(g.Conn, g.from, maxGuests)
+		g.crowd.Admit(g.Conn, maxGuests)
 	}
 }
 

@@ -121,8 +121,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		time.Sleep(acceptPause) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
-	from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	l.broker.strangers.Enter(conn, from, maxStrangers)
+	l.broker.strangers.Admit(conn, maxStrangers)
 	c := &brokerConn{Conn: conn, wire: conn, broker: l.broker}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(conn, conf)

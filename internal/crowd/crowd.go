@@ -41,6 +41,12 @@ func (c *Crowd) Enter(conn net.Conn, from string, most int) {
 	_ = c.remove(loudest).Close()
 }
 
+// Admit is Enter for a stranger, who is known only by the host that he comes from.
+func (c *Crowd) Admit(conn net.Conn, most int) {
+	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
+	c.Enter(conn, host, most)
+}
+
 // Leave reports whether the connection was there.
 func (c *Crowd) Leave(conn net.Conn) bool {
 	c.mu.Lock()

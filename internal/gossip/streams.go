@@ -53,8 +53,7 @@ func (t *transport) admit() {
 	for {
 		select {
 		case conn := <-t.NetTransport.StreamCh():
-			from, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-			t.crowd.Enter(conn, from, maxStreams)
+			t.crowd.Admit(conn, maxStreams)
 			select {
 			case t.streams <- &stream{Conn: conn, of: t}:
 			case <-t.closing:

@@ -152,8 +152,7 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	v := c.NetConn().(*crowd.Metered)
 	switch state {
 	case http.StateNew:
-		host, _, _ := net.SplitHostPort(v.RemoteAddr().String())
-		s.strangers.Enter(v, host, maxStrangers)
+		s.strangers.Admit(v, maxStrangers)
 	case http.StateIdle:
 		v.Allow(maxRequest)
 	case http.StateActive:

@@ -33,8 +33,7 @@ func (p *Pool) acceptLoop() {
 
 // admit starts the handshake of a new connection, one of maxHandshakes.
 func (p *Pool) admit(raw net.Conn) {
-	host, _, _ := net.SplitHostPort(raw.RemoteAddr().String())
-	p.handshakes.Enter(raw, host, maxHandshakes)
+	p.handshakes.Admit(raw, maxHandshakes)
 	p.wg.Go(func() {
 		ctx, cancel := context.WithTimeout(p.ctx, handshakeTime)
 		m, err := establish(ctx, raw, p.receive)

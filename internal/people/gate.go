@@ -76,8 +76,7 @@ func (g *Gate) done() {
 func (g *Gate) Serve(conn net.Conn) {
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
-	host, _, _ := net.SplitHostPort(conn.RemoteAddr().String())
-	g.talks.Enter(conn, host, maxTalks)
+	g.talks.Admit(conn, maxTalks)
 	defer g.talks.Leave(conn)
 	var said [idSize + shareSize]byte
 	defer clear(said[:])
