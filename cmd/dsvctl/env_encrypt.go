@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 func envEncrypt(a *app) *cobra.Command {
@@ -108,10 +109,7 @@ func (a *app) marked(ctx context.Context, name string, s *sources, all bool, nam
 
 // trimNames reads the list of a flag, in which blanks may stand beside commas.
 func trimNames(flag string, names []string) ([]string, error) {
-	var out []string
-	for _, n := range names {
-		out = append(out, strings.TrimSpace(n))
-	}
+	out := lists.Map(names, strings.TrimSpace)
 	if slices.Contains(out, "") {
 		return nil, usage(flag + " has an empty name: write " + flag + " A,B")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 func envRender(a *app) *cobra.Command {
@@ -155,10 +156,7 @@ func (a *app) warnOfOutput(file *target) {
 // tellUnlike names the lines that not every program reads alike.
 func (a *app) tellUnlike(rendered []byte) {
 	tell := func(who string, lines []dsv.Fault) {
-		var list []string
-		for _, u := range lines {
-			list = append(list, u.Name+" ("+u.Detail+")")
-		}
+		list := lists.Map(lines, func(u dsv.Fault) string { return u.Name + " (" + u.Detail + ")" })
 		if len(list) > 0 {
 			a.note("note: %s read these lines in another way: %s. --dialect writes for one program", who, strings.Join(list, ", "))
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Errors of this package. They are compared with errors.Is.
@@ -55,9 +57,5 @@ func (e *SettingsError) Missing() string {
 }
 
 func (e *SettingsError) Error() string {
-	all := make([]string, len(e.Settings))
-	for i, s := range e.Settings {
-		all[i] = s.String()
-	}
-	return "commitlog: wrong topic settings: " + strings.Join(all, "; ")
+	return "commitlog: wrong topic settings: " + strings.Join(lists.Map(e.Settings, Setting.String), "; ")
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -34,10 +35,7 @@ type Answer struct {
 
 // batchGet reads many secrets as of one point in the order. All must exist.
 func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (out dsv.BatchResult, err error) {
-	asked := make([]Question, len(ops))
-	for i, o := range ops {
-		asked[i] = Question{Key: o.Key, Version: o.Version, Value: true}
-	}
+	asked := lists.Map(ops, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
 	list, err := c.Read(ctx, s, ns, asked, dsv.Strict)
 	if i := slices.IndexFunc(list, func(a Answer) bool { return a.Err != nil }); i >= 0 {
 		wipe(list)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
@@ -112,7 +112,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	} else if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
-	if up := crowd.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
+	if up := lists.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
 		return result{}, r.tooFew(up)
 	}
 	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones

@@ -12,7 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 )
@@ -148,7 +148,7 @@ func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.M
 	}
 	st.Warnings = append(st.Warnings, c.askMembers(ctx, rest, self.Position)...)
 	st.Members = append([]dsv.MemberStatus{self}, rest...)
-	st.Reachable = crowd.Count(st.Members, c.answers)
+	st.Reachable = lists.Count(st.Members, c.answers)
 	conf := c.rep.Config()
 	for i := range st.Members {
 		m := &st.Members[i]
@@ -172,7 +172,7 @@ func (c *Coordinator) fewest(st *dsv.Status, is func(dsv.MemberStatus) bool) int
 	conf := c.rep.Config()
 	least := conf.Q.N
 	for p, owners := range conf.Owners {
-		least = min(least, crowd.Count(st.Members, func(m dsv.MemberStatus) bool {
+		least = min(least, lists.Count(st.Members, func(m dsv.MemberStatus) bool {
 			return slices.Contains(owners, m.Node) && !slices.Contains(m.Stopped, dsv.Partition(p)) && is(m)
 		}))
 	}

@@ -44,13 +44,3 @@ func (s *Share) Used() int64 {
 	defer s.mu.Unlock()
 	return s.used
 }
-
-// Count is how many of all satisfy f.
-func Count[T any](all []T, f func(T) bool) (n int) {
-	for _, x := range all {
-		if f(x) {
-			n++
-		}
-	}
-	return n
-}

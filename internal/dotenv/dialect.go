@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Dialect is a reader to render for. The zero Dialect is smart.
@@ -117,11 +118,7 @@ func ParseDialect(s string) (Dialect, error) {
 
 // Dialects lists the names that ParseDialect takes.
 func Dialects() []string {
-	out := make([]string, len(dialects))
-	for i, d := range dialects {
-		out[i] = d.name
-	}
-	return out
+	return lists.Map(dialects, func(d *dialect) string { return d.name })
 }
 
 func (d Dialect) of() *dialect { return cmp.Or(d.d, smart) }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -162,11 +163,7 @@ func endOf(c *x509.Certificate) End {
 // ReadEnds tells when the certificates in a file end, in their order there.
 func ReadEnds(path string) ([]End, error) {
 	certs, err := readCerts("certificate", path)
-	var ends []End
-	for _, c := range certs {
-		ends = append(ends, endOf(c))
-	}
-	return ends, err
+	return lists.Map(certs, endOf), err
 }
 
 // State is "good", "soon" or "ended".

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -82,10 +83,7 @@ func maker(views []view, generation uint64) string {
 // still no key is in use, makes the key. views become what the keepers held at
 // their promise.
 func (o *obtain) reserve(ctx context.Context, views []view) *split {
-	var said []uint64
-	for _, v := range views {
-		said = append(said, max(v.generation, v.claimed))
-	}
+	said := lists.Map(views, func(v view) uint64 { return max(v.generation, v.claimed) })
 	sorted := slices.Sorted(slices.Values(said))
 	generation := sorted[len(sorted)-1] + 1
 	if generation-1 > sorted[len(sorted)-o.cfg.Threshold]+maxSkip { // fewer than a threshold could use the numbers up

@@ -11,9 +11,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
@@ -55,7 +55,7 @@ func (n *Node) keyAtRisk() bool { return n.keptBy() <= n.keepers.Threshold() }
 
 // keptBy is how many keepers hold a share of this node's root key and answer.
 func (n *Node) keptBy() int {
-	return crowd.Count(n.keepers.Status(), func(k dsv.KeeperStatus) bool { return k.Holds })
+	return lists.Count(n.keepers.Status(), func(k dsv.KeeperStatus) bool { return k.Holds })
 }
 
 // lacksKeepers is how many more keepers must hold this node's root key before it restarts for a new

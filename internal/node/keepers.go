@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // keepersFile has the keepers of the last `dsvctl keepers reshare`, in the form of the block
@@ -55,10 +56,7 @@ func (n *Node) reshared() bool { return n.world.Memory || exists(n.keepersFile()
 // keepersText is dsv.MemberStatus.Keepers of this node.
 func (n *Node) keepersText() string {
 	in := n.keepers.Set()
-	var list []string
-	for _, k := range in.Keepers {
-		list = append(list, string(k.Keeper)+"="+k.Addr)
-	}
+	list := lists.Map(in.Keepers, func(k dsv.KeeperAddress) string { return string(k.Keeper) + "=" + k.Addr })
 	return fmt.Sprintf("%d of %s", in.Threshold, strings.Join(list, ","))
 }
 

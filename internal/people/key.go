@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // MaxPeople is the most people that a cluster can have.
@@ -69,11 +70,7 @@ type Group struct {
 
 // String tells the group from all others, like "2 of 3, keys 1a2b3c4d5e6f7a8b". Names and order do not count.
 func (g Group) String() string {
-	var ids [][]byte
-	for _, p := range g.People {
-		ids = append(ids, p.id())
-	}
-	return summary(g.Need, ids)
+	return summary(g.Need, lists.Map(g.People, Person.id))
 }
 
 func summary(need int, ids [][]byte) string {

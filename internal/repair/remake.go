@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -31,10 +31,7 @@ type job struct {
 func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unreadable int) {
 	ctx, cancel := context.WithTimeout(ctx, remakeFor)
 	defer cancel()
-	jobs := make([]*job, len(holes))
-	for i, h := range holes {
-		jobs[i] = &job{Hole: h}
-	}
+	jobs := lists.Map(holes, func(h replica.Hole) *job { return &job{Hole: h} })
 	of, err := r.rep.Holders(holes[0].Path.NS)
 	for err == nil && len(jobs) > 0 {
 		n := 0 // how many go into one question
@@ -42,7 +39,7 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unre
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
 		}
 		made += r.remakeGroup(ctx, of, jobs[:n])
-		unreadable += crowd.Count(jobs[:n], func(j *job) bool { return j.unreadable })
+		unreadable += lists.Count(jobs[:n], func(j *job) bool { return j.unreadable })
 		jobs = jobs[n:]
 	}
 	return made, unreadable

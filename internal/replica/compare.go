@@ -9,7 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -63,15 +63,12 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 		r.compare(p, others)
 	}
 	inLaterLog := func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation()) }
-	if crowd.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
+	if lists.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
 		r.oldLog.Store(true)
 	}
-	var revisions []uint64
-	for _, i := range said {
-		revisions = append(revisions, i.GetSettings())
-	}
+	revisions := lists.Map(said, (*wire.Info).GetSettings)
 	slices.Sort(revisions)
-	b := behind{readOn: crowd.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
+	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
 	if k := r.cfg.Quorum.K; len(revisions) >= k {
 		b.revision = revisions[len(revisions)-k]
 	}

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -242,7 +242,7 @@ func (r *Replica) Ready() error {
 	if err := r.Readable(); err != nil {
 		return err
 	}
-	join := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) })
+	join := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) })
 	switch {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
 		return errNotMember
@@ -264,8 +264,8 @@ func (r *Replica) Readable() error {
 	if r.Waits() {
 		return errors.New(EmptyDisk(r.cfg.Quorum.K, r.cfg.Node))
 	}
-	conf := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && p.conf.Load() == nil })
-	stopped := crowd.Count(r.parts, func(p *part) bool { return p.diverged.Load() != nil })
+	conf := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && p.conf.Load() == nil })
+	stopped := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() != nil })
 	switch {
 	case stopped == len(r.parts):
 		return r.Sound()

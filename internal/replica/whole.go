@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -53,10 +54,7 @@ func (r *Replica) EndFilling() error {
 // they begin anew by themselves only while k others have their shards: then the newest state is read
 // without them.
 func EmptyDisk(k int, nodes ...dsv.NodeID) string {
-	var list []string
-	for _, n := range nodes {
-		list = append(list, string(n))
-	}
+	list := lists.Map(nodes, func(n dsv.NodeID) string { return string(n) })
 	return fmt.Sprintf("empty disk on %s: is it mounted? Are node.data_dir and DSV_DATA_DIR as before? If not, stop the node, mend that and start the node again. It takes no part until %d others are open and have their shards. "+
 		"After `dsvctl keys rotate` its shards are still in the directory retired: see \"A new root key\" in docs/OPERATIONS.md. "+
 		"Else, if fewer are left for good, secrets are lost: restore a backup, or go on without them and let the node begin anew, with `dsvctl nodes new-key`", strings.Join(list, ", "), k)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -176,11 +177,8 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 	return err
 }
 
-func (t *Topology) brokerHosts() (hosts []string) {
-	for _, b := range t.Log.Brokers {
-		hosts = append(hosts, hostOf(b))
-	}
-	return sortedSet(hosts)
+func (t *Topology) brokerHosts() []string {
+	return sortedSet(lists.Map(t.Log.Brokers, hostOf))
 }
 
 func hostOf(address string) string {

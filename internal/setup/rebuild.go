@@ -11,8 +11,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -287,7 +287,7 @@ func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now m
 			err = fmt.Errorf("%s: %w", n.ID, e)
 			continue
 		}
-		follow := crowd.Count(nodes, func(o *reported) bool {
+		follow := lists.Count(nodes, func(o *reported) bool {
 			return len(o.Configs) <= len(n.Configs) && slices.EqualFunc(o.Configs, n.Configs[:len(o.Configs)], bytes.Equal)
 		})
 		if cmp.Or(cmp.Compare(follow, most), cmp.Compare(last.Epoch, now.Epoch)) > 0 {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -197,7 +197,7 @@ func (r *Runner) vouched(ctx context.Context, nodes []*reported, taken *reported
 // sameTokens judges the rows of tokens, by node and id. One backup could have its own key under a known id.
 func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) error {
 	for _, id := range slices.Sorted(maps.Keys(rows[taken])) {
-		same := crowd.Count(slices.Collect(maps.Values(rows)), func(of map[string]string) bool { return of[id] == rows[taken][id] })
+		same := lists.Count(slices.Collect(maps.Values(rows)), func(of map[string]string) bool { return of[id] == rows[taken][id] })
 		if same < k {
 			return dsv.Invalid("--keep-token", fmt.Sprintf("only %d backups have token %s as %s has it, so it was revoked or forged: leave it out", same, id, taken))
 		}

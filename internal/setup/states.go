@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/rescue"
 )
@@ -344,11 +345,7 @@ func damagedIn(nodes []*reported, p int) []*reported {
 }
 
 func ids(nodes []*reported) string {
-	var names []string
-	for _, n := range nodes {
-		names = append(names, string(n.ID))
-	}
-	return strings.Join(names, ", ")
+	return strings.Join(lists.Map(nodes, func(n *reported) string { return string(n.ID) }), ", ")
 }
 
 // sameLog refuses if some nodes tell of a log that may never have been complete. A run that broke off leaves the signed

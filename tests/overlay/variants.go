@@ -83,7 +83,7 @@ var Variants = []Variant{
 		{"internal/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/coordinator/read.go", "r.replies >= r.k:", `r.replies >= r.k-crowd.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }):`}}},
+		{"internal/coordinator/read.go", "r.replies >= r.k:", `r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }):`}}},
 
 	// Shards.
 
