@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -166,7 +167,15 @@ func (d *drill) batches(ctx context.Context) error {
 			ops[j] = dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte(value))}
 			d.acked.add(p, value) // or the drill ends
 		}
-		if _, err := d.clients[i%len(d.clients)].Batch(ctx, p.NS, ops, nil); err != nil {
+		// When five nodes merge large tables at once on two cores, an answer can come too late.
+		once := &client.WriteOptions{IdempotencyKey: rand.Text()}
+		for try := range 5 {
+			if _, err = d.clients[(i+try)%len(d.clients)].Batch(ctx, p.NS, ops, once); dsv.KindOf(err) != dsv.KindUnknownOutcome && dsv.KindOf(err) != dsv.KindUnavailable {
+				break
+			}
+			fmt.Println("        again:", err)
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -1,9 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
+	"strings"
 
 	"github.com/dsvault/dsv"
 )
@@ -14,6 +17,7 @@ func (d *drill) member() {
 	d.Step("secrets are stored", d.store(enough))
 	d.Step("n6 takes the place of n2, which goes on until n6 has its shards", d.change("n2", "n6", "replace"))
 	d.Step("n7 comes", d.change("", "n7", "add"))
+	d.Step("a backup of n7 says that it is good for no restore", d.uselessBackup)
 	d.Step("n8 comes", d.change("", "n8", "add"))
 	d.Step("n1 is removed", d.change("n1", "", "remove"))
 	d.Step("n3 is removed", d.change("n3", "", "remove"))
@@ -22,6 +26,24 @@ func (d *drill) member() {
 	d.Step("two nodes are off, and every secret is read", func(ctx context.Context) error {
 		return errors.Join(d.readThree(ctx), d.c.WaitAll(ctx))
 	})
+}
+
+// uselessBackup: a node that was added owns no partition, so its backup has no shard.
+func (d *drill) uselessBackup(ctx context.Context) error {
+	warns := func(args ...string) (stdout string, _ error) {
+		var out, said bytes.Buffer
+		cmd := d.c.Ctl(ctx, append(args, "--cluster", d.c.Layout().PeopleCluster())...)
+		cmd.Stdout, cmd.Stderr = &out, &said
+		if err := cmd.Run(); cmd.ProcessState.ExitCode() != 6 || !strings.Contains(out.String()+said.String(), "n7 owned 0 of") {
+			return "", fmt.Errorf("dsvctl %s: %v: %s%s", args, err, &out, &said)
+		}
+		return strings.TrimSpace(out.String()), nil
+	}
+	file, err := warns("backup", "n7", "--out", filepath.Join(d.dir, "site-a"))
+	if err == nil {
+		_, err = warns("backup", "verify", file)
+	}
+	return err
 }
 
 // change is a step: dsvctl member does this, while secrets are written.
