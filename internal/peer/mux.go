@@ -71,9 +71,7 @@ type mux struct {
 	err     error // why it ended; set once
 
 	wake     chan struct{} // tells the writer to write out
-	handling atomic.Int32
-	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
-	progress atomic.Int64 // ns since born: when a part of a large frame last moved
+	progress atomic.Int64  // ns since born: when a part of a large frame last moved
 	pingID   atomic.Uint64
 	pingAt   atomic.Int64 // ns since born
 	pongID   atomic.Uint64
@@ -196,7 +194,7 @@ func (m *mux) answer(id uint64, resp []byte, err error) {
 	for len(m.out) > m.pool.maxQueued && m.err == nil {
 		m.room.Wait()
 	}
-	left := m.handling.Add(-1) // before the caller can have the answer and ask again
+	left := m.remote.handling.Add(-1) // before the caller can have the answer and ask again
 	m.enqueue(typ, id, resp, left < fewRequests)
 }
 

@@ -136,10 +136,10 @@ func (m *mux) readLoop() error {
 const framesHeld = 8
 
 func (m *mux) readRequest(h header) error {
-	held := m.held.Add(int64(h.size))
-	if m.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > framesHeld*int64(m.pool.cfg.MaxFrame) {
-		m.handling.Add(-1)
-		m.held.Add(-int64(h.size))
+	held := m.remote.held.Add(int64(h.size))
+	if m.remote.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > framesHeld*int64(m.pool.cfg.MaxFrame) {
+		m.remote.handling.Add(-1)
+		m.remote.held.Add(-int64(h.size))
 		if err := m.discard(h.size); err != nil {
 			return err
 		}
@@ -148,7 +148,8 @@ func (m *mux) readRequest(h header) error {
 	}
 	buf, err := m.readPayload(h.size)
 	if err != nil {
-		m.handling.Add(-1)
+		m.remote.handling.Add(-1)
+		m.remote.held.Add(-int64(h.size))
 		return err
 	}
 	if m.r.Buffered() > 0 || !m.serveNow(h.id, buf) { // with more to read, several goroutines are faster
@@ -260,23 +261,23 @@ func (m *mux) serve(id uint64, req []byte) {
 	m.finish(id, req, resp, err)
 }
 
-// finish answers a request that m.handling and m.held count, and wipes it.
+// finish answers a request that handling and held count, and wipes it.
 func (m *mux) finish(id uint64, req, resp []byte, err error) {
 	size := int64(len(resp))
-	if m.held.Add(size) > framesHeld*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers
+	if m.remote.held.Add(size) > framesHeld*int64(m.pool.cfg.MaxFrame) && size > chunkSize { // the peer may not read its answers
 		clear(resp)
 		resp, err = nil, errTooMany
 	}
 	m.answer(id, resp, err)
 	clear(resp)
-	m.held.Add(-size - int64(len(req)))
+	m.remote.held.Add(-size - int64(len(req)))
 	clear(req)
 }
 
 func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	p, from := m.pool, m.remote.id
 	resp, err := p.cfg.Handler(ctx, from, kind, body)
-	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal {
+	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.allow(err.Error()) {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}
 	return resp, err

@@ -90,3 +90,44 @@ func TestWaitingRequestsHoldLittle(t *testing.T) {
 		wg.Wait()
 	})
 }
+
+// A hostile node hangs up and dials again while its requests are still handled. It must not get
+// new room with each connection, and must have all of it back when they have ended.
+func TestLimitsOutliveAConnection(t *testing.T) {
+	for name, size := range map[string]int{"bytes": 9000, "requests": 1} {
+		t.Run(name, func(t *testing.T) {
+			var running atomic.Int32
+			var done chan struct{}
+			bubble(t, false, func(cfg *PoolConfig) {
+				if done == nil { // in the bubble
+					done = make(chan struct{})
+				}
+				cfg.MaxFrame, cfg.MaxInFlight = 10_000, 2*framesHeld
+				cfg.Handler = func(context.Context, dsv.NodeID, byte, []byte) ([]byte, error) {
+					running.Add(1)
+					<-done
+					return nil, nil
+				}
+			}, pair, func(t *testing.T, c *cluster) {
+				c.kill("n1")
+				request := appendRequest(nil, 1, kindEcho, 0, make([]byte, size))
+				for dial := range uint64(10) {
+					s := c.stranger(1, dial, "n1")
+					s.admitted()
+					s.send(bytes.Repeat(request, framesHeld/2))
+					s.send(request[:len(request)-1])
+					synctest.Wait()
+					_ = s.Close()
+				}
+				if n := int(running.Load()); n < framesHeld || n > 2*framesHeld || n*size > framesHeld*10_000 {
+					t.Errorf("%d requests of %d bytes are handled at once", n, size)
+				}
+				close(done)
+				synctest.Wait()
+				if r := c.pool("n2").remote("n1"); r.handling.Load() != 0 || r.held.Load() != 0 {
+					t.Errorf("%d requests and %d bytes still count", r.handling.Load(), r.held.Load())
+				}
+			})
+		})
+	}
+}

@@ -68,13 +68,12 @@ type Pool struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // everything the pool started
 	handshakes crowd.Crowd    // connections not authenticated yet
+	refusals   lineLimit
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 
-	mu           sync.Mutex // also held while remotes changes, and while ctx is ended
-	started      bool
-	refused      map[string]bool // what logRefusal has said
-	refusedSince time.Time
+	mu      sync.Mutex // also held while remotes changes, and while ctx is ended
+	started bool
 }
 
 // NewPool makes a pool; nothing runs before Start.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -43,34 +44,40 @@ func (p *Pool) admit(raw net.Conn) {
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return
 		}
-		p.log.Info("peer: connected", "peer", m.remote.id, "addr", raw.RemoteAddr().String())
-		err = m.run()
-		if p.ctx.Err() == nil {
+		tell := m.remote.lines.allow(raw.RemoteAddr().String())
+		if tell {
+			p.log.Info("peer: connected", "peer", m.remote.id, "addr", raw.RemoteAddr().String())
+		}
+		if err = m.run(); tell && p.ctx.Err() == nil {
 			p.log.Warn("peer: no connection", "peer", m.remote.id, "err", err)
 		}
 	})
 }
 
-// maxRefusals is how many refusals are logged in a minute. Strangers can make new ones.
-const maxRefusals = 100
+// lineLimit bounds the log lines that others can cause: each one once a minute, and 100 in that minute.
+type lineLimit struct {
+	mu    sync.Mutex
+	said  map[string]bool
+	since time.Time
+}
 
-// logRefusal logs a refused connection, the same reason and host once a minute.
-func (p *Pool) logRefusal(addr string, err error) {
-	if p.ctx.Err() != nil {
-		return
+func (l *lineLimit) allow(line string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.since) >= time.Minute {
+		l.said, l.since = map[string]bool{}, time.Now()
 	}
+	if l.said[line] || len(l.said) >= 100 {
+		return false
+	}
+	l.said[line] = true
+	return true
+}
+
+func (p *Pool) logRefusal(addr string, err error) {
 	host, _, _ := net.SplitHostPort(addr)
 	reason := fmt.Sprintf("%.300s", err) // it may quote what a stranger has sent
-	p.mu.Lock()
-	if time.Since(p.refusedSince) >= time.Minute {
-		p.refused, p.refusedSince = map[string]bool{}, time.Now()
-	}
-	news := !p.refused[host+reason] && len(p.refused) < maxRefusals
-	if news {
-		p.refused[host+reason] = true
-	}
-	p.mu.Unlock()
-	if news {
+	if p.ctx.Err() == nil && p.refusals.allow(host+reason) {
 		p.log.Warn("peer: connection refused", "addr", addr, "err", reason)
 	}
 }

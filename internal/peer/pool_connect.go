@@ -28,6 +28,11 @@ type remote struct {
 	addr string
 	cur  atomic.Pointer[mux] // nil: none
 
+	// These outlive a connection, as its handlers do. Else a peer would get more with each new one.
+	handling atomic.Int32
+	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
+	lines    lineLimit
+
 	mu     sync.Mutex  // for setting cur
 	newest *wire.Hello // that was let in
 	closed atomic.Bool // it is no member any more, or the pool is closed; set under mu

@@ -27,3 +27,23 @@ func TestRefusalsAreLoggedOnceAMinute(t *testing.T) {
 		t.Errorf("a stranger has %d bytes logged", out.Len())
 	}
 }
+
+// A member can make requests fail, and connect again and again. That must not fill the disk either.
+func TestAMemberCausesFewLines(t *testing.T) {
+	var out strings.Builder
+	log := slog.New(slog.NewTextHandler(&out, nil))
+	bubble(t, false, func(cfg *PoolConfig) { cfg.Logger = log }, pair, func(t *testing.T, c *cluster) {
+		for range 1000 {
+			_, _ = c.pool("n1").Call(t.Context(), "n2", kindPlain, nil)
+		}
+		c.kill("n1")
+		for dial := range uint64(1000) {
+			s := c.stranger(1, dial, "n1")
+			s.admitted()
+			_ = s.Close()
+		}
+	})
+	if failed, all := strings.Count(out.String(), "a request failed"), strings.Count(out.String(), "\n"); failed != 1 || all > 210 {
+		t.Errorf("%d lines, of which %d tell of the one failure", all, failed)
+	}
+}

@@ -80,7 +80,9 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	q := replica.StageRequest{From: from, Shards: m.Shards}
 	turn, _ := p.reading.LoadOrStore(from, new(sync.Mutex))
 	turn.(*sync.Mutex).Lock()
-	q.Prepare, err = rep.ReadPrepare(m.Prepare)
+	if err = ctx.Err(); err == nil { // else nobody waits for it any more
+		q.Prepare, err = rep.ReadPrepare(m.Prepare)
+	}
 	if turn.(*sync.Mutex).Unlock(); err != nil {
 		return nil, err
 	}
