@@ -85,12 +85,15 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if len(heirs) > 0 {
 		r.say("margin now %d, and %d until they have all shards", now, way)
 	}
-	switch {
+	switch _, inherits := l.found.config.Work(ch.Old); {
+	case inherits > 0 && now < 0:
+		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
+			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
-		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others have only %d shards for certain, and it takes %d: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
-			"Until then keep the disk of %s, and start it on another machine if you can. If it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", way+next.Q.K, next.Q.K, ch.Old))
+		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
+			"Until then keep the disk of %s, and start it on another machine if you can. If it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
 	}
@@ -121,16 +124,13 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if nodes, err = r.trusted(key, ch); err != nil {
 		return err
 	}
-	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil {
-		return err
-	}
-	r.say("Give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s. "+
-		"Make new backups when this command has ended: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
-	if ch.Old == "" {
-		return nil
-	}
+	r.say("When this command has ended, give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s then. "+
+		"Make new backups then: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
 	if ch.Stolen {
-		r.say("The thief still has a certificate, the log key and maybe tokens: go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
+		r.say("The thief still has a certificate, the log key and maybe tokens: afterwards go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
+	}
+	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil || ch.Old == "" {
+		return err
 	}
 	if !ch.Gone {
 		if err := l.enforce(ctx, l.found.config.Retire(ch.Old), key); err != nil {

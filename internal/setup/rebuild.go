@@ -173,7 +173,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.remember(append(l.configs, pb)); err != nil {
 		return err
 	}
-	r.say("log   the new topics have all of it. Make new backups of k nodes: those from before cannot be mixed with later ones")
+	r.say("log   the new topics have all of it")
 	return r.awaitNodes(ctx, nodes, l.cfg.Generation)
 }
 

@@ -67,7 +67,7 @@ func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		err = tool.ChangeMembers(ctx, key, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: true})
-		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "only 2 shards") {
+		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "fewer than the 3 shards") {
 			t.Errorf("removed: %v; %v\n%s", w.nodes[0].replica().Config().Removed, err, &said)
 		}
 	})
