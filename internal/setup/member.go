@@ -88,7 +88,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
 		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
-			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone")
+			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone. If this one was stolen, run dsvctl nodes new-key for it first")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
@@ -115,19 +115,8 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 			return err
 		}
 	}
-	if err := r.writeTopology(); err != nil {
+	if nodes, err = r.announce(key, ch); err != nil {
 		return err
-	}
-	if ch.New.ID != "" {
-		r.say("Carry %s to %s as /etc/dsv, and start it there: %s", r.lay.Node(ch.New.ID), ch.New.Host, ch.New.command())
-	}
-	if nodes, err = r.trusted(key, ch); err != nil {
-		return err
-	}
-	r.say("When this command has ended, give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s then. "+
-		"Make new backups then: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
-	if ch.Stolen {
-		r.say("The thief still has a certificate, the log key and maybe tokens: afterwards go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
 	}
 	if err := r.awaitHeirs(ctx, nodes, l.found.config, heirs, ch.Old); err != nil || ch.Old == "" {
 		return err
@@ -138,6 +127,23 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		}
 	}
 	return r.dropMember(ch.Old)
+}
+
+// announce saves the topology, tells the operator what is left to do, and returns the nodes to ask from now on.
+// Each run says it, since the one before may have been stopped at any point.
+func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported, error) {
+	if err := r.writeTopology(); err != nil {
+		return nil, err
+	}
+	if ch.New.ID != "" {
+		r.say("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", r.lay.Node(ch.New.ID), ch.New.Host, ch.New.command())
+	}
+	r.say("When this command has ended, give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s then. "+
+		"Make new backups then: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
+	if ch.Stolen {
+		r.say("The thief still has a certificate, the log key and maybe tokens: afterwards go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
+	}
+	return r.trusted(key, ch)
 }
 
 // knowsMembers refuses a directory whose topology lacks a member of c, but for the one that is being added. A
@@ -172,10 +178,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 	if err := errors.Join(r.addMember(&l.found.config, ch.New), l.spread(ctx)); err != nil {
 		return err
 	}
-	if err := r.writeTopology(); err != nil {
-		return err
-	}
-	nodes, err := r.trusted(key, ch)
+	nodes, err := r.announce(key, ch)
 	if err == nil && ch.New.ID != "" {
 		err = r.awaitHeirs(ctx, nodes, l.found.config, map[dsv.NodeID]int{ch.New.ID: 1}, ch.Old)
 	}
@@ -193,10 +196,10 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 // how many partitions each of them takes over.
 func plan(now meta.Config, ch MemberChange) (next meta.Config, heirs map[dsv.NodeID]int, err error) {
 	next = now
-	if id := ch.New.ID; id != "" && !slices.Contains(now.Members, id) {
-		if slices.Contains(now.Removed, id) {
-			return next, nil, dsv.Invalid("ID", fmt.Sprintf("%s was a member before: give the new one another name", id))
-		}
+	switch id := ch.New.ID; {
+	case id != "" && id == ch.Old, slices.Contains(now.Removed, id):
+		return next, nil, dsv.Invalid("ID", fmt.Sprintf("%s is the name of a member that leaves or has left: give the new one another name", id))
+	case id != "" && !slices.Contains(now.Members, id):
 		next = now.Add(id, nil) // see addMember
 	}
 	if ch.Old == "" {

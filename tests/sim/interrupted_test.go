@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -10,35 +11,58 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-// --stolen is stopped while it waits for the new machine, and run again, as it says.
+// changeMembers runs dsvctl member for at most a minute.
+func (w *world) changeMembers(ctx context.Context, out io.Writer, ch setup.MemberChange) error {
+	tool, key := w.openTool(out)
+	defer func() { _ = tool.Close() }()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	return tool.ChangeMembers(ctx, key, ch)
+}
+
+// --stolen is stopped just when its CONFIG is in the log, and run again, as it says.
 func TestAnInterruptedChangeSaysWhatIsLeftToDo(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)
 		w.crash(1, false)
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
+		w.net.DelayBoth("operator", brokerHost, 20*time.Millisecond)
 		fresh := w.newSlot(5)
-		var out strings.Builder
-		change := func() error {
-			tool, err := setup.Open(w.lay.Dir, &out)
-			w.must(err)
-			defer func() { _ = tool.Close() }()
-			tool.Dial = w.net.DialFrom("operator")
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			defer cancel()
-			return tool.ChangeMembers(ctx, key, setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true})
+		ch := setup.MemberChange{Old: "n2", New: fresh.described(), Stolen: true}
+		ctx, cancel := context.WithCancel(context.Background())
+		defer cancel()
+		go func() {
+			for ctx.Err() == nil && len(w.nodes[0].replica().Config().Removed) == 0 {
+				time.Sleep(time.Millisecond)
+			}
+			cancel()
+		}()
+		if w.changeMembers(ctx, io.Discard, ch) == nil {
+			w.t.Fatal("the first run was not stopped")
 		}
-		if change() == nil {
+		var out strings.Builder
+		if w.changeMembers(context.Background(), &out, ch) == nil {
 			w.t.Fatal("it ends without the new machine")
+		}
+		for _, want := range []string{"Carry", "Make new backups", "The thief still has", "to those who can open nodes", "Renew every other copy"} {
+			if !strings.Contains(out.String(), want) {
+				w.t.Errorf("the second run does not say %q", want)
+			}
 		}
 		w.nodes = append(w.nodes, fresh)
 		w.boot(fresh, false)
-		w.must(change())
-		for _, want := range []string{"Make new backups", "The thief still has", "to those who can open nodes", "Renew every other copy"} {
-			if !strings.Contains(out.String(), want) {
-				w.t.Errorf("neither run says %q", want)
-			}
+		w.must(w.changeMembers(context.Background(), io.Discard, ch))
+	})
+}
+
+// A member that owns nothing is replaced by itself. That once removed it, and told the operator to start it.
+func TestAMemberDoesNotReplaceItself(t *testing.T) {
+	withTLS(t, func(w *world) {
+		n6 := w.newSlot(5).described()
+		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n6}))
+		err := w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n6", New: n6, Gone: true})
+		if err == nil || !strings.Contains(err.Error(), "another name") {
+			w.t.Error(err)
 		}
 	})
 }
@@ -48,17 +72,7 @@ func TestAnHeirThatIsNeededStays(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
-		change := func(ch setup.MemberChange) error {
-			tool, err := setup.Open(w.lay.Dir, &strings.Builder{})
-			w.must(err)
-			defer func() { _ = tool.Close() }()
-			tool.Dial = w.net.DialFrom("operator")
-			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-			defer cancel()
-			return tool.ChangeMembers(ctx, key, ch)
-		}
+		change := func(ch setup.MemberChange) error { return w.changeMembers(context.Background(), io.Discard, ch) }
 		fresh := w.newSlot(5)
 		_ = change(setup.MemberChange{Old: "n2", New: fresh.described()})
 		w.nodes = append(w.nodes, fresh)
