@@ -26,7 +26,7 @@ func clip(s string) string {
 			return ' '
 		}
 		return r
-	}, strings.ToValidUTF8(s[:min(len(s), maxText)], ""))
+	}, strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), "")) // a part would keep the whole in memory
 }
 
 // isCode reports whether s has the form of a dsv.Code.

@@ -21,7 +21,7 @@ type Reply struct {
 // Gathering asks the holders of one key. More sends the requests, Next returns the
 // replies. One goroutine uses it and ends it with Close.
 type Gathering struct {
-	ShardSize int // bytes of the shard that is asked for
+	ShardSize int // bytes of the shard that is asked for; set it before More
 
 	peers   *Peers
 	ctx     context.Context
@@ -143,7 +143,7 @@ func (g *Gathering) askRemote(rank int) {
 	g.giveUp[g.debt(rank)] = g.peers.pool.Go(node, kindFetch, encodeFetch(g.req, signed), func(resp []byte, err error) {
 		r := Reply{Node: node, Rank: rank, Err: err}
 		if err == nil {
-			r.Answer, r.Err = decodeAnswer(resp)
+			r.Answer, r.Err = decodeAnswer(resp, g.ShardSize)
 		}
 		g.replies <- r // room for each holder
 		if g.closed.Load() {

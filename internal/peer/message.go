@@ -26,6 +26,9 @@ const MaxLost = 512
 // maxPartitions is the most partitions that a member may report.
 const maxPartitions = 1 << 16
 
+// maxSmallAnswer bounds an acknowledgement, and what an answer has beside its shard, in bytes.
+const maxSmallAnswer = 16 << 10
+
 var errMessage = dsv.Invalid("message", "is not well-formed")
 
 // Proof is what lets a holder judge a request by itself: the caller, who signs for the
@@ -88,15 +91,16 @@ func encodeAnswer(a replica.Answer) []byte {
 }
 
 // decodeAnswer wipes b: the shard is left in the answer alone, and with an error
-// nowhere.
-func decodeAnswer(b []byte) (a replica.Answer, err error) {
+// nowhere. It refuses an answer that is much larger than the shard that was asked for: else a
+// hostile holder could leave a whole frame with each read.
+func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	m := new(wire.Answer)
 	defer func() {
 		if clear(b); err != nil {
 			clear(m.Shard)
 		}
 	}()
-	if wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
+	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
 	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, replica.ShardState(m.State), m.Shard

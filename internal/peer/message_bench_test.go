@@ -28,7 +28,7 @@ func BenchmarkFetchMessages(b *testing.B) {
 		if _, _, err := decodeFetch(encodeFetch(q, proof)); err != nil {
 			b.Fatal(err)
 		}
-		if _, err := decodeAnswer(encodeAnswer(a)); err != nil {
+		if _, err := decodeAnswer(encodeAnswer(a), len(a.Shard)); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -47,7 +47,7 @@ func BenchmarkFetch(b *testing.B) {
 			load(b, callers, func() error {
 				resp, err := p.Call(context.Background(), "n2", kindFetch, encodeFetch(q, proof))
 				if err == nil {
-					_, err = decodeAnswer(resp)
+					_, err = decodeAnswer(resp, len(resp))
 				}
 				return err
 			})

@@ -3,7 +3,9 @@ package peer
 import (
 	"bytes"
 	"runtime"
+	"strings"
 	"testing"
+	"unsafe"
 
 	"github.com/google/go-cmp/cmp"
 	"google.golang.org/protobuf/proto"
@@ -66,7 +68,7 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 		t.Error(d)
 	}
 	a := replica.Answer{Store: dsv.StoreID{1}, Decided: -1, Staged: []dsv.TxID{q.Tx, dsv.TxIDOf(1, 2, "n1", nil)}, State: replica.ShardGood, Shard: []byte("x")}
-	a2, err := decodeAnswer(encodeAnswer(a))
+	a2, err := decodeAnswer(encodeAnswer(a), len(a.Shard))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -89,7 +91,7 @@ func TestMalformedStage(t *testing.T) {
 func TestHostileMessagesAllocateLittle(t *testing.T) {
 	for name, decode := range map[string]func([]byte) error{
 		"stage":  func(b []byte) error { _, err := decodeStage(b); return err },
-		"answer": func(b []byte) error { _, err := decodeAnswer(b); return err },
+		"answer": func(b []byte) error { _, err := decodeAnswer(b, len(b)); return err },
 		"error":  func(b []byte) error { _ = decodeError(b); return errMessage },
 	} {
 		for field := range byte(16) {
@@ -126,7 +128,23 @@ func FuzzMessages(f *testing.F) {
 	f.Fuzz(func(_ *testing.T, b []byte) { // no panic, no endless work
 		_, _ = decodeStage(b)
 		_, _, _ = decodeFetch(b)
-		_, _ = decodeAnswer(b)
+		_, _ = decodeAnswer(b, len(b))
 		_ = decodeError(b)
 	})
+}
+
+// A hostile holder answers with a whole frame. Each request that waits for something else would keep one in memory.
+func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
+	const shardSize = 1 << 20
+	fullest := replica.Answer{Shard: make([]byte, shardSize+100), Staged: make([]dsv.TxID, replica.MaxStaged), Decided: -1, OwnersChangedAt: -1}
+	if _, err := decodeAnswer(encodeAnswer(fullest), shardSize); err != nil {
+		t.Errorf("the largest honest answer: %v", err)
+	}
+	if a, err := decodeAnswer(encodeAnswer(fullest), 0); err == nil || a.Shard != nil {
+		t.Error("a shard that nobody has asked for is kept")
+	}
+	text := strings.Repeat("x", shardSize)
+	if unsafe.StringData(clip(text)) == unsafe.StringData(text) {
+		t.Error("a clipped text keeps the whole one in memory")
+	}
 }

@@ -79,7 +79,7 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 	defer clear(frame) // Go copies it
 	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)
-		if err == nil && wire.Unmarshal(resp, a, 0) != nil {
+		if err == nil && (len(resp) > maxSmallAnswer || wire.Unmarshal(resp, a, 0) != nil) {
 			err = errMessage
 		}
 		done(a, err)
