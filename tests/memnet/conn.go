@@ -47,7 +47,7 @@ func (c *conn) Close() error {
 		defer c.n.mu.Unlock()
 		c.closed = true
 		if !c.n.link(c.local.host, c.remote.host).cut { // else a heal still has to reach it
-			delete(c.n.conns, c)
+			c.n.forget(c)
 		}
 	})
 	return c.wrap("close", err)
@@ -59,7 +59,7 @@ func (c *conn) reset() {
 	c.out.reset()
 	c.closed = true
 	if !c.n.link(c.local.host, c.remote.host).cut {
-		delete(c.n.conns, c)
+		c.n.forget(c)
 	}
 }
 

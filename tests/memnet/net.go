@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -27,7 +28,7 @@ type Net struct {
 	changed   sync.Cond // a heal, a listener, a dial's end
 	listeners map[string]*listener
 	links     map[link]*linkState
-	conns     map[*conn]struct{}
+	conns     []*conn // oldest first: the order of a map would differ from run to run
 	ports     int
 }
 
@@ -43,10 +44,14 @@ func New() *Net {
 	n := &Net{
 		listeners: map[string]*listener{},
 		links:     map[link]*linkState{},
-		conns:     map[*conn]struct{}{},
 	}
 	n.changed.L = &n.mu
 	return n
+}
+
+// forget takes a connection off the list. The network's lock is held.
+func (n *Net) forget(c *conn) {
+	n.conns = slices.DeleteFunc(n.conns, func(o *conn) bool { return o == c })
 }
 
 func hostOf(addr string) string {
@@ -95,11 +100,11 @@ func (n *Net) setCut(from, to string, cut bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link(from, to).cut = cut
-	for c := range n.conns {
+	for _, c := range slices.Clone(n.conns) {
 		if c.local.host == from && c.remote.host == to {
 			c.out.setCut(cut)
 			if c.closed && !cut {
-				delete(n.conns, c)
+				n.forget(c)
 			}
 		}
 	}
@@ -110,7 +115,7 @@ func (n *Net) setCut(from, to string, cut bool) {
 func (n *Net) Reset(a, b string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for c := range n.conns {
+	for _, c := range slices.Clone(n.conns) {
 		if c.local.host == a && c.remote.host == b {
 			c.reset()
 		}
@@ -128,7 +133,7 @@ func (n *Net) Crash(host string) {
 			delete(n.listeners, addr)
 		}
 	}
-	for c := range n.conns {
+	for _, c := range slices.Clone(n.conns) {
 		if c.local.host == host {
 			c.reset()
 		}
@@ -258,7 +263,7 @@ func (l *listener) connect(from endpoint) net.Conn {
 	there, back := newPipe(l.n, from.host, here.host), newPipe(l.n, here.host, from.host)
 	near := &conn{n: l.n, local: from, remote: here, out: there, in: back}
 	far := &conn{n: l.n, local: here, remote: from, out: back, in: there}
-	l.n.conns[near], l.n.conns[far] = struct{}{}, struct{}{}
+	l.n.conns = append(l.n.conns, near, far)
 	l.queue = append(l.queue, far)
 	l.n.changed.Broadcast()
 	return near

@@ -286,6 +286,13 @@ func (r *run) restartBroker(rnd *rand.Rand) string {
 	return fmt.Sprint("after ", d)
 }
 
+// moveLeaders gives each partition a new leader epoch, and most of them another broker.
+func (r *run) moveLeaders() {
+	r.broker.Fake().ShufflePartitionLeaders()
+	r.say("leaders move")
+	r.done.add("leaders move")
+}
+
 func (r *run) stepClock(rnd *rand.Rand) string {
 	d := pick(rnd, []time.Duration{time.Second, 8 * time.Second, time.Minute, 25 * time.Hour}) * pick(rnd, []time.Duration{1, -1})
 	r.broker.Jump(d)

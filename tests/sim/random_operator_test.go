@@ -165,7 +165,10 @@ func (w *world) anotherBroker() (old *commitlog.Broker) {
 	for _, s := range w.nodes {
 		text, err := os.ReadFile(w.lay.NodeConfig(s.id))
 		w.must(err)
-		w.must(os.WriteFile(w.lay.NodeConfig(s.id), bytes.ReplaceAll(text, []byte(old.Addrs()[0]), []byte(w.broker.Addrs()[0])), 0o600))
+		for i, addr := range old.Addrs() {
+			text = bytes.ReplaceAll(text, []byte(addr), []byte(w.broker.Addrs()[i]))
+		}
+		w.must(os.WriteFile(w.lay.NodeConfig(s.id), text, 0o600))
 	}
 	return old
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -27,27 +29,69 @@ var (
 	logs   = flag.Bool("logs", false, "print all that happened in a random run")
 )
 
-// TestRandom runs a cluster for each seed. The seed gives the quorum, the faults and their times, and
-// what the clients ask. It does not give the order of goroutines, nor the keys.
+// TestRandom runs a cluster for each seed. The seed gives the quorum, the keys, the faults and their times, and
+// what the clients ask. In TestExact it also gives the order of goroutines, and so the whole run.
 func TestRandom(t *testing.T) {
-	began, simulated, done := time.Now(), time.Duration(0), &counts{}
+	all := newTotals()
 	for s := *seed; s < *seed+*seeds; s++ {
-		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) {
-			dir := t.TempDir()
-			defer time.AfterFunc(5*time.Minute+*length, func() {
-				debug.SetTraceback("all")
-				panic(t.Name() + " hangs. Simulated time stands still while a goroutine waits for a mutex")
-			}).Stop()
-			synctest.Test(t, func(t *testing.T) {
-				from := time.Now()
-				r := newRun(t, dir, s, done)
-				defer r.close()
-				r.play()
-				simulated += time.Since(from)
-			})
-		})
+		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) { all.add(playSeed(t, s)) })
 	}
-	t.Logf("%d seeds, %.0f simulated minutes, %.1f per real minute\n%v", *seeds, simulated.Minutes(), float64(simulated)/float64(time.Since(began)), done)
+	t.Log(all)
+}
+
+// result is what a run has done.
+type result struct {
+	Simulated   time.Duration
+	Fingerprint string
+	Counts      map[string]int
+}
+
+func playSeed(t *testing.T, seed uint64) (out result) {
+	dir := t.TempDir()
+	cryptotest.SetGlobalRandom(t, seed)
+	defer time.AfterFunc(5*time.Minute+*length, func() {
+		debug.SetTraceback("all")
+		panic(t.Name() + " hangs. With Go's own runtime, simulated time stands still while a goroutine waits for a mutex")
+	}).Stop()
+	synctest.Test(t, func(t *testing.T) {
+		from, done := time.Now(), &counts{}
+		r := newRun(t, dir, seed, done)
+		defer r.close()
+		r.play()
+		out = result{time.Since(from), r.fingerprint(), done.n}
+	})
+	return out
+}
+
+// totals adds up runs.
+type totals struct {
+	began     time.Time
+	runs      atomic.Int64
+	simulated atomic.Int64
+	counts
+}
+
+func newTotals() *totals { return &totals{began: time.Now()} }
+
+func (a *totals) add(r result) {
+	a.runs.Add(1)
+	a.simulated.Add(int64(r.Simulated))
+	for what, n := range r.Counts {
+		for range n {
+			a.counts.add(what)
+		}
+	}
+}
+
+func (a *totals) String() string {
+	simulated := time.Duration(a.simulated.Load())
+	return fmt.Sprintf("%d seeds, %.0f simulated minutes, %.1f per real minute\n%v", a.runs.Load(), simulated.Minutes(), float64(simulated)/float64(time.Since(a.began)), &a.counts)
+}
+
+// fingerprint sums up the faults and every state that a node has shown. These have the ids and times of all
+// writes. The random number follows from how often goroutines have taken turns.
+func (r *run) fingerprint() string {
+	return fmt.Sprintf("%.8x", sha256.Sum256(fmt.Append(nil, r.steps, r.seen.digests, time.Now().UnixNano(), rand.Uint64())))
 }
 
 // run is a world in which faults come. One goroutine makes and ends them all, and owns what has no lock.
@@ -85,6 +129,9 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	if seed%4 == 1 || seed%4 == 3 {
 		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
 	}
+	if *alone && seed%3 == 0 { // see startBroker
+		o.brokers = 3
+	}
 	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	if seed%4 == 2 {
@@ -119,7 +166,11 @@ func (r *run) play() {
 	if r.enemy != nil {
 		r.enemy.begin()
 	}
+	leaders := r.random(2)
 	for _, s := range schedule(r.random(1), *length) {
+		if r.brokers > 1 {
+			r.after(aWhile(leaders), r.moveLeaders)
+		}
 		r.pass(s.pause)
 		if what := s.do(r, rand.New(rand.NewPCG(r.seed, s.stream))); what != "" {
 			r.say("%s: %s", s.name, what)
@@ -249,7 +300,7 @@ func (r *run) close() {
 		_, _ = os.Stdout.Write(r.story.b.Bytes())
 	}
 	if r.t.Failed() {
-		r.t.Logf("make sim SEED=%d has this schedule again, with %+v:\n%s", r.seed, r.quorum, strings.Join(r.steps, "\n"))
+		r.t.Logf("make sim SEED=%d SIMFLAGS=-length=%v has this schedule again, with %+v:\n%s", r.seed, *length, r.quorum, strings.Join(r.steps, "\n"))
 		if f, err := os.CreateTemp("", fmt.Sprintf("dsv-sim-%d-*.log", r.seed)); err == nil {
 			_, _ = f.Write(r.story.b.Bytes())
 			_ = f.Close()

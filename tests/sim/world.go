@@ -19,6 +19,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
@@ -56,6 +59,7 @@ func host(i int) string { return "10.0.0." + strconv.Itoa(i+1) }
 type options struct {
 	quorum     dsv.Quorum
 	partitions int
+	brokers    int  // 0 is 1
 	tls        bool // between nodes and to keepers; the operator's commands need it
 	// between, if set, may put something between a node and a connection that it has opened.
 	between func(from *slot, addr string, c net.Conn) (net.Conn, error)
@@ -104,13 +108,38 @@ func (w *world) must(err error) {
 	}
 }
 
-// startBroker starts the broker on its directory. There is only one: with more, the Kafka client waits for a
-// mutex while it asks the network, and simulated time stands still for good.
+// startBroker starts the brokers on their directory. Go's own runtime allows only one: with more, the Kafka client
+// waits for a mutex while it asks the network, and simulated time stands still for good.
 func (w *world) startBroker() {
+	port := 9091 + 10*w.moves
+	listen := func(network, _ string) (net.Listener, error) {
+		port++
+		return w.net.Listen(network, fmt.Sprint(brokerHost, ":", port))
+	}
 	var err error
-	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, fmt.Sprint("broker", w.moves)), Listen: fmt.Sprint(brokerHost, ":", 9092+w.moves), NetListen: w.net.Listen, Logger: w.log,
+	w.broker, err = commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, fmt.Sprint("broker", w.moves)), Brokers: w.brokers, NetListen: listen, Logger: w.log,
 		Room: func() bool { return !w.full.Load() }})
 	w.must(err)
+	if w.brokers > 1 {
+		endOldEpochs(w.broker.Fake())
+	}
+}
+
+// endOldEpochs mends a fault of kfake. It does not know where a leader epoch has ended until a later one has a
+// record. Kafka notes each epoch when it begins (KIP-101). The brokers here share one log and lose nothing when
+// a leader moves, so every earlier epoch may be answered like the current one.
+func endOldEpochs(c *kfake.Cluster) {
+	c.ControlKey(int16(kmsg.OffsetForLeaderEpoch), func(req kmsg.Request) (kmsg.Response, error, bool) {
+		c.KeepControl()
+		for _, t := range req.(*kmsg.OffsetForLeaderEpochRequest).Topics {
+			for i, p := range t.Partitions {
+				if now := c.PartitionInfo(t.Topic, p.Partition); now != nil {
+					t.Partitions[i].LeaderEpoch = max(p.LeaderEpoch, now.Epoch)
+				}
+			}
+		}
+		return nil, nil, false
+	})
 }
 
 func (w *world) startKeepers() {

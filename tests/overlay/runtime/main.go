@@ -1,0 +1,150 @@
+// Command runtime changes Go's runtime for one build, so that a testing/synctest bubble runs the same way
+// each time. It writes the changed files into the directory that it is given, and prints the flag for the go command.
+// No file of Go's installation is changed. The test must run with -cpu 1.
+//
+// One goroutine of a bubble runs at a time. It keeps its turn through system calls, garbage collection and
+// preemption, until it blocks. The next one is drawn from all that can run. All random numbers of the runtime,
+// and so of math/rand, select and timers, follow from the number of the turn.
+//
+// Time also passes while goroutines wait for a mutex. Go's own bubble stands still then.
+//
+// One thing stays random: the order of a map with more than eight pointers as keys.
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/dsvault/dsv/tests/overlay"
+)
+
+// scheduler is added to package runtime. With one processor it needs no lock.
+const scheduler = `
+var sim struct {
+	taken bool     // a goroutine of the bubble has the turn, or is passing it on
+	turn  guintptr // that goroutine
+	turns uint64
+	state uint64 // of simRand
+	n     int
+	ready [1 << 16]guintptr // the first n wait for a turn
+}
+
+// simRand is SplitMix64 (Steele, Lea and Flood, 2014).
+//
+//go:nosplit
+func simRand() uint64 {
+	sim.state += 0x9e3779b97f4a7c15
+	x := sim.state
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}
+
+// simWaits reports whether a goroutine that can run has to wait for its turn.
+func simWaits(gp *g) bool {
+	if gp.bubble == nil || gp == sim.turn.ptr() {
+		return false
+	}
+	if !sim.taken {
+		sim.taken = true
+		sim.turn.set(gp)
+		return false
+	}
+	sim.ready[sim.n].set(gp)
+	sim.n++
+	return true
+}
+
+// simNext passes the turn on. The random numbers begin anew, so one more draw in a turn, as for a
+// cache that was empty, changes nothing after it.
+func simNext() {
+	sim.turn, sim.taken = 0, false
+	sim.turns++
+	sim.state = sim.turns << 32
+	if sim.n > 0 {
+		i := simRand() % uint64(sim.n)
+		gp := sim.ready[i].ptr()
+		sim.n--
+		sim.ready[i] = sim.ready[sim.n]
+		runqput(getg().m.p.ptr(), gp, true)
+	}
+}
+
+`
+
+func edit(file, old, new string) overlay.Edit    { return overlay.Edit{File: file, Old: old, New: new} }
+func after(file, old, more string) overlay.Edit  { return edit(file, old, old+more) }
+func before(file, old, more string) overlay.Edit { return edit(file, old, more+old) }
+
+var edits = []overlay.Edit{
+	// Who has the turn.
+	before("runtime/synctest.go", "// A synctestBubble is a set of goroutines", scheduler),
+	after("runtime/synctest.go", "\tgp.bubble = bubble\n\tdefer func() {\n", "sim.turn, sim.taken = 0, false\n"),
+	before("runtime/synctest.go", "\tconst synctestBaseTime =", `
+		if gomaxprocs != 1 {
+			panic("this runtime replays a bubble on one processor only: add -cpu 1")
+		}
+		sim.taken, sim.turns, sim.state = true, 0, 0
+		sim.turn.set(gp)
+		`),
+	after("runtime/proc.go", "func runqput(pp *p, gp *g, next bool) {\n", "if simWaits(gp) { return }\n"),
+	after("runtime/proc.go", "since waitunlockf can change it.\n\tbubble := gp.bubble\n",
+		"passes := bubble != nil && gp.waitreason != waitReasonSemacquire\nif passes { sim.turn = 0 }\n"), // the collector waits for such semaphores
+	before("runtime/proc.go", "\t\t\texecute(gp, true) // Schedule it back, never returns.\n", "if passes { sim.turn.set(gp) }\n"),
+	edit("runtime/proc.go", "\t\tbubble.decActive()\n\t}\n\n\tschedule()\n", "\t\tbubble.decActive()\n\t}\nif passes { simNext() }\nschedule()\n"),
+	edit("runtime/proc.go", "\tgdestroy(gp)\n\tschedule()\n", "passes := gp.bubble != nil\ngdestroy(gp)\nif passes { simNext() }\nschedule()\n"),
+	after("runtime/proc.go", "func gosched_m(gp *g) {\n", `
+		if gp.bubble != nil {
+			casgstatus(gp, _Grunning, _Grunnable)
+			dropg()
+			sim.turn = 0
+			simWaits(gp)
+			simNext()
+			schedule()
+		}
+		`),
+	after("runtime/coro.go", "\tsetGNoWB(&mp.curg, gnext)\n", "if gnext.bubble != nil { sim.turn.set(gnext) }\n"),
+
+	// Random numbers.
+	edit("runtime/rand.go", "globalRand.state.Init(*seed)", "globalRand.state.Init([32]byte{})"),
+	after("runtime/rand.go", "func rand() uint64 {\n", "if getg().bubble != nil { return simRand() }\n"),
+	edit("runtime/rand.go", "func maps_rand() uint64 {\n\treturn rand()", "func maps_rand() uint64 {\n\treturn 1"),
+	edit("runtime/select.go", "cheaprandn(uint32(norder + 1))", "randn(uint32(norder + 1))"),
+	edit("runtime/time.go", "t.rand = cheaprand()", "t.rand = rand32()"),
+
+	// A mutex does not look at the real clock, and does not stop the simulated one.
+	edit("runtime/sema.go", "func internal_sync_nanotime() int64 {\n\treturn nanotime()", "func internal_sync_nanotime() int64 {\n\treturn 1"),
+	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{\n",
+		"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexRLock: true, waitReasonSyncRWMutexLock: true,\n"),
+
+	// A context ends its children in the order of their birth, not of their addresses.
+	after("context/context.go", "\t\"errors\"\n", "\"maps\"\n\"slices\"\n"),
+	edit("context/context.go", "children map[canceler]struct{}", "births int\nchildren map[canceler]int"),
+	edit("context/context.go", "make(map[canceler]struct{})", "make(map[canceler]int)"),
+	edit("context/context.go", "p.children[child] = struct{}{}", "p.births++\np.children[child] = p.births"),
+	edit("context/context.go", "for child := range c.children {",
+		"for _, child := range slices.SortedFunc(maps.Keys(c.children), func(a, b canceler) int { return c.children[a] - c.children[b] }) {"),
+}
+
+func main() {
+	flag, err := write(os.Args[1:])
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "runtime:", err)
+		os.Exit(1)
+	}
+	fmt.Println(flag)
+}
+
+func write(args []string) (flag string, err error) {
+	if len(args) != 1 {
+		return "", fmt.Errorf("name one directory for the changed files, not %d", len(args))
+	}
+	root, err := exec.Command("go", "env", "GOROOT").Output()
+	if err != nil {
+		return "", err
+	}
+	return overlay.Write(filepath.Join(strings.TrimSpace(string(root)), "src"), args[0], edits)
+}
