@@ -84,10 +84,10 @@ func (d *drill) ratios(context.Context) error {
 
 var connections = flag.Int("hold", 0, "only for the drill flood, which starts this program again as its attacker")
 
-// flooder runs hold in a process of the lowest priority. An attacker has a machine of his own: his
+// flooder runs hold in a process that gets only idle time. An attacker has a machine of his own: his
 // half of each handshake must not be timed as the node's, nor hold up the reader's goroutines.
 func (d *drill) flooder(ctx context.Context, n int, request string) error {
-	cmd := exec.CommandContext(ctx, "nice", "-n", "19", os.Args[0], "-hold", fmt.Sprint(n), strings.TrimPrefix(d.c.Endpoint(0), "https://"))
+	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0", os.Args[0], "-hold", fmt.Sprint(n), strings.TrimPrefix(d.c.Endpoint(0), "https://"))
 	cmd.Stdin, cmd.Stderr = strings.NewReader(request), os.Stderr
 	return cmd.Run()
 }
