@@ -95,16 +95,10 @@ func TestGoneWhileItAnswers(t *testing.T) {
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(time.Second)
 		w.net.CutBoth(host(1), brokerHost)
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
 		change := func(gone bool) error {
-			tool, err := setup.Open(w.lay.Dir, io.Discard)
-			w.must(err)
-			defer func() { _ = tool.Close() }()
-			tool.Dial = w.net.DialFrom("operator")
 			ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 			defer cancel()
-			return tool.ChangeMembers(ctx, key, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: gone})
+			return w.changeMembers(ctx, io.Discard, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: gone})
 		}
 		for _, gone := range []bool{true, false, true} {
 			if err := change(gone); err == nil || gone && !strings.Contains(err.Error(), "answers") {

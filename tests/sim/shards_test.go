@@ -57,16 +57,8 @@ func TestANodeThatIsCutOffDoesNotCountAsWhole(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		w.crash(2, true)
 		w.stopNode(1) // it has one of the three shards that are left
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
 		var said strings.Builder
-		tool, err := setup.Open(w.lay.Dir, &said)
-		w.must(err)
-		defer func() { _ = tool.Close() }()
-		tool.Dial = w.net.DialFrom("operator")
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		err = tool.ChangeMembers(ctx, key, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: true})
+		err := w.changeMembers(t.Context(), &said, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Gone: true})
 		if dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "fewer than the 3 shards") {
 			t.Errorf("removed: %v; %v\n%s", w.nodes[0].replica().Config().Removed, err, &said)
 		}
