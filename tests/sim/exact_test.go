@@ -21,7 +21,7 @@ var (
 
 const resultMark = "result: "
 
-// TestExact is TestRandom with runs that repeat exactly. Each seed has a process of its own, since
+// TestExact is TestRandom with runs that should repeat exactly; -twice checks that. Each seed has a process of its own, since
 // libraries keep pools and caches from one run to the next. As many run at once as there are processors.
 func TestExact(t *testing.T) {
 	if *alone {

@@ -8,7 +8,8 @@
 //
 // Time also passes while goroutines wait for a mutex. Go's own bubble stands still then.
 //
-// One thing stays random: the order of a map with more than eight pointers as keys.
+// The order of a map with more than eight pointers as keys stays random. Some seeds do not repeat, for that or
+// another reason: see tests/README.md.
 package main
 
 import (
