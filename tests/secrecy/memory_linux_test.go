@@ -9,6 +9,8 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -56,15 +58,27 @@ func inMemory(t *testing.T, wanted ...[]byte) (n int) {
 		const overlap = 64
 		for ; low < high; low += int64(len(buf)) - overlap {
 			k, _ := mem.ReadAt(buf[:min(int64(len(buf)), high-low)], low) // some special pages cannot be read
-			for i := range buf[:k] {
-				buf[i] ^= 0xa5
-			}
 			for _, w := range wanted {
-				n += bytes.Count(buf[:k], w)
+				n += countUnmasked(buf[:k], w)
 			}
 		}
 	}
 	return n
+}
+
+// countUnmasked counts the places of b that hold what was masked. It writes nothing: to mask b
+// would unmask the copies of w in it, and the search would then find those.
+func countUnmasked(b, w []byte) (n int) {
+	for {
+		i := bytes.IndexByte(b, w[0]^0xa5)
+		if i < 0 || len(b)-i < len(w) {
+			return n
+		}
+		if slices.EqualFunc(b[i:i+len(w)], w, func(x, y byte) bool { return x^y == 0xa5 }) {
+			n++
+		}
+		b = b[i+1:]
+	}
 }
 
 // After a write and after reads, no node has the value in its memory any more, nor
@@ -114,4 +128,22 @@ func TestNothingStaysInMemory(t *testing.T) {
 			t.Errorf("after reads, the value or shards are in memory at %d places", left)
 		}
 	})
+}
+
+// The search must find what is there, and must not make a clear copy of what it looks for.
+func TestTheSearchDoesNotFindItself(t *testing.T) {
+	var wanted [][]byte
+	for range 16 { // large, so that some lie just before the search's buffer
+		block := make([]byte, 1<<20)
+		_, _ = rand.Read(block)
+		wanted = append(wanted, block[1<<19:][:32], block[1<<20-32:])
+	}
+	if n := inMemory(t, wanted...); n > 0 {
+		t.Errorf("bytes that were never in clear are found at %d places", n)
+	}
+	inClear := masked(wanted[0])
+	if inMemory(t, wanted[0]) == 0 {
+		t.Error("a clear copy is not found")
+	}
+	runtime.KeepAlive(inClear)
 }
