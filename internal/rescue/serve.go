@@ -86,7 +86,7 @@ type Report struct {
 	Level       uint32       `json:"level"`        // of records that it understands
 	Generation  int          `json:"generation"`   // of the log that it follows
 	Follows     bool         `json:"follows"`      // it reads that log, or may do so again
-	Whole       bool         `json:"whole"`        // it has all its shards
+	Whole       bool         `json:"whole"`        // it has read the log to its end, and has all its shards
 	Lacks       int          `json:"lacks"`        // shards that it knows to be missing
 	Restored    bool         `json:"restored"`     // it was made from a backup and waits for a log
 	Ended       []int        `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
@@ -238,7 +238,9 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 
 // Report tells what this node has applied.
 func (s *Source) Report() (r Report, err error) {
-	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole()
+	ctx, cancel := context.WithTimeout(context.Background(), holesFor)
+	defer cancel()
+	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole() && s.CaughtUp(ctx) // nodes that confirm it may be cut off with it
 	if s.LacksKeepers != nil {
 		r.LacksKeepers = s.LacksKeepers()
 	}
@@ -257,7 +259,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Configs, err = meta.WriteChain(configs); err != nil {
 			return err
 		}
-		if r.Whole && s.Config != nil { // the store may show a CONFIG that has given it ranks since
+		if r.Whole { // it may have read a write or a CONFIG since that gives it more to hold
 			r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
 		}
 		if r.Lacks, err = replica.Lacks(tx); err != nil {
