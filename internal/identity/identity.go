@@ -179,28 +179,31 @@ const (
 	maxChainBytes = 16 << 10
 )
 
-// VerifyChain checks a chain as of now. A leaf that ended within grace is judged
-// as of its last moment, when its authority was valid too.
+// VerifyChain checks a chain as of now; each certificate must stand before the one that signed it (RFC 8446, 4.4.2).
+// A leaf that ended within grace is judged as of its last moment, when its authority was valid too.
 func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.ExtKeyUsage, grace time.Duration) error {
 	if len(certs) == 0 {
 		return ErrNoCertificate
 	}
-	between, size := x509.NewCertPool(), len(certs[0].Raw)
-	for _, c := range certs[1:] {
-		between.AddCert(c)
+	size := 0
+	for _, c := range certs {
 		size += len(c.Raw)
 	}
 	if len(certs) > maxChain || size > maxChainBytes {
 		return fmt.Errorf("%w: %d certificates of %d bytes; at most %d of %d are read", ErrUntrusted, len(certs), size, maxChain, maxChainBytes)
 	}
-	at := time.Now()
-	if end := certs[0].NotAfter; at.After(end) && !at.After(end.Add(grace)) {
-		at = end
+	o := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool(), CurrentTime: time.Now(), KeyUsages: []x509.ExtKeyUsage{usage}}
+	if end := certs[0].NotAfter; o.CurrentTime.After(end) && !o.CurrentTime.After(end.Add(grace)) {
+		o.CurrentTime = end
 	}
-	_, err := certs[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: between, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage},
-	})
-	if bad, ok := errors.AsType[x509.CertificateInvalidError](err); ok && bad.Reason == x509.Expired {
+	var err, all error
+	for _, c := range slices.Backward(certs) { // from the root down, so that no key of a stranger is ever used
+		if _, err = c.Verify(o); err == nil {
+			o.Intermediates.AddCert(c)
+		}
+		all = errors.Join(err, all)
+	}
+	if bad, ok := errors.AsType[x509.CertificateInvalidError](all); err != nil && ok && bad.Reason == x509.Expired {
 		// The x509 error includes the current time, so logs could not suppress its repeats.
 		err = fmt.Errorf("it has expired, is not yet valid, or the clock here is wrong: %s to %s", bad.Cert.NotBefore.Format(time.RFC3339), bad.Cert.NotAfter.Format(time.RFC3339))
 	}
