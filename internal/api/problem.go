@@ -26,7 +26,7 @@ func shown(err error, write bool) *dsv.Error {
 		return e
 	case e.Kind == dsv.KindDenied:
 		return &dsv.Error{Kind: e.Kind, Code: dsv.CodeDenied, Detail: auth.ErrDenied.Detail, Index: e.Index}
-	case e.Kind == dsv.KindInternal && errors.Is(err, context.DeadlineExceeded):
+	case e.Kind == dsv.KindInternal && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)):
 		if write {
 			return dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
 				"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
@@ -49,6 +50,7 @@ type Coordinator struct {
 	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
 	counting      singleflight.Group
 	counted       atomic.Pointer[stolenCount] // the last one
+	lines         crowd.Lines
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers

@@ -82,8 +82,9 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if state == replica.ShardGood {
 		v := r.match.version
 		if reply.Rank >= len(v.Digests) || shard.Check(r.c.rep.Quorum(), answer.Shard, v.ShareSet, reply.Rank, v.Digests[reply.Rank]) != nil {
-			state = replica.ShardDamaged
-			r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
+			if state = replica.ShardDamaged; r.c.lines.Allow(string(reply.Node)) {
+				r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
+			}
 		} else {
 			r.shards[reply.Rank] = answer.Shard
 		}

@@ -1,6 +1,9 @@
 package crowd
 
-import "sync"
+import (
+	"sync"
+	"time"
+)
 
 // Share divides an amount among callers. No caller may hold more than remains free. So one caller gets
 // at most half, two get two thirds together, and something is always left for the next. The zero value has given out nothing.
@@ -43,4 +46,26 @@ func (s *Share) Used() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.used
+}
+
+// Lines bounds the log lines that others can cause: each one once a minute, and 100 in that minute.
+// The zero value is ready, and safe for concurrent use.
+type Lines struct {
+	mu    sync.Mutex
+	said  map[string]bool
+	since time.Time
+}
+
+// Allow reports whether a line may be logged now.
+func (l *Lines) Allow(line string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.since) >= time.Minute {
+		l.said, l.since = map[string]bool{}, time.Now()
+	}
+	if l.said[line] || len(l.said) >= 100 {
+		return false
+	}
+	l.said[line] = true
+	return true
 }

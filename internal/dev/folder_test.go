@@ -60,6 +60,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			}})
 		peers := peer.NewPeers("n2")
 		peers.Use(p)
+		peers.Connect(c.Node("n2").Replica()) // it tells how large an answer may be; the pool asks f
 		p.Start(t.Context())
 		defer p.Close()
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)

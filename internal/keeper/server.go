@@ -64,6 +64,7 @@ type Server struct {
 	log   *slog.Logger
 	table *table
 	http  *http.Server
+	lines crowd.Lines
 
 	strangers, nodes crowd.Crowd // their connections: see watch
 }
@@ -233,7 +234,7 @@ func (s *Server) do(node string, r *http.Request) (answer, error) {
 		return answer{}, errMalformed
 	}
 	a, err := s.table.put(node, generation, claim, share)
-	if a.stored {
+	if a.stored && s.lines.Allow(fmt.Sprint(node, " ", generation)) {
 		s.log.Info("keeping a share", "node", node, "generation", generation)
 	}
 	return a, err

@@ -3,6 +3,8 @@ package peer_test
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -81,4 +84,25 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 	b := shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: h.Set(0)}
 	value, _, err := shard.Combine(c.Config().Q, b, v.Digests, shards)
 	return value, err
+}
+
+// Anybody can have a node ask all members for their Info, many times at once.
+func TestInfoIsNoLargerThanTheClusterNeeds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		longest := &wire.Change{Namespace: strings.Repeat("n", dsv.MaxSegments*(dsv.MaxSegment+1)), Key: strings.Repeat("k", dsv.MaxKey), Version: 1 << 63, ValidFromUs: -1, ValidToUs: -1, Offset: -1}
+		for _, try := range []struct {
+			honest  bool
+			changes []*wire.Change
+		}{
+			{true, slices.Repeat([]*wire.Change{longest}, replica.MaxChanges)},
+			{false, slices.Repeat([]*wire.Change{{}}, 1000)},
+			{false, []*wire.Change{{Key: strings.Repeat("k", 1<<20)}}},
+		} {
+			c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.Changes = try.changes }
+			if _, err := c.Nodes[0].Peers.Info(t.Context(), "n2"); (err == nil) != try.honest {
+				t.Errorf("%d changes: %v", len(try.changes), err)
+			}
+		}
+	})
 }

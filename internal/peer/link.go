@@ -105,11 +105,11 @@ func (p *Pool) inForce(node dsv.NodeID, l *link) error {
 	return stores.Admit(node, l.binding, l.proofs)
 }
 
-// letIn is inForce that tries for admitFor.
+// letIn is inForce that tries for admitFor. A false proof is checked only once.
 func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, l *link) error {
 	for end := time.Now().Add(admitFor); ; {
 		err := p.inForce(node, l)
-		if err == nil || ctx.Err() != nil || !time.Now().Before(end) {
+		if err == nil || dsv.KindOf(err) == dsv.KindInvalid || ctx.Err() != nil || !time.Now().Before(end) {
 			return err
 		}
 		sleep.For(p.ctx, 10*time.Millisecond)

@@ -23,9 +23,6 @@ const (
 // MaxLost is how many lost shards one request may name.
 const MaxLost = 512
 
-// maxPartitions is the most partitions that a member may report.
-const maxPartitions = 1 << 16
-
 // maxSmallAnswer bounds an acknowledgement, and what an answer has beside its shard, in bytes.
 const maxSmallAnswer = 16 << 10
 

@@ -140,11 +140,8 @@ func (m *mux) readRequest(h header) error {
 	if m.remote.handling.Add(1) > int32(m.pool.cfg.MaxInFlight) || held > framesHeld*int64(m.pool.cfg.MaxFrame) {
 		m.remote.handling.Add(-1)
 		m.remote.held.Add(-int64(h.size))
-		if err := m.discard(h.size); err != nil {
-			return err
-		}
 		m.control(frameError, h.id, m.pool.tooMany)
-		return nil
+		return m.discard(h.size)
 	}
 	buf, err := m.readPayload(h.size)
 	if err != nil {
@@ -277,7 +274,7 @@ func (m *mux) finish(id uint64, req, resp []byte, err error) {
 func (m *mux) handle(ctx context.Context, kind byte, body []byte) ([]byte, error) {
 	p, from := m.pool, m.remote.id
 	resp, err := p.cfg.Handler(ctx, from, kind, body)
-	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.allow(err.Error()) {
+	if err != nil && ctx.Err() == nil && dsv.KindOf(err) == dsv.KindInternal && m.remote.lines.Allow(err.Error()) {
 		p.log.Error("peer: a request failed", "from", from, "kind", kind, "err", err)
 	}
 	return resp, err

@@ -122,8 +122,8 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	if err != nil {
 		return nil, err
 	}
-	info := new(wire.Info)
-	if wire.Unmarshal(resp, info, maxPartitions) != nil {
+	info, elements := new(wire.Info), 2*p.stores.Load().Partitions()+1+replica.MaxChanges // each has less than 1 KiB
+	if len(resp) > maxSmallAnswer+elements<<10 || wire.Unmarshal(resp, info, elements) != nil {
 		return nil, errMessage
 	}
 	p.lacking.Store(to, !info.Whole)

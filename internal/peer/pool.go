@@ -68,7 +68,7 @@ type Pool struct {
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // everything the pool started
 	handshakes crowd.Crowd    // connections not authenticated yet
-	refusals   lineLimit
+	refusals   crowd.Lines
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 

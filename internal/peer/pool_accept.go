@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -44,7 +43,7 @@ func (p *Pool) admit(raw net.Conn) {
 			p.logRefusal(raw.RemoteAddr().String(), err)
 			return
 		}
-		tell := m.remote.lines.allow(raw.RemoteAddr().String())
+		tell := m.remote.lines.Allow(raw.RemoteAddr().String())
 		if tell {
 			p.log.Info("peer: connected", "peer", m.remote.id, "addr", raw.RemoteAddr().String())
 		}
@@ -54,30 +53,10 @@ func (p *Pool) admit(raw net.Conn) {
 	})
 }
 
-// lineLimit bounds the log lines that others can cause: each one once a minute, and 100 in that minute.
-type lineLimit struct {
-	mu    sync.Mutex
-	said  map[string]bool
-	since time.Time
-}
-
-func (l *lineLimit) allow(line string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.since) >= time.Minute {
-		l.said, l.since = map[string]bool{}, time.Now()
-	}
-	if l.said[line] || len(l.said) >= 100 {
-		return false
-	}
-	l.said[line] = true
-	return true
-}
-
 func (p *Pool) logRefusal(addr string, err error) {
 	host, _, _ := net.SplitHostPort(addr)
 	reason := fmt.Sprintf("%.300s", err) // it may quote what a stranger has sent
-	if p.ctx.Err() == nil && p.refusals.allow(host+reason) {
+	if p.ctx.Err() == nil && p.refusals.Allow(host+reason) {
 		p.log.Warn("peer: connection refused", "addr", addr, "err", reason)
 	}
 }

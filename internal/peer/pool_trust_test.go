@@ -383,3 +383,24 @@ func TestAReplacedStoreDeniesNoCaller(t *testing.T) {
 		}
 	})
 }
+
+// forged counts how often it has found a proof false.
+type forged struct {
+	trusting
+	checks *int
+}
+
+func (f forged) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
+	*f.checks++
+	return dsv.Invalid("hello", "has a false signature")
+}
+
+// A thief with a node's folder names the store in force. To wait cannot make his signatures true.
+func TestAFalseProofIsCheckedOnce(t *testing.T) {
+	f := forged{checks: new(int)}
+	p := NewPool(PoolConfig{Stores: func() (Stores, error) { return f, nil }})
+	defer p.Close()
+	if err := p.letIn(t.Context(), "n1", &link{}); err == nil || *f.checks != 1 {
+		t.Errorf("after %d checks: %v", *f.checks, err)
+	}
+}

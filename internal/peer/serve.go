@@ -34,11 +34,9 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveStage(ctx, rep, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
-		if wire.Unmarshal(req, m, 0) != nil {
-			return nil, errMessage
-		}
+		malformed := wire.Unmarshal(req, m, 0)
 		t, err := dsv.TxIDFromBytes(m.Txid)
-		if err != nil {
+		if malformed != nil || err != nil {
 			return nil, errMessage
 		}
 		return nil, rep.Revoke(ctx, from, t)
@@ -48,10 +46,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 			return nil, err
 		}
 		parts, err := rep.Help(ctx, from, q)
-		if err != nil {
-			return nil, err
-		}
-		return wire.Marshal(&wire.Parts{Parts: parts}), nil
+		return wire.Marshal(&wire.Parts{Parts: parts}), err
 	case kindRemake:
 		m := new(wire.Lost)
 		if wire.Unmarshal(req, m, 0) != nil {
@@ -161,7 +156,7 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	st := rep.Stats()
-	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Whole: rep.Whole(), Owners: rep.Owners(),
+	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Whole: rep.Whole(), Owners: rep.Owners(), Changes: rep.RecentChanges(),
 		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.Judging() != nil, Displaced: rep.Displaced(), Level: meta.Level, SettingsStopped: rep.Diverged(commitlog.Control) != ""}
 	if p.Describe != nil {
 		p.Describe(i)
@@ -169,6 +164,5 @@ func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	for _, p := range st.Partitions {
 		i.Position += p.Head.Offset + 1
 	}
-	i.Changes = rep.RecentChanges()
 	return i
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// maxChanges is the number of secrets whose newest change is remembered.
-const maxChanges = 64
+// MaxChanges is the number of secrets whose newest change is remembered.
+const MaxChanges = 64
 
 // noteChanges remembers the newest change of the secrets that were changed last here.
 func (r *Replica) noteChanges(e Event) {

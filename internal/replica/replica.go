@@ -134,7 +134,7 @@ func New(cfg Config) (*Replica, error) {
 		return nil, err
 	}
 	r.roots.good, _ = lru.New[meta.Root, bool](rememberedRoots) // it only refuses a size below 1
-	r.changes, _ = lru.New[dsv.Path, *wire.Change](maxChanges)
+	r.changes, _ = lru.New[dsv.Path, *wire.Change](MaxChanges)
 	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
 	if !r.cfg.Clean {
 		if err := r.verify(); err != nil {

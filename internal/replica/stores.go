@@ -82,9 +82,10 @@ func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StorePro
 	forged := func(p *wire.StoreProof) bool {
 		return !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)
 	}
-	// Signatures come last: a peer that has only the node's certificate is asked about a hundred times a second.
-	if !slices.ContainsFunc(proofs, inForce) || slices.ContainsFunc(proofs, forged) {
+	if !slices.ContainsFunc(proofs, inForce) { // first: the pool asks again a hundred times a second while it is denied
 		return dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))
+	} else if slices.ContainsFunc(proofs, forged) {
+		return dsv.Invalid("hello", fmt.Sprintf("does not prove to have the store of %s: a signature is false", node))
 	}
 	return nil
 }

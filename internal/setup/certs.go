@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // How long certificates are valid.
@@ -150,7 +151,7 @@ func (r *Runner) owners() []owner {
 	for _, k := range r.t.Keepers.Keepers {
 		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
 	}
-	return append(list, owner{r.lay.Broker(), identity.RoleBroker, "broker", r.t.brokerHosts()},
+	return append(list, owner{r.lay.Broker(), identity.RoleBroker, "broker", sortedSet(lists.Map(r.t.Log.Brokers, hostOf))},
 		owner{r.lay.Operator(), identity.RoleOperator, "operator", nil})
 }
 

@@ -15,7 +15,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -175,10 +174,6 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 		return r.issue(ca, o)
 	}
 	return err
-}
-
-func (t *Topology) brokerHosts() []string {
-	return sortedSet(lists.Map(t.Log.Brokers, hostOf))
 }
 
 func hostOf(address string) string {

@@ -1,0 +1,18 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"testing"
+
+	"github.com/dsvault/dsv"
+)
+
+// Internal errors are logged, so a caller must not cause one by hanging up.
+func TestToHangUpIsNoInternalError(t *testing.T) {
+	for _, write := range []bool{false, true} {
+		if e := shown(fmt.Errorf("watch: %w", context.Canceled), write); e.Kind == dsv.KindInternal {
+			t.Errorf("write %v: %v", write, e)
+		}
+	}
+}
