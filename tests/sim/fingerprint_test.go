@@ -18,11 +18,7 @@ func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 	withTLS(t, func(w *world) {
 		var said strings.Builder
 		w.put(0, core.Path("app", "K"), "v")
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
-		tool, err := setup.Open(w.lay.Dir, &said)
-		w.must(err)
-		tool.Dial = w.net.DialFrom("operator")
+		tool, key := w.openTool(&said)
 		w.must(tool.ReplaceKey(context.Background(), key, ""))
 		w.must(tool.Close())
 		before, err := people.ReadCluster(w.lay.PeopleCluster())

@@ -46,11 +46,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 	ctx := context.Background()
 	stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
 	w.must(err)
-	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-	w.must(err)
-	tool, err := setup.Open(w.lay.Dir, io.Discard)
-	w.must(err)
-	tool.Dial = w.net.DialFrom("operator")
+	tool, key := w.openTool(io.Discard)
 	w.must(tool.ReplaceKey(ctx, key, ""))
 	tool.Close()
 	time.Sleep(3 * time.Second)
@@ -144,10 +140,8 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 				}
 			}()
 		}}
-		key, _ := setup.OperatorKey(w.lay.OperatorKey(1))
-		tool, err := setup.Open(w.lay.Dir, said)
-		w.must(err)
-		dial := w.net.DialFrom("operator")
+		tool, key := w.openTool(said)
+		dial := tool.Dial
 		tool.Dial = func(c context.Context, n, a string) (net.Conn, error) {
 			time.Sleep(20 * time.Millisecond)
 			return dial(c, n, a)
