@@ -46,18 +46,26 @@ var ErrUnproven = errors.New("does not prove the member key that this directory 
 const reportTime = 3 * time.Minute
 
 // Report asks a node what it has applied.
-func (n *Node) Report(ctx context.Context) (Report, error) { return n.report(ctx, wantReport) }
+func (n *Node) Report(ctx context.Context) (Report, error) {
+	return n.report(ctx, question{Want: wantReport})
+}
+
+// FreshReport is Report, but the node is Whole only if it has just written to each partition and read that back.
+// Nodes that confirm its state may be cut off with it, and so may a deposed leader that tells it where the log ends.
+func (n *Node) FreshReport(ctx context.Context) (Report, error) {
+	return n.report(ctx, question{Want: wantReport, Fresh: true})
+}
 
 // NextBrokers asks a node which brokers its configuration file names now. It is an error if the node
 // does not reach them.
 func (n *Node) NextBrokers(ctx context.Context) ([]string, error) {
-	r, err := n.report(ctx, wantBrokers)
+	r, err := n.report(ctx, question{Want: wantBrokers})
 	return r.Brokers, err
 }
 
 // report asks a question, sends what belongs to it, and reads the answer.
-func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Report, err error) {
-	conn, err := n.ask(ctx, question{Want: want})
+func (n *Node) report(ctx context.Context, q question, with ...[]byte) (r Report, err error) {
+	conn, err := n.ask(ctx, q)
 	if err != nil {
 		return r, err
 	}
@@ -84,7 +92,7 @@ func (n *Node) report(ctx context.Context, want string, with ...[]byte) (r Repor
 func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
 	b, err := proto.Marshal(last)
 	if err == nil {
-		_, err = n.report(ctx, wantClose, b)
+		_, err = n.report(ctx, question{Want: wantClose}, b)
 	}
 	return err
 }

@@ -75,7 +75,7 @@ func TestBackupBeforeTheCheck(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		n := c.Nodes[0]
 		for _, whole := range []bool{false, true} {
-			s := rescue.Source{Store: n.Store, Partitions: 1, Whole: func() bool { return whole }, CaughtUp: n.Rep.CaughtUp, Config: n.Rep.Config, Follows: func() bool { return true },
+			s := rescue.Source{Store: n.Store, Partitions: 1, Whole: func() bool { return whole }, Follows: func() bool { return true },
 				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

@@ -41,6 +41,7 @@ type question struct {
 	Author    string        `json:"author"` // auth.Operator, or the id of an administrator's token, who gets a backup only
 	Signature []byte        `json:"signature"`
 	Prove     bool          `json:"prove"` // the answer is to begin with a proof.Answer, which is empty while the store is not open
+	Fresh     bool          `json:"fresh"` // see Node.FreshReport
 }
 
 const (
@@ -72,13 +73,13 @@ type Source struct {
 	Backup     Backup
 	Backups    chan struct{} // has room for as many as may be sent at a time: each holds on to a snapshot of the store
 
-	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
-	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
-	Config       func() meta.Config       // the newest of any partition
-	Current      func() bool              // see replica; this and CaughtUp: nil before the node reads the log
-	CaughtUp     func(context.Context) bool
-	NextBrokers  func() ([]string, error) // see Node.NextBrokers
-	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
+	Damaged        func(dsv.Partition) bool // see Report; nil before the node reads the log
+	Outvoted       func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
+	Config         func() meta.Config       // the newest of any partition
+	Current, Fresh func() bool              // see replica; these and CaughtUp: nil before the node reads the log
+	CaughtUp       func(context.Context) bool
+	NextBrokers    func() ([]string, error) // see Node.NextBrokers
+	LacksKeepers   func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
 
 // Report is what a node has applied.
@@ -86,7 +87,7 @@ type Report struct {
 	Level       uint32       `json:"level"`        // of records that it understands
 	Generation  int          `json:"generation"`   // of the log that it follows
 	Follows     bool         `json:"follows"`      // it reads that log, or may do so again
-	Whole       bool         `json:"whole"`        // it has read the log to its end, and has all its shards
+	Whole       bool         `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
 	Lacks       int          `json:"lacks"`        // shards that it knows to be missing
 	Restored    bool         `json:"restored"`     // it was made from a backup and waits for a log
 	Ended       []int        `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
@@ -142,7 +143,9 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	out := judged{conn, func() error { return from.judge(conn, q) }}
 	switch q.Want {
 	case wantReport:
+		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh()
 		r, fault := from.Report()
+		r.Whole = r.Whole && fresh
 		err = answer(conn, r, fault)
 	case wantBrokers:
 		list, fault := from.NextBrokers()
@@ -238,9 +241,7 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 
 // Report tells what this node has applied.
 func (s *Source) Report() (r Report, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), holesFor)
-	defer cancel()
-	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole() && s.CaughtUp(ctx) // nodes that confirm it may be cut off with it
+	r.Level, r.Follows, r.Whole = meta.Level, s.Follows(), s.Whole != nil && s.Whole()
 	if s.LacksKeepers != nil {
 		r.LacksKeepers = s.LacksKeepers()
 	}
@@ -259,7 +260,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Configs, err = meta.WriteChain(configs); err != nil {
 			return err
 		}
-		if r.Whole { // it may have read a write or a CONFIG since that gives it more to hold
+		if r.Whole && s.Config != nil { // the store may show a CONFIG that has given it ranks since
 			r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
 		}
 		if r.Lacks, err = replica.Lacks(tx); err != nil {

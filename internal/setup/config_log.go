@@ -93,7 +93,7 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
 	defer cancel()
 	nodes, err := r.nodes(key)
-	if later := those(r.look(ctx, nodes, 0), func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
+	if later := those(look(ctx, nodes, 0, (*rescue.Node).Report), func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
 		return conflict("the log", "is an old one, so nothing was done: "+ids(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+r.lay.Topology())
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")
@@ -270,7 +270,7 @@ func (r *Runner) checkLevels(ctx context.Context, key []byte, members []dsv.Node
 	if err != nil {
 		return err
 	}
-	r.look(ctx, nodes, 0)
+	look(ctx, nodes, 0, (*rescue.Node).Report)
 	var lack []string
 	for _, m := range members {
 		i := slices.IndexFunc(nodes, func(n *reported) bool { return n.ID == m })

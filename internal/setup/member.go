@@ -71,7 +71,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err != nil {
 		return err
 	}
-	whole := wholeOf(r.look(ctx, nodes, l.found.config.Epoch))
+	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*rescue.Node).FreshReport))
 	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil }) {
 		r.say("%s  %v", n.ID, n.err)
 	}
@@ -186,7 +186,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 		return err
 	}
 	err = r.dropMember(ch.Old)
-	if c := l.found.config; c.Fewest(wholeOf(r.look(ctx, nodes, c.Epoch))) < c.Q.N { // nobody knows any more who its heirs were
+	if c := l.found.config; c.Fewest(wholeOf(look(ctx, nodes, c.Epoch, (*rescue.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
 		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
@@ -294,9 +294,13 @@ func (r *Runner) dropMember(old dsv.NodeID) error {
 
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
 func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
-	for said := ""; len(heirs) > 0; {
+	ready := func(ask func(*rescue.Node, context.Context) (rescue.Report, error)) bool {
+		whole := wholeOf(look(ctx, nodes, c.Epoch, ask))
+		return writesGoOn(c, old, whole) && !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
+	}
+	for said := ""; len(heirs) > 0 && !(ready((*rescue.Node).Report) && ready((*rescue.Node).FreshReport)); { // only the second writes to the log
 		var wait []string
-		for _, n := range r.look(ctx, nodes, c.Epoch) {
+		for _, n := range nodes {
 			switch {
 			case n.ID == old, n.err == nil && n.Whole:
 			case n.err != nil:
@@ -306,11 +310,6 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 			default:
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}
-		}
-		whole := wholeOf(nodes)
-		ready := !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
-		if ready && writesGoOn(c, old, whole) {
-			return nil
 		}
 		if now := strings.Join(wait, "; "); now != said {
 			said = now

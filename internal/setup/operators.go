@@ -224,7 +224,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 // tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
 func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now meta.Config) {
 	nodes, _ := r.nodes(key) // after an error all are named
-	r.look(ctx, nodes, 0)
+	look(ctx, nodes, 0, (*rescue.Node).Report)
 	for _, id := range now.Members {
 		if !slices.ContainsFunc(nodes, func(n *reported) bool {
 			return n.ID == id && n.err == nil && rescue.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)

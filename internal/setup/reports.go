@@ -129,9 +129,9 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 }
 
 // look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
-func (r *Runner) look(ctx context.Context, nodes []*reported, epoch uint64) []*reported {
+func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue.Node, context.Context) (rescue.Report, error)) []*reported {
 	atOnce(nodes, func(_ int, n *reported) {
-		if n.Report, n.err = n.Node.Report(ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
+		if n.Report, n.err = ask(&n.Node, ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
 			n.err = errors.New("has not read the newest CONFIG yet")
 		}
 	})

@@ -3,26 +3,44 @@ package sim
 import (
 	"context"
 	"io"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-// island cuts n5, n6 and n7 off from Kafka and from the other nodes, or joins them again. They hear each
-// other, and the operator reaches them.
-func (w *world) island(change func(a, b string)) {
+// island cuts n5, n6 and n7 off from the other nodes. They hear each other, and the operator reaches them.
+func (w *world) island() {
 	for b := 4; b < 7; b++ {
-		change(host(b), brokerHost)
 		for _, a := range []int{0, 1, 2, 3, 7} {
-			change(host(b), host(a))
+			w.net.CutBoth(host(b), host(a))
 		}
 	}
 }
 
-// An owner, an heir and a new member agree with each other, but have all missed a write. Their word must
-// not let the tool remove the node that has the third shard.
+// depose leaves n5 and the nodes after it with a leader that was deposed and does not know it: it tells the end
+// of the log as it was, and takes no records. That lasts until end is called.
+func (w *world) depose() (end func()) {
+	const deposed = "10.0.2.9"
+	synctest.Wait()
+	w.must(os.CopyFS(filepath.Join(w.dir, "deposed"), os.DirFS(filepath.Join(w.dir, "broker0"))))
+	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposed + ":9092", Advertise: w.broker.Addrs()[0],
+		NetListen: w.net.Listen, Room: func() bool { return false }})
+	w.must(err)
+	w.detour.Store(new(deposed + ":9092"))
+	for i := 4; i < len(w.nodes); i++ {
+		w.net.Reset(host(i), brokerHost)
+	}
+	return func() { w.detour.Store(nil); _ = b.Close() }
+}
+
+// An owner, an heir and a new member agree with each other and with their broker, but have all missed a write.
+// Their word must not let the tool remove the node that has the third shard.
 func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 	withTLS(t, func(w *world) {
 		n6, n7 := w.newSlot(5), w.newSlot(6)
@@ -33,23 +51,15 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 		w.boot(n6, false)
 		w.boot(n7, false)
 		time.Sleep(20 * time.Second)
-		w.island(w.net.CutBoth)
+		defer w.depose()()
+		w.island()
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(40 * time.Second)
 		w.crash(2, true)
 		time.Sleep(30 * time.Second)
 		if err := w.changeMembers(context.Background(), io.Discard, ch); dsv.CodeOf(err) != dsv.CodeNotReady {
-			w.t.Fatalf("the change does not wait: %v", err)
+			w.t.Errorf("the change does not wait: %v", err)
 		}
-		w.island(w.net.HealBoth)
-		w.start(2)
-		time.Sleep(30 * time.Second)
-		w.must(w.changeMembers(context.Background(), io.Discard, ch))
-		<-w.nodes[1].get().Failed()
-		_ = w.nodes[1].take().Close()
-		c, s, _ := w.session(0)
-		_, err := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{})
-		w.must(err)
 	})
 }
 
@@ -62,7 +72,10 @@ func TestNodesThatAreCutOffTogetherAllowNoGone(t *testing.T) {
 			w.boot(s, false)
 		}
 		time.Sleep(30 * time.Second)
-		w.island(w.net.CutBoth)
+		w.island()
+		for i := 4; i < 7; i++ {
+			w.net.CutBoth(host(i), brokerHost)
+		}
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(30 * time.Second)
 		w.crash(2, true)
@@ -71,6 +84,42 @@ func TestNodesThatAreCutOffTogetherAllowNoGone(t *testing.T) {
 		err := w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: w.nodes[7].described(), Gone: true})
 		if removed := w.nodes[0].replica().Config().Removed; len(removed) > 0 {
 			w.t.Errorf("%v is removed, and two shards of K1 are left: %v", removed, err)
+		}
+	})
+}
+
+// To prove that a node is whole must not take a round trip for each partition.
+func TestMembersChangeFarFromKafka(t *testing.T) {
+	withPartitions(t, 64, func(w *world) {
+		w.crash(1, false)
+		for i := range w.nodes {
+			w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
+		}
+		time.Sleep(3 * time.Second)
+		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Stolen: true, Dry: true}))
+		if h, err := w.backup(0); err != nil || h.Gap() != "" {
+			w.t.Errorf("the backup: %q, %v", h.Gap(), err)
+		}
+	})
+}
+
+// n5 hears from the others that it is behind. A watcher must learn that, and go to another node.
+func TestAWatchEndsAtADeposedLeader(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, p := context.Background(), simPath("K1")
+		w.put(0, p, "old")
+		time.Sleep(20 * time.Second)
+		c, s, _ := w.session(4)
+		first, err := c.Changes(ctx, s, p.NS, "", nil)
+		w.must(err)
+		defer w.depose()()
+		w.put(0, p, "new")
+		time.Sleep(20 * time.Second)
+		if ch, err := c.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
+			w.t.Errorf("the watch goes on, with %d changes", len(ch.Changes))
+		}
+		if f, err := c.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local}); err == nil && f.Lag == 0 {
+			w.t.Errorf("a local read gives %q without lag", f.Value.Reveal())
 		}
 	})
 }

@@ -90,6 +90,9 @@ func (w *world) boot(s *slot, newLog bool) {
 		if to, _, _ := net.SplitHostPort(addr); to == brokerHost {
 			from = s.logHost
 		}
+		if to := w.detour.Load(); to != nil && s.id >= "n5" && addr == brokerHost+":9092" {
+			addr = *to
+		}
 		c, err := w.net.DialFrom(from)(ctx, network, addr)
 		switch {
 		case err != nil:
