@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 func nsCommand(a *app) *cobra.Command {
@@ -183,12 +184,9 @@ func (a *app) completeKeys(cmd *cobra.Command, list []string, start string) ([]s
 		spaces, how := a.completeNamespaces(cmd, list, start)
 		return spaces, how | cobra.ShellCompDirectiveNoSpace
 	}
-	return a.complete(cmd, func(ctx context.Context, c *client.Client) (out []string) {
+	return a.complete(cmd, func(ctx context.Context, c *client.Client) []string {
 		colon := strings.IndexByte(start, ':') + 1
 		names, _ := a.names(ctx, c, cmp.Or(strings.TrimSuffix(start[:colon], ":"), a.set.Namespace), false, dsv.ListOptions{Prefix: start[colon:], Deleted: cmd.Name() == "undelete"})
-		for _, n := range names {
-			out = append(out, start[:colon]+n.Key)
-		}
-		return out
+		return lists.Map(names, func(n dsv.Name) string { return start[:colon] + n.Key })
 	})
 }

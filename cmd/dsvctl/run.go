@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Exit codes of `run` where the program did not start, as shells have them.
@@ -186,9 +187,7 @@ func (a *app) namespaceFile(ctx context.Context, c *client.Client, only []string
 		if err != nil {
 			return nil, err
 		}
-		for _, n := range all {
-			names = append(names, n.Key)
-		}
+		names = lists.Map(all, func(n dsv.Name) string { return n.Key })
 	}
 	var text strings.Builder
 	for _, n := range names {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 func secretCommand(a *app) *cobra.Command {
@@ -113,10 +114,7 @@ func secretDestroy(a *app) *cobra.Command {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")
 		}
 		slices.Sort(versions)
-		var numbers []uint64
-		for _, v := range slices.Compact(versions) {
-			numbers = append(numbers, uint64(v))
-		}
+		numbers := lists.Map(slices.Compact(versions), func(v uint) uint64 { return uint64(v) })
 		if !yes {
 			if !terminal(a.stdin) {
 				return dsv.Written{}, usage("destroy cannot be undone: give --yes")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // DefaultPollEvery is how often a node asks a keeper whether it still holds the
@@ -104,13 +105,10 @@ func (c *Client) connect(list []dsv.KeeperAddress, timeout time.Duration) {
 }
 
 // Status is what is known of each keeper, sorted by id.
-func (c *Client) Status() (list []dsv.KeeperStatus) {
+func (c *Client) Status() []dsv.KeeperStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, l := range c.links {
-		list = append(list, l.status)
-	}
-	return list
+	return lists.Map(c.links, func(l *link) dsv.KeeperStatus { return l.status })
 }
 
 // Set is the keepers in force. Between the steps of a change it is the new ones.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -81,9 +82,7 @@ func decodeFetch(b []byte) (q replica.FetchRequest, p *wire.Proof, err error) {
 
 func encodeAnswer(a replica.Answer) []byte {
 	m := &wire.Answer{Store: a.Store[:], Decided: a.Decided, Owners: a.OwnersChangedAt, State: uint32(a.State), Shard: a.Shard}
-	for _, t := range a.Staged {
-		m.Staged = append(m.Staged, t.Bytes())
-	}
+	m.Staged = lists.Map(a.Staged, dsv.TxID.Bytes)
 	return wire.Marshal(m)
 }
 
@@ -123,12 +122,9 @@ func decodeLost(m *wire.Lost) (l replica.Lost, err error) {
 }
 
 func encodeHelp(q replica.HelpRequest) []byte {
-	m := &wire.Help{Rank: uint32(q.Rank)}
+	m := &wire.Help{Rank: uint32(q.Rank), Lost: lists.Map(q.Lost, encodeLost)}
 	for rank, id := range q.Stores {
 		m.Helpers = append(m.Helpers, &wire.Helper{Rank: uint32(rank), Store: id[:]})
-	}
-	for _, l := range q.Lost {
-		m.Lost = append(m.Lost, encodeLost(l))
 	}
 	return wire.Marshal(m)
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/node"
@@ -56,9 +57,7 @@ func (t *Topology) Found(k Keys) error {
 	for _, m := range c.Members {
 		c.MemberKeys = append(c.MemberKeys, public(k.Members[m]))
 	}
-	for _, o := range k.Operators {
-		c.Operators = append(c.Operators, public(o))
-	}
+	c.Operators = lists.Map(k.Operators[:], public)
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
 	if err != nil {
 		return err

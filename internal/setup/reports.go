@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -138,11 +139,9 @@ func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue
 	return nodes
 }
 
-func wholeOf(nodes []*reported) (out []dsv.NodeID) {
-	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil && n.Whole }) {
-		out = append(out, n.ID)
-	}
-	return out
+func wholeOf(nodes []*reported) []dsv.NodeID {
+	whole := those(nodes, func(n *reported) bool { return n.err == nil && n.Whole })
+	return lists.Map(whole, func(n *reported) dsv.NodeID { return n.ID })
 }
 
 // atOnce calls ask for all nodes at the same time, and waits for them.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -173,10 +174,8 @@ func checkHost(f *node.Faults, path, host string) {
 }
 
 // members returns the ids of all nodes, sorted, as CONFIG has them.
-func (t *Topology) members() (ids []dsv.NodeID) {
-	for _, n := range t.Nodes {
-		ids = append(ids, n.ID)
-	}
+func (t *Topology) members() []dsv.NodeID {
+	ids := lists.Map(t.Nodes, func(n Node) dsv.NodeID { return n.ID })
 	slices.Sort(ids)
 	return ids
 }
