@@ -135,19 +135,16 @@ func refs(raw []byte, at, line int) (out []Ref, faults []dsv.Fault) {
 
 func parseRef(kind Kind, inner string) (Ref, error) {
 	r := Ref{Kind: kind}
-	name, when, hasWhen := strings.Cut(inner, "@")
-	ns, key, hasNS := strings.Cut(name, ":")
-	if !hasNS {
-		key = ns
-	}
-	if !hasNS && strings.Contains(key, "/") {
-		return Ref{}, errors.New("a colon stands between namespace and key: secret(team-a/app:KEY)")
-	}
+	key, when, hasWhen := strings.Cut(inner, "@")
+	ns, afterNS, hasNS := strings.Cut(key, ":")
 	var err error
 	if hasNS {
 		if r.NS, err = dsv.ParseNamespace(ns); err != nil {
 			return Ref{}, err
 		}
+		key = afterNS
+	} else if strings.Contains(key, "/") {
+		return Ref{}, errors.New("a colon stands between namespace and key: secret(team-a/app:KEY)")
 	}
 	if r.Key, err = dsv.ParseKey(key); err != nil {
 		return Ref{}, err
