@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
@@ -20,9 +19,6 @@ type memory struct {
 	token             dsv.Secret
 }
 
-// validity is how long the certificates are valid.
-const validity = 365 * 24 * time.Hour
-
 // prepareMemory does what prepareDir does, without a directory.
 func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 	if c.topo, err = plan(c.opt.FirstPort); err != nil {
@@ -36,7 +32,7 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 	if err := c.topo.Found(m.keys); err != nil {
 		return err
 	}
-	if m.ca, err = identity.NewCA(c.topo.Cluster.Name, validity); err != nil {
+	if m.ca, err = identity.NewCA(c.topo.Cluster.Name, setup.DefaultCertificateLife); err != nil {
 		return err
 	}
 	if err := c.startBroker(); err != nil {
@@ -55,7 +51,7 @@ func (c *Cluster) prepareMemory(ctx context.Context) (err error) {
 
 // issue makes a certificate for a process that is reached at hosts.
 func (m *memory) issue(role identity.Role, name string, hosts ...string) (*identity.Identity, error) {
-	cert, key, err := m.ca.Issue(role, name, hosts, validity)
+	cert, key, err := m.ca.Issue(role, name, hosts, setup.DefaultCertificateLife)
 	if err != nil {
 		return nil, err
 	}
