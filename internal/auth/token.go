@@ -77,9 +77,7 @@ func (t Token) AdminText() dsv.Secret { return t.text(dsv.AdminPrefix + scheme) 
 
 func (t Token) text(prefix string) dsv.Secret {
 	b := make([]byte, 0, len(prefix)+textSize)
-	b = append(b, prefix...)
-	b = append(b, t.ID...)
-	b = append(b, '.')
+	b = append(b, prefix+t.ID+"."...)
 	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(b, t.Secret.Reveal()))
 }
 
