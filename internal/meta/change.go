@@ -149,7 +149,7 @@ func (m *machine) destroy(s *opState, res *metapb.OpResult) error {
 		if err != nil {
 			return corrupt(v.key, err)
 		}
-		s.gone = append(s.gone, GoneSet{s.path, v.n, set})
+		s.gone = append(s.gone, set)
 		v.row.Destroyed, v.row.Destruction, v.row.Digests, v.row.Holders = true, by, nil, nil
 		if err := store(v); err != nil {
 			return err

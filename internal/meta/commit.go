@@ -233,17 +233,10 @@ type DecidedOp struct {
 	Kind      metapb.OpKind
 	Version   uint64 // committed: the version assigned or affected; else 0
 	ShareSet  dsv.ShareSet
-	HasShards bool // false: holders staged a mark
-	Gone      []GoneSet
-	AllGone   bool // all versions above GoneAfter up to Version were destroyed; Gone is empty then
+	HasShards bool           // false: holders staged a mark
+	Gone      []dsv.ShareSet // of the versions that were destroyed by name
+	AllGone   bool           // all versions above GoneAfter up to Version were destroyed; Gone is empty then
 	GoneAfter uint64
-}
-
-// GoneSet is a share set that was destroyed by name.
-type GoneSet struct {
-	Path     dsv.Path
-	Version  uint64
-	ShareSet dsv.ShareSet
 }
 
 // finish writes out as the outcome of the transaction and reports the decision.

@@ -276,8 +276,12 @@ func (s *script) decision(d Decision) {
 		if o.AllGone {
 			s.say("  gone: %s above @%d up to @%d", o.Path.Key, o.GoneAfter, o.Version)
 		}
-		for _, g := range o.Gone {
-			s.say("  gone: %s@%d %s/%d", g.Path.Key, g.Version, s.name(g.ShareSet.Tx), g.ShareSet.Op)
+		for _, set := range o.Gone {
+			n := uint64(1)
+			for s.version(o.Path.Key.String(), n).ShareSet != set {
+				n++
+			}
+			s.say("  gone: %s@%d %s/%d", o.Path.Key, n, s.name(set.Tx), set.Op)
 		}
 	}
 }

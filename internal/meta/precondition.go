@@ -13,7 +13,7 @@ type opState struct {
 	secret    secretState
 	target    *versionState   // UNDELETE: the last version
 	toDestroy []*versionState // DESTROY: those named that are not destroyed yet
-	gone      []GoneSet       // DESTROY: their shards
+	gone      []dsv.ShareSet  // DESTROY: their shards
 	goneAfter uint64          // DESTROY of all: those up to this one were destroyed before
 }
 

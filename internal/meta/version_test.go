@@ -184,16 +184,16 @@ func TestDestroy(t *testing.T) {
 	w.ok(create, "A")
 	w.ok(update, "A")
 	w.ok(update, "A")
-	sets := func(ns ...uint64) (out []GoneSet) {
+	sets := func(ns ...uint64) (out []dsv.ShareSet) {
 		for _, n := range ns {
-			out = append(out, GoneSet{path("A"), n, w.version("A", n).ShareSet})
+			out = append(out, w.version("A", n).ShareSet)
 		}
 		return out
 	}
-	gone := func(want []GoneSet, change func(*metapb.Op)) Decision {
+	gone := func(want []dsv.ShareSet, change func(*metapb.Op)) Decision {
 		t.Helper()
 		d := w.one(destroy, "A", change)
-		if d.Status.State != TxCommitted || len(d.Ops[0].Gone) != len(want) || (len(want) > 0 && !cmp.Equal(d.Ops[0].Gone, want, cmp.AllowUnexported(dsv.Namespace{}, dsv.Key{}))) {
+		if d.Status.State != TxCommitted || !cmp.Equal(d.Ops[0].Gone, want) {
 			t.Fatalf("gone %v, want %v", d.Ops[0].Gone, want)
 		}
 		if w.secret("A").ChangedOffset != w.off {

@@ -136,8 +136,8 @@ const clearAtOnce = 1000
 // dropGone removes the shards and holes of versions that an operation destroyed. Of a DESTROY
 // of all it removes no more than left; clearDestroyed does the rest.
 func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied, left *int) error {
-	for _, g := range o.Gone {
-		if err := r.dropDestroyed(tx, g.ShareSet, out); err != nil {
+	for _, set := range o.Gone {
+		if err := r.dropDestroyed(tx, set, out); err != nil {
 			return err
 		}
 	}
