@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,5 +75,33 @@ func TestStrangersConnectionsAreBounded(t *testing.T) {
 	}
 	if ask(); !reused {
 		t.Error("the flood closed the connection of somebody else")
+	}
+}
+
+// A stranger gets no more turns by opening more connections.
+func TestStrangersAskAThousandTimesASecond(t *testing.T) {
+	n := apitest.Serve(t, apitest.New(), nil)
+	var answers atomic.Int64
+	var wg sync.WaitGroup
+	const conns = 50
+	began := time.Now()
+	for range conns {
+		wg.Go(func() {
+			stranger := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}}
+			defer stranger.CloseIdleConnections()
+			for time.Since(began) < 2*time.Second {
+				resp, err := stranger.Head(n.URL + "/livez")
+				if err != nil {
+					t.Error(err)
+					return
+				}
+				_ = resp.Body.Close()
+				answers.Add(1)
+			}
+		})
+	}
+	wg.Wait()
+	if got := answers.Load(); got > 5000 { // those who rest at the same moment count each other only in part
+		t.Errorf("%d answers in two seconds", got)
 	}
 }

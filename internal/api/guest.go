@@ -5,6 +5,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -25,12 +27,14 @@ const maxUnsent = 64 << 10
 // guest is a connection. It counts among the unauthenticated connections (the crowd), except while a
 // request of an authenticated caller runs on it.
 type guest struct {
-	crowd.Metered
+	*crowd.Metered
 	crowd *crowd.Crowd
 
 	mu     sync.Mutex
 	known  int // requests of known callers
 	closed bool
+
+	served atomic.Bool // its last request was that of a known caller
 }
 
 // door is a listener whose connections are guests.
@@ -49,15 +53,14 @@ func (d door) Accept() (net.Conn, error) {
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
 	}
 	d.crowd.Admit(conn, maxGuests)
-	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: d.crowd}
-	g.Allow(maxUnused)
-	return g, nil
+	return &guest{Metered: crowd.Meter(conn, maxUnused), crowd: d.crowd}, nil
 }
 
 // enter notes that a request of a known caller has begun, and leave that it has ended.
 func (g *guest) enter() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.served.Store(true)
 	if g.known++; g.known == 1 {
 		g.crowd.Leave(g.Conn)
 	}
@@ -84,8 +87,15 @@ type guestKey struct{}
 // guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that door has accepted.
 func guestUnder(conn net.Conn) *guest { return conn.(*tls.Conn).NetConn().(*guest) }
 
-// goOn allows a connection more bytes whenever a request begins or ends.
-func goOn(conn net.Conn, _ http.ConnState) { guestUnder(conn).Allow(maxUnused) }
+// goOn allows a connection more bytes whenever a request begins or ends. After an answer to a stranger the connection rests, a
+// millisecond for each one that rests. So all of them together ask about a thousand times a second, and no first request waits.
+func (s *Server) goOn(conn net.Conn, state http.ConnState) {
+	g := guestUnder(conn)
+	if g.Allow(maxUnused); state == http.StateIdle && !g.served.Swap(false) {
+		time.Sleep(time.Duration(min(s.resting.Add(1), maxGuests)) * time.Millisecond)
+		s.resting.Add(-1)
+	}
+}
 
 // usedBody is the body of a request. Its connection is allowed more bytes with each read.
 type usedBody struct{ r *http.Request }

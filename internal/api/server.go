@@ -78,6 +78,7 @@ type Server struct {
 	router   chi.Router
 	http     *http.Server
 	guests   crowd.Crowd
+	resting  atomic.Int64 // connections, see goOn
 }
 
 // New makes a Server; nothing listens yet.
@@ -96,7 +97,7 @@ func New(cfg Config) *Server {
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, guestKey{}, guestUnder(c))
 		},
-		ConnState: goOn,
+		ConnState: s.goOn,
 		ErrorLog:  slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
 	}
 	// Setting this turns HTTP/2 off. Its connections carry hundreds of requests each, and

@@ -14,7 +14,7 @@ func TestGuest(t *testing.T) {
 	conn, other := net.Pipe()
 	defer other.Close()
 	var strangers crowd.Crowd
-	g := &guest{Metered: crowd.Metered{Conn: conn}, crowd: &strangers}
+	g := &guest{Metered: crowd.Meter(conn, 0), crowd: &strangers}
 	counts := func(want bool, when string) {
 		t.Helper()
 		if got := strangers.Leave(conn); got != want {
@@ -44,5 +44,5 @@ func TestGuest(t *testing.T) {
 		known()
 		counts(false, "another protocol, and known")
 	}}})
-	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: crowd.Metered{Conn: conn}, crowd: &strangers}, nil), nil)
+	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: crowd.Meter(conn, 0), crowd: &strangers}, nil), nil)
 }

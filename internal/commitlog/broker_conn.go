@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash/crc32"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -13,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // Fields of a record batch, as on the wire.
@@ -121,10 +124,11 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		time.Sleep(acceptPause) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
+	wire := crowd.Meter(conn, crowd.Handshake)
 	l.broker.strangers.Admit(conn, maxStrangers)
-	c := &brokerConn{Conn: conn, wire: conn, broker: l.broker}
+	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker}
 	if conf := l.broker.cfg.TLS; conf != nil {
-		c.secure = tls.Server(conn, conf)
+		c.secure = tls.Server(wire, conf)
 		c.Conn = checked(c.secure, conf)
 	}
 	c.in = bufio.NewReaderSize(c.Conn, 16<<10)
@@ -146,9 +150,9 @@ func (l *brokerListener) Addr() net.Addr {
 // batches in their answers.
 type brokerConn struct {
 	net.Conn
-	wire    net.Conn  // below TLS
-	secure  *tls.Conn // nil without TLS
-	known   sync.Once // it leaves the strangers
+	wire    *crowd.Metered // below TLS
+	secure  *tls.Conn      // nil without TLS
+	known   sync.Once      // it leaves the strangers
 	broker  *Broker
 	in      *bufio.Reader
 	left    int      // of the request being read
@@ -188,7 +192,7 @@ func (c *brokerConn) next() error {
 		c.fetches.Store(binary.BigEndian.Uint32(head[8:]), version)
 	}
 	c.left = 4 + int(size)
-	c.known.Do(func() { c.broker.strangers.Leave(c.wire) })
+	c.known.Do(func() { c.broker.strangers.Leave(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
 	return nil
 }
 
@@ -231,6 +235,6 @@ func markFetch(b []byte, version int16) {
 
 func (c *brokerConn) Close() error {
 	c.broker.conns.Delete(c)
-	c.broker.strangers.Leave(c.wire)
+	c.broker.strangers.Leave(c.wire.Conn)
 	return c.Conn.Close()
 }

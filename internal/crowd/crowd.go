@@ -72,6 +72,17 @@ type Metered struct {
 	left atomic.Int64
 }
 
+// Handshake is how many bytes the other side may send for a handshake of TLS: a chain of four RSA-4096 certificates fits.
+// TLS parses certificates before anybody can refuse them, and they can take seventy times their size then.
+const Handshake = 12 << 10
+
+// Meter returns conn with n bytes allowed.
+func Meter(conn net.Conn, n int64) *Metered {
+	m := &Metered{Conn: conn}
+	m.Allow(n)
+	return m
+}
+
 // Allow lets n bytes come from now on. Call it whenever the earlier ones have been of use.
 func (m *Metered) Allow(n int64) { m.left.Store(n) }
 

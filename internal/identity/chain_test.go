@@ -56,11 +56,11 @@ func TestNoKeyOfAStrangerIsUsed(t *testing.T) {
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(mustCA(t, domain).cert)
-	if err := VerifyChain(roots, chain, x509.ExtKeyUsageAny, 0); !errors.Is(err, ErrUntrusted) || used {
+	if err := VerifyChain(roots, chain, x509.ExtKeyUsageClientAuth, 0); !errors.Is(err, ErrUntrusted) || used {
 		t.Errorf("a stranger's chain: %v; his keys were used: %v", err, used)
 	}
 	roots.AddCert(chain[3])
-	if err := VerifyChain(roots, chain, x509.ExtKeyUsageAny, 0); err != nil || !used {
+	if err := VerifyChain(roots, chain, x509.ExtKeyUsageClientAuth, 0); err != nil || !used {
 		t.Errorf("a trusted chain: %v; its keys were used: %v", err, used)
 	}
 }
@@ -68,7 +68,21 @@ func TestNoKeyOfAStrangerIsUsed(t *testing.T) {
 func TestAnAuthorityInBetweenThatHasEndedIsNamed(t *testing.T) {
 	chain, roots := makeChain(t, time.Hour, -time.Minute, time.Hour), x509.NewCertPool()
 	roots.AddCert(chain[2])
-	if err := VerifyChain(roots, chain[:2], x509.ExtKeyUsageAny, 0); err == nil || !strings.Contains(err.Error(), "has expired") {
+	if err := VerifyChain(roots, chain[:2], x509.ExtKeyUsageClientAuth, 0); err == nil || !strings.Contains(err.Error(), "has expired") {
 		t.Error(err)
+	}
+}
+
+// A server keeps the chain of each client in memory. A Kafka that others run may show any order, and more than is needed.
+func TestOnlyAServerMayShowMoreThanItsChain(t *testing.T) {
+	c, junk, roots := makeChain(t, time.Hour, time.Hour, time.Hour, time.Hour), makeChain(t, time.Hour)[0], x509.NewCertPool()
+	roots.AddCert(c[3])
+	for i, chain := range [][]*x509.Certificate{{c[0], c[2], c[1]}, {c[0], c[1], c[2], junk}} {
+		if err := VerifyChain(roots, chain, x509.ExtKeyUsageServerAuth, 0); err != nil {
+			t.Errorf("chain %d of a server: %v", i, err)
+		}
+		if err := VerifyChain(roots, chain, x509.ExtKeyUsageClientAuth, 0); !errors.Is(err, ErrUntrusted) {
+			t.Errorf("chain %d of a client: %v", i, err)
+		}
 	}
 }

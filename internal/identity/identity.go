@@ -179,8 +179,9 @@ const (
 	maxChainBytes = 16 << 10
 )
 
-// VerifyChain checks a chain as of now; each certificate must stand before the one that signed it (RFC 8446, 4.4.2).
-// A leaf that ended within grace is judged as of its last moment, when its authority was valid too.
+// VerifyChain checks a chain as of now. A leaf that ended within grace is judged as of its last moment, when its authority was valid too.
+// Anybody can come as a client. So his chain is checked from the root down, and each certificate must be trusted and stand
+// before the one that signed it: no key of a stranger is used, and no certificate of a stranger stays in memory.
 func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.ExtKeyUsage, grace time.Duration) error {
 	if len(certs) == 0 {
 		return ErrNoCertificate
@@ -196,14 +197,14 @@ func VerifyChain(roots *x509.CertPool, certs []*x509.Certificate, usage x509.Ext
 	if end := certs[0].NotAfter; o.CurrentTime.After(end) && !o.CurrentTime.After(end.Add(grace)) {
 		o.CurrentTime = end
 	}
-	var err, all error
-	for _, c := range slices.Backward(certs) { // from the root down, so that no key of a stranger is ever used
-		if _, err = c.Verify(o); err == nil {
-			o.Intermediates.AddCert(c)
+	var err error
+	for i := len(certs) - 1; i >= 0 && err == nil; i-- {
+		if i == 0 || usage == x509.ExtKeyUsageClientAuth {
+			_, err = certs[i].Verify(o)
 		}
-		all = errors.Join(err, all)
+		o.Intermediates.AddCert(certs[i])
 	}
-	if bad, ok := errors.AsType[x509.CertificateInvalidError](all); err != nil && ok && bad.Reason == x509.Expired {
+	if bad, ok := errors.AsType[x509.CertificateInvalidError](err); ok && bad.Reason == x509.Expired {
 		// The x509 error includes the current time, so logs could not suppress its repeats.
 		err = fmt.Errorf("it has expired, is not yet valid, or the clock here is wrong: %s to %s", bad.Cert.NotBefore.Format(time.RFC3339), bad.Cert.NotAfter.Format(time.RFC3339))
 	}

@@ -28,7 +28,6 @@ const (
 	// These keep its connections within 64 MB.
 	maxStrangers = 64       // connections that have not shown a node's certificate yet
 	maxVisits    = maxNodes // connections of nodes, which need one each
-	maxHello     = 32 << 10 // bytes a stranger may send
 	maxRequest   = 4 << 10  // bytes of the head of a request, and of its body
 )
 
@@ -138,9 +137,7 @@ func (l listener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &crowd.Metered{Conn: conn}
-	v.Allow(maxHello)
-	return v, nil
+	return crowd.Meter(conn, crowd.Handshake+maxRequest), nil
 }
 
 // watch follows the life of every connection. Its first request shows that the

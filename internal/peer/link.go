@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"math"
 	"net"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -35,10 +37,12 @@ type link struct {
 func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) (l link, err error) {
 	l = link{nc: raw, raw: raw, config: config}
 	if config != nil {
-		tc := side(raw, config)
+		metered := crowd.Meter(raw, crowd.Handshake)
+		tc := side(metered, config)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return l, err
 		}
+		metered.Allow(math.MaxInt64)
 		l.nc, l.state, l.own = tc, tc.ConnectionState(), shown(config)
 		if l.name, err = p.cfg.PeerName(&l.state); err != nil {
 			return l, err

@@ -3,7 +3,10 @@ package peer
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"log/slog"
 	"net"
@@ -402,5 +405,34 @@ func TestAFalseProofIsCheckedOnce(t *testing.T) {
 	defer p.Close()
 	if err := p.letIn(t.Context(), "n1", &link{}); err == nil || *f.checks != 1 {
 		t.Errorf("after %d checks: %v", *f.checks, err)
+	}
+}
+
+// TLS parses a certificate before anybody can refuse it, and each empty URI takes seventy times its bytes then.
+func TestAStrangersCertificateIsNotReadToItsEnd(t *testing.T) {
+	for size, want := range map[int]string{6 << 10: "not trusted", 200 << 10: "closed"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, newCA(t), pair...)
+			var said lines
+			c.tune = func(cfg *PoolConfig) { cfg.Logger = slog.New(slog.NewTextHandler(&said, nil)) }
+			c.start("n2")
+			defer c.close()
+			public, key, _ := ed25519.GenerateKey(nil)
+			cert := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), DNSNames: []string{strings.Repeat("x", size)}}
+			der, err := x509.CreateCertificate(rand.Reader, cert, cert, public, key)
+			if err != nil {
+				t.Fatal(err)
+			}
+			nc, err := c.net.DialFrom("evil")(t.Context(), "tcp", "n2:1")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			_ = tls.Client(nc, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}}).Handshake()
+			time.Sleep(time.Second)
+			if !strings.Contains(said.String(), want) {
+				t.Errorf("a certificate of %d bytes: %s", size, said.String())
+			}
+		})
 	}
 }
