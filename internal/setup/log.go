@@ -95,7 +95,9 @@ func (r *Runner) logWork() (w *logWork, err error) {
 			return nil, err
 		}
 	}
-	w.Key, err = identity.ReadKeyFile(r.lay.LogKey())
+	if err = r.takeBack(r.lay.LogKey()); err == nil {
+		w.Key, err = identity.ReadKeyFile(r.lay.LogKey())
+	}
 	return w, err
 }
 

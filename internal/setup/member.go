@@ -72,8 +72,8 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return err
 	}
 	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*rescue.Node).FreshReport))
-	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil }) {
-		r.say("%s  %v", n.ID, n.err)
+	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil || !n.Whole }) {
+		r.say("%s  %v", n.ID, cmp.Or(n.err, errors.New("does not count: it lacks shards, or cannot read and write the log")))
 	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
 	if ch.Gone {
@@ -280,7 +280,10 @@ func (r *Runner) addMember(c *meta.Config, n Node) error {
 }
 
 // dropMember takes a removed node out of the topology.
-func (r *Runner) dropMember(old dsv.NodeID) error {
+func (r *Runner) dropMember(old dsv.NodeID) (err error) {
+	if r.t, err = LoadTopology(r.lay.Topology()); err != nil { // somebody may have edited it while the command waited
+		return err
+	}
 	r.without(old)
 	if err := r.writeTopology(); err != nil {
 		return err
