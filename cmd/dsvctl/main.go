@@ -4,9 +4,14 @@ package main
 
 import (
 	"context"
+	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"runtime/debug"
 	"syscall"
+
+	"github.com/spf13/cobra"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -26,4 +31,26 @@ func run(args []string) int {
 	root := newRoot(a)
 	root.SetArgs(args)
 	return a.report(ctx, root.ExecuteContext(ctx))
+}
+
+// version returns the version of the build, or "devel" if it has none.
+func version() string {
+	info, ok := debug.ReadBuildInfo()
+	if !ok || info.Main.Version == "" || info.Main.Version == "(devel)" {
+		return "devel"
+	}
+	return info.Main.Version
+}
+
+func versionCommand(a *app) *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version", Args: args(0, 0),
+		RunE: func(*cobra.Command, []string) error {
+			v := struct {
+				Version string `json:"version"`
+				Go      string `json:"go"`
+			}{version(), runtime.Version()}
+			return a.print(v, func(w io.Writer) { row(w, "dsvctl "+v.Version+" "+v.Go) })
+		},
+	}
 }
