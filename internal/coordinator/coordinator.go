@@ -42,15 +42,15 @@ type Config struct {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg           Config
-	rep           *replica.Replica
-	peers         *peer.Peers
-	turns         sync.Map // as reads and writes; a Turn takes a whole share
-	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
-	clean         sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
-	counting      singleflight.Group
-	counted       atomic.Pointer[stolenCount] // the last one
-	lines         crowd.Lines
+	cfg               Config
+	rep               *replica.Replica
+	peers             *peer.Peers
+	turns             sync.Map // as reads and writes; a Turn takes a whole share
+	reads, writes     sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
+	clean             sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
+	counting, polling singleflight.Group
+	counted           atomic.Pointer[stolenCount] // the last one
+	lines             crowd.Lines
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers

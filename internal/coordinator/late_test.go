@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -223,6 +225,30 @@ func TestThiefIsSeen(t *testing.T) {
 			if err != nil || strings.Contains(fmt.Sprint(s.Warnings), "n2 has found that another data directory") != (i == 2) {
 				t.Errorf("case %d: %q, %v", i, s.Warnings, err)
 			}
+		}
+	})
+}
+
+// Anybody who has seen a revocation can send it again. That must not make a node ask all others each time.
+func TestRepeatedRevocationsShareTheirQuestions(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		_, id := c.Grant("gone", auth.Read, "app")
+		again := auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting())
+		c.RevokeToken(id)
+		time.Sleep(time.Second)
+		var asked atomic.Int64
+		c.Nodes[1].Peers.Describe = func(*wire.Info) { asked.Add(1) }
+		var wg sync.WaitGroup
+		for range 100 {
+			wg.Go(func() {
+				if done, err := c.Nodes[0].Coord.PutSetting(ctx, again); err != nil || len(done.Missing) > 0 {
+					t.Errorf("missing %v, %v", done.Missing, err)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		if wg.Wait(); asked.Load() > 12 {
+			t.Errorf("n2 was asked %d times in 100 ms", asked.Load())
 		}
 	})
 }

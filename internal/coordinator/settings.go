@@ -14,7 +14,6 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -60,17 +59,24 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 }
 
 // hasSettings waits until a member has a revision of the settings. It returns false if the member
-// cannot be reached or ctx ends.
+// cannot be reached or ctx ends. All callers share one question: anybody can send an old revocation again and again.
 func (c *Coordinator) hasSettings(ctx context.Context, m dsv.NodeID, revision uint64) bool {
-	for {
-		info, err := c.peers.Info(ctx, m)
-		if err != nil || info.SettingsStopped || info.Settings >= revision {
-			return err == nil && !info.SettingsStopped && info.Settings/dsv.LogPlaces == revision/dsv.LogPlaces // else it is of another log
-		}
-		if !sleep.For(ctx, 5*time.Millisecond) {
-			return false
+	for ctx.Err() == nil {
+		said, err, _ := c.polling.Do(string(m), func() (any, error) {
+			time.Sleep(10 * time.Millisecond)
+			ctx, cancel := context.WithTimeout(context.Background(), settingWait) // its first caller may hang up
+			defer cancel()
+			info, err := c.peers.Info(ctx, m)
+			if info.GetSettingsStopped() {
+				err = replica.ErrStopped
+			}
+			return info.GetSettings(), err
+		})
+		if has := said.(uint64); err != nil || has >= revision {
+			return err == nil && has/dsv.LogPlaces == revision/dsv.LogPlaces // else it is of another log
 		}
 	}
+	return false
 }
 
 // tokenPage is how many tokens one answer has. With the longest prefixes these take 7 MB.

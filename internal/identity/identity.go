@@ -15,7 +15,7 @@ import (
 type Files struct {
 	// Certificate of the CA, PEM.
 	CA string `yaml:"ca,omitempty"`
-	// Certificate, PEM, leaf first.
+	// Certificate, PEM. If authorities follow it, each must have signed the one before it.
 	Cert string `yaml:"cert,omitempty"`
 	// Private key, PEM, mode 0600.
 	Key string `yaml:"key,omitempty"`
