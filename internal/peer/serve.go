@@ -34,9 +34,11 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveStage(ctx, rep, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
-		malformed := wire.Unmarshal(req, m, 0)
+		if wire.Unmarshal(req, m, 0) != nil {
+			return nil, errMessage
+		}
 		t, err := dsv.TxIDFromBytes(m.Txid)
-		if malformed != nil || err != nil {
+		if err != nil {
 			return nil, errMessage
 		}
 		return nil, rep.Revoke(ctx, from, t)
@@ -46,7 +48,10 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 			return nil, err
 		}
 		parts, err := rep.Help(ctx, from, q)
-		return wire.Marshal(&wire.Parts{Parts: parts}), err
+		if err != nil {
+			return nil, err
+		}
+		return wire.Marshal(&wire.Parts{Parts: parts}), nil
 	case kindRemake:
 		m := new(wire.Lost)
 		if wire.Unmarshal(req, m, 0) != nil {
