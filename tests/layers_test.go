@@ -84,7 +84,7 @@ var house = []row{
 		why: "the root key and its keepers: a keeper has no disk, no log and no view of the cluster"},
 	{pkg: "internal/people", floor: items, only: []string{"", "internal/crowd", "internal/crypt", "internal/lists", "internal/identity", "internal/keeper"},
 		why: "people who open nodes that no keeper can: both sides of that conversation; above keeper, as it takes the root key's shares"},
-	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/store", "internal/proof", "internal/meta/metapb"},
+	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
 	{pkg: "internal/replica", floor: copyFloor, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "this node's copy: joins log, machine and store; never dials anyone"},

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -127,12 +128,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})
 	row.Moved = m.in.Offset
-	agree := 0
-	for _, o := range row.GetConfirmed() {
-		if bytes.Equal(o.GetSum(), r.GetSum()) {
-			agree++
-		}
-	}
+	agree := lists.Count(row.GetConfirmed(), func(o *metapb.Confirmation) bool { return bytes.Equal(o.GetSum(), r.GetSum()) })
 	if agree >= c.Q.K && (agree > c.Q.N-c.Q.K || c.stopgap(row)) {
 		row.Want, row.Confirmed = r.GetSum(), nil
 	}

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -84,9 +85,7 @@ func (c *Config) Sign(operator ed25519.PrivateKey, before Config) (*metapb.Confi
 		Operators: c.Operators, N: uint32(c.Q.N), K: uint32(c.Q.K), W: uint32(c.Q.W), Partitions: uint32(c.Partitions),
 		Generation: uint32(c.Generation), Closed: c.Closed, Level: c.Level, Software: c.Software, Salt: c.Salt,
 		Owners: c.encodeOwners(c.Owners), Next: c.encodeOwners(c.Next), Removed: convert[string](c.Removed), Stolen: convert[string](c.Stolen)}
-	for _, p := range c.Places {
-		doc.Places = append(doc.Places, &metapb.Place{Next: p.Next, Sum: p.Sum[:]})
-	}
+	doc.Places = lists.Map(c.Places, func(p Place) *metapb.Place { return &metapb.Place{Next: p.Next, Sum: p.Sum[:]} })
 	for _, a := range c.Addresses {
 		doc.Addresses = append(doc.Addresses, &metapb.Address{Member: string(a.Member), Peer: a.Peer, Gossip: a.Gossip, Api: a.API})
 	}
@@ -253,11 +252,8 @@ func configOf(document []byte, before Config) (c Config, err error) {
 }
 
 // convert turns node ids into strings, or back. It returns nil for none.
-func convert[To, From ~string](list []From) (out []To) {
-	for _, s := range list {
-		out = append(out, To(s))
-	}
-	return out
+func convert[To, From ~string](list []From) []To {
+	return lists.Map(list, func(s From) To { return To(s) })
 }
 
 // JudgeRow returns an error for a row of a state that gives a CONFIG or a member that the cluster does not

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // An operator's tool changes the members in two steps. Appoint names heirs for the member that
@@ -109,12 +110,7 @@ func (c Config) SameMembers(d Config) bool {
 	return slices.Equal(c.Members, d.Members) && equal(c.Owners, d.Owners) && equal(c.Next, d.Next)
 }
 
-func cloneTable(table [][]dsv.NodeID) (out [][]dsv.NodeID) {
-	for _, owners := range table {
-		out = append(out, slices.Clone(owners))
-	}
-	return out
-}
+func cloneTable(table [][]dsv.NodeID) [][]dsv.NodeID { return lists.Map(table, slices.Clone) }
 
 // KeyOf returns the public key of a member, nil for any other node.
 func (c Config) KeyOf(node dsv.NodeID) []byte {

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -46,12 +47,7 @@ func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Secre
 	if _, err := get(tx, versionKey(p, path, s.GetLastVersion()), v); err != nil || v.GetDestroyed() {
 		return 0, err
 	}
-	for _, place := range t {
-		if v.GetCommittedOffset() < place {
-			n++
-		}
-	}
-	return n, nil
+	return lists.Count(t, func(place int64) bool { return v.GetCommittedOffset() < place }), nil
 }
 
 // Exposed counts the secrets of a namespace of which thieves have many shards.
