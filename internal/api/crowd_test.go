@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"io"
@@ -103,5 +104,45 @@ func TestStrangersAskAThousandTimesASecond(t *testing.T) {
 	wg.Wait()
 	if got := answers.Load(); got > 5000 { // those who rest at the same moment count each other only in part
 		t.Errorf("%d answers in two seconds", got)
+	}
+}
+
+// What is costly to read or to answer gives a stranger fewer turns. Nothing gives him more than one body's worth of chunks.
+func TestStrangersShareBytesToo(t *testing.T) {
+	for name, request := range map[string]string{
+		"headers": "GET /livez HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("a:\n", 2500) + "\r\n",
+		"answer":  "GET /v1/openapi.json HTTP/1.1\r\nHost: x\r\n\r\n",
+		"chunks": "POST /v1/settings HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n" +
+			strings.Repeat("1\r\n \r\n", 60_000) + "0\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := apitest.Serve(t, apitest.New(), nil)
+			var answers atomic.Int64
+			var wg sync.WaitGroup
+			const conns = 10
+			for range conns {
+				wg.Go(func() {
+					c, err := tls.Dial("tcp", strings.TrimPrefix(n.URL, "https://"), &tls.Config{RootCAs: n.Roots})
+					if err != nil {
+						t.Error(err)
+						return
+					}
+					defer c.Close()
+					_ = c.SetDeadline(time.Now().Add(2 * time.Second))
+					for r := bufio.NewReader(c); ; answers.Add(1) {
+						_, _ = io.WriteString(c, request)
+						resp, err := http.ReadResponse(r, nil)
+						if err != nil {
+							return
+						}
+						_, _ = io.Copy(io.Discard, resp.Body)
+					}
+				})
+			}
+			wg.Wait()
+			if got, most := answers.Load(), map[string]int64{"headers": 300, "answer": 50, "chunks": conns}[name]; got > most {
+				t.Errorf("%d answers in two seconds", got)
+			}
+		})
 	}
 }

@@ -19,7 +19,10 @@ const maxGuests = 2048
 
 // maxUnused is how many bytes may come before they give the head of a request, or the next piece of its body: the
 // longest head, and a record of TLS.
-const maxUnused = maxHeaderBytes + 24<<10
+const maxUnused = maxHeaderBytes + 28<<10
+
+// freeBytes cover a handshake and an administrator's command. unitBytes of the shortest headers take about as long as a small request.
+const freeBytes, unitBytes = 12 << 10, 256
 
 // maxUnsent is how many bytes of answers wait in the kernel for a caller who reads nothing. Else it would be megabytes.
 const maxUnsent = 64 << 10
@@ -87,21 +90,33 @@ type guestKey struct{}
 // guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that door has accepted.
 func guestUnder(conn net.Conn) *guest { return conn.(*tls.Conn).NetConn().(*guest) }
 
-// goOn allows a connection more bytes whenever a request begins or ends. After an answer to a stranger the connection rests, a
-// millisecond for each one that rests. So all of them together ask about a thousand times a second, and no first request waits.
+// goOn allows a connection more bytes whenever a request begins or ends. A stranger's request costs one unit, and one more for
+// each unitBytes beyond freeBytes. Then his connection rests, a millisecond for each unit and each connection that rests. So all
+// strangers share a thousand units a second, and no first request waits. A connection that would rest too long is closed.
 func (s *Server) goOn(conn net.Conn, state http.ConnState) {
 	g := guestUnder(conn)
-	if g.Allow(maxUnused); state == http.StateIdle && !g.served.Swap(false) {
-		time.Sleep(time.Duration(min(s.resting.Add(1), maxGuests)) * time.Millisecond)
-		s.resting.Add(-1)
+	if g.Allow(maxUnused); state != http.StateIdle {
+		return
+	} else if g.served.Swap(false) {
+		g.Moved.Store(0)
+		return
 	}
+	units := 1 + max(0, g.Moved.Load()-freeBytes)/unitBytes
+	g.Moved.Add((1 - units) * unitBytes)
+	defer s.resting.Add(-1)
+	rest := units * min(s.resting.Add(1), maxGuests)
+	if tcp, ok := g.Conn.(*net.TCPConn); ok && rest > maxGuests {
+		_, _ = tcp.CloseWrite(), tcp.SetLinger(0) // he can read his answer meanwhile; then the kernel keeps nothing
+		defer g.Close()
+	}
+	time.Sleep(time.Duration(min(rest, maxGuests)) * time.Millisecond)
 }
 
-// usedBody is the body of a request. Its connection is allowed more bytes with each read.
+// usedBody is the body of a request. A known caller's connection is allowed more bytes with each read; a stranger's is not.
 type usedBody struct{ r *http.Request }
 
 func (u usedBody) Read(b []byte) (int, error) {
-	if g := guestOf(u.r); g != nil {
+	if g := guestOf(u.r); g != nil && g.served.Load() {
 		g.Allow(maxUnused)
 	}
 	return u.r.Body.Read(b[:min(len(b), 16<<10)]) // a body in chunks would fill all of b

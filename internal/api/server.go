@@ -23,7 +23,7 @@ const (
 	readTimeout       = 30 * time.Second
 	writeTimeout      = 60 * time.Second
 	idleTimeout       = 2 * time.Minute
-	maxHeaderBytes    = 16 << 10
+	maxHeaderBytes    = 4 << 10 // net/http adds 4 KiB; tiny headers take twenty times their size
 
 	maxHeld     = 512 << 20 // bytes of bodies, shards and values, of all requests under way
 	maxWatching = 4096

@@ -69,7 +69,8 @@ func (c *Crowd) remove(i int) net.Conn {
 // to 256 KiB in memory until all of it has come, also long after the handshake.
 type Metered struct {
 	net.Conn
-	left atomic.Int64
+	left  atomic.Int64
+	Moved atomic.Int64 // bytes, read and written
 }
 
 // Handshake is how many bytes the other side may send for a handshake of TLS: a chain of four RSA-4096 certificates fits.
@@ -94,5 +95,11 @@ func (m *Metered) Read(b []byte) (int, error) {
 	}
 	n, err := m.Conn.Read(b[:min(int64(len(b)), left)])
 	m.left.Add(-int64(n))
+	m.Moved.Add(int64(n))
 	return n, err
+}
+
+func (m *Metered) Write(b []byte) (int, error) {
+	m.Moved.Add(int64(len(b)))
+	return m.Conn.Write(b)
 }
