@@ -207,29 +207,25 @@ func (r *Replica) Current() bool {
 	})
 }
 
-// CaughtUp waits until this node has applied all that its brokers have now. It returns false if ctx ends first, or if they cannot tell.
-func (r *Replica) CaughtUp(ctx context.Context) bool {
-	return holdsIn(r.all(), func(p *part) bool {
-		end, err := r.cfg.Log.EndOffset(ctx, p.id)
-		return r.Ended(p.id) || err == nil && r.cfg.Log.Gone() == "" && p.diverged.Load() == nil && r.await(ctx, p, end-1) == nil
-	})
-}
-
-// Fresh reports whether a Barrier passes in each partition within ten seconds. Unlike CaughtUp it writes to the
-// log, so a leader that was deposed cannot deceive it.
-func (r *Replica) Fresh() bool {
+// Fresh reports whether this node has, within ten seconds, all that is in the log now. A leader that was deposed tells an old
+// end, but takes no Barrier. So one must pass in each partition, or with spare only where something is staged: w holders have
+// staged each write. Then a quiet log stays as it is. All partitions are tested at once: there may be a thousand, and Kafka may be far.
+func (r *Replica) Fresh(spare bool) bool {
 	ctx, cancel := context.WithTimeout(r.tasks.Ctx, 10*time.Second)
 	defer cancel()
-	return holdsIn(r.parts, func(p *part) bool { _, err := r.Barrier(ctx, p.id); return err == nil })
-}
-
-// holdsIn tests all partitions at once: there may be a thousand, and Kafka may be far.
-func holdsIn(parts []*part, test func(*part) bool) bool {
-	results := make(chan bool, len(parts))
-	for _, p := range parts {
-		go func() { results <- test(p) }()
+	test := func(p *part) bool {
+		if p != r.control && (!spare || !p.index.empty()) {
+			_, err := r.Barrier(ctx, p.id)
+			return err == nil
+		}
+		end, err := r.cfg.Log.EndOffset(ctx, p.id)
+		return err == nil && r.cfg.Log.Gone() == "" && p.diverged.Load() == nil && r.await(ctx, p, end-1) == nil
 	}
-	return lists.Count(parts, func(*part) bool { return <-results }) == len(parts)
+	results := make(chan bool, len(r.all()))
+	for _, p := range r.all() {
+		go func() { results <- spare && r.Ended(p.id) || test(p) }()
+	}
+	return lists.Count(r.all(), func(*part) bool { return !<-results }) == 0
 }
 
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few

@@ -130,14 +130,14 @@ func (r *Replica) Age(p dsv.Partition, e int64) time.Duration {
 }
 
 // Lag returns how old a local answer may be: 0, or the time since the newest record was
-// applied, 1 ms at least, if the log does not answer or this node does not apply it, or has not
+// applied, 1 ms at least, if the log does not answer or takes no records, or this node does not apply it, or has not
 // read it to its end since the start, or lacks what k others had seconds ago.
 func (r *Replica) Lag(p dsv.Partition) time.Duration {
 	pt := r.part(p)
 	pt.mu.Lock()
 	behind := pt.others.toApply.missed(pt.head.Offset) // as at a leader that was deposed
 	pt.mu.Unlock()
-	if !behind && pt.complete.Load() && !r.cfg.Log.Silent(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
+	if !behind && pt.complete.Load() && !r.cfg.Log.Silent(p) && !r.cfg.Log.Blocked(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
 		return 0
 	}
 	idle := pt.idle() // since the start at most

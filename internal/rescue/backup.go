@@ -111,7 +111,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 	ctx, cancel := context.WithTimeout(context.Background(), holesFor)
 	defer cancel()
 	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC()}
-	for h.Behind = s.CaughtUp != nil && !s.CaughtUp(ctx); ; time.Sleep(50 * time.Millisecond) {
+	for h.Behind = s.Fresh != nil && !s.Fresh(true); ; time.Sleep(50 * time.Millisecond) {
 		done := false
 		err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 			h.Lacks, err = replica.Lacks(tx)

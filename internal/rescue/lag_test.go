@@ -30,7 +30,7 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 				c.CutLog(0)
 			}
 			last := c.Tick(0)
-			s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, CaughtUp: n.Rep.CaughtUp, Follows: func() bool { return true },
+			s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Fresh: n.Rep.Fresh, Follows: func() bool { return true },
 				ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
@@ -59,7 +59,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, CaughtUp: n.Rep.CaughtUp, Follows: func() bool { return true },
+		s := rescue.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Fresh: n.Rep.Fresh, Follows: func() bool { return true },
 			ClusterID: c.Config().ClusterID, Backup: rescue.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))

@@ -73,13 +73,13 @@ type Source struct {
 	Backup     Backup
 	Backups    chan struct{} // has room for as many as may be sent at a time: each holds on to a snapshot of the store
 
-	Damaged        func(dsv.Partition) bool // see Report; nil before the node reads the log
-	Outvoted       func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
-	Config         func() meta.Config       // the newest of any partition
-	Current, Fresh func() bool              // see replica; these and CaughtUp: nil before the node reads the log
-	CaughtUp       func(context.Context) bool
-	NextBrokers    func() ([]string, error) // see Node.NextBrokers
-	LacksKeepers   func() int               // see Report; nil if the node waits for a log, and need not restart for it
+	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
+	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
+	Config       func() meta.Config       // the newest of any partition
+	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
+	Fresh        func(spare bool) bool
+	NextBrokers  func() ([]string, error) // see Node.NextBrokers
+	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
 }
 
 // Report is what a node has applied.
@@ -143,7 +143,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	out := judged{conn, func() error { return from.judge(conn, q) }}
 	switch q.Want {
 	case wantReport:
-		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh()
+		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)
 		r, fault := from.Report()
 		r.Whole = r.Whole && fresh
 		err = answer(conn, r, fault)

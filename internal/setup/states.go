@@ -203,7 +203,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			lost("tokens that were made or revoked after the settings were damaged. Look through dsvctl token list")
 		}
 		staged, kept := c.same, meta.Kept{}
-		if !c.closed && owners(c.same, now, p) <= q.N-q.W && r.undecided(have, p, nil) != nil { // w others may have stored a write
+		if !c.closed && owners(c.same, now, p) <= q.N-q.W+1 && r.undecided(have, p, nil) != nil { // w may have stored a write: others, and a liar among these
 			staged = have
 			_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, dsv.Partition(p), kept.Add) }) // else more is named
 		}

@@ -23,20 +23,19 @@ func (w *world) island() {
 	}
 }
 
-// depose leaves n5 and the nodes after it with a leader that was deposed and does not know it: it tells the end
+// depose leaves node first and the nodes after it with a leader that was deposed and does not know it: it tells the end
 // of the log as it was, and takes no records. That lasts until end is called.
-func (w *world) depose() (end func()) {
-	const deposed = "10.0.2.9"
+func (w *world) depose(first int) (end func()) {
 	synctest.Wait()
 	w.must(os.CopyFS(filepath.Join(w.dir, "deposed"), os.DirFS(filepath.Join(w.dir, "broker0"))))
-	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposed + ":9092", Advertise: w.broker.Addrs()[0],
+	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposedHost + ":9092", Advertise: w.broker.Addrs()[0],
 		NetListen: w.net.Listen, Room: func() bool { return false }})
 	w.must(err)
-	w.detour.Store(new(deposed + ":9092"))
-	for i := 4; i < len(w.nodes); i++ {
+	w.deposed.Store(&w.nodes[first].id)
+	for i := first; i < len(w.nodes); i++ {
 		w.net.Reset(host(i), brokerHost)
 	}
-	return func() { w.detour.Store(nil); _ = b.Close() }
+	return func() { w.deposed.Store(nil); _ = b.Close() }
 }
 
 // An owner, an heir and a new member agree with each other and with their broker, but have all missed a write.
@@ -51,7 +50,7 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 		w.boot(n6, false)
 		w.boot(n7, false)
 		time.Sleep(20 * time.Second)
-		defer w.depose()()
+		defer w.depose(4)()
 		w.island()
 		w.put(0, simPath("K1"), "v")
 		time.Sleep(40 * time.Second)
@@ -112,7 +111,7 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		c, s, _ := w.session(4)
 		first, err := c.Changes(ctx, s, p.NS, "", nil)
 		w.must(err)
-		defer w.depose()()
+		defer w.depose(4)()
 		w.put(0, p, "new")
 		time.Sleep(20 * time.Second)
 		if ch, err := c.Changes(ctx, s, p.NS, "", &first.Position); err == nil {
@@ -120,6 +119,42 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		}
 		if f, err := c.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local}); err == nil && f.Lag == 0 {
 			w.t.Errorf("a local read gives %q without lag", f.Value.Reveal())
+		}
+	})
+}
+
+// k nodes confirm each other, and their leader tells them that they have all. But they have staged the write that they lack.
+func TestBackupsAtADeposedLeaderWarn(t *testing.T) {
+	withTLS(t, func(w *world) {
+		p := simPath("K1")
+		w.put(0, p, "old")
+		time.Sleep(20 * time.Second)
+		before := w.nodes[2].replica().Applied(0)
+		if h, err := w.backup(2); err != nil || h.Gap() != "" || w.nodes[2].replica().Applied(0) != before {
+			w.t.Errorf("the backup of a quiet cluster warns, or writes to the log: %q, %v", h.Gap(), err)
+		}
+		defer w.depose(2)()
+		w.put(0, p, "new")
+		for _, wait := range []time.Duration{0, 5 * time.Minute} {
+			time.Sleep(wait)
+			silent := 0
+			for i := 2; i < 5; i++ {
+				if h, err := w.backup(i); err == nil && h.Gap() == "" {
+					silent++
+				}
+			}
+			if silent > 1 { // n - w may have missed the write altogether
+				w.t.Errorf("after %v, %d backups lack the write and do not warn", wait, silent)
+			}
+		}
+		lagging := 0
+		for _, s := range w.nodes[2:] {
+			if s.replica().Lag(0) > 0 {
+				lagging++
+			}
+		}
+		if lagging < 2 {
+			w.t.Errorf("only %d nodes tell of a lag", lagging)
 		}
 	})
 }

@@ -90,8 +90,8 @@ func (w *world) boot(s *slot, newLog bool) {
 		if to, _, _ := net.SplitHostPort(addr); to == brokerHost {
 			from = s.logHost
 		}
-		if to := w.detour.Load(); to != nil && s.id >= "n5" && addr == brokerHost+":9092" {
-			addr = *to
+		if first := w.deposed.Load(); first != nil && s.id >= *first && addr == brokerHost+":9092" {
+			addr = deposedHost + ":9092"
 		}
 		c, err := w.net.DialFrom(from)(ctx, network, addr)
 		switch {
@@ -185,6 +185,9 @@ func (w *world) putBack(s *slot, from string) {
 	w.must(os.RemoveAll(s.data))
 	w.must(os.Rename(from, s.data))
 }
+
+// deposedHost has a leader of Kafka that was deposed.
+const deposedHost = "10.0.2.9"
 
 // stopNode ends a node as SIGTERM does.
 func (w *world) stopNode(i int) { w.must(w.nodes[i].take().Close()) }
