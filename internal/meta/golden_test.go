@@ -279,7 +279,9 @@ func (s *script) decision(d Decision) {
 		for _, set := range o.Gone {
 			n := uint64(1)
 			for s.version(o.Path.Key.String(), n).ShareSet != set {
-				n++
+				if n++; n > 10_000 {
+					s.t.Fatalf("no version of %s has the share set that is gone", o.Path)
+				}
 			}
 			s.say("  gone: %s@%d %s/%d", o.Path.Key, n, s.name(set.Tx), set.Op)
 		}

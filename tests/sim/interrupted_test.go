@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"io"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -89,6 +90,39 @@ func TestAnHeirThatIsNeededStays(t *testing.T) {
 		_ = change(setup.MemberChange{Old: "n2", New: fresh.described(), Gone: true}) // as it says; writes cannot go on with three
 		if owns, _ := w.nodes[0].replica().Config().Work("n6"); owns == 0 {
 			w.t.Error("n6 has not taken the place of n2")
+		}
+	})
+}
+
+// The command can wait for hours. What the operator edits meanwhile stays, and he need not keep a copy of the log key.
+func TestAChangeOfMembersKeepsEdits(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.must(os.Remove(w.lay.LogKey()))
+		fresh, done := w.newSlot(5), make(chan error, 1)
+		go func() {
+			done <- w.changeMembers(context.Background(), io.Discard, setup.MemberChange{Old: "n2", New: fresh.described()})
+		}()
+		time.Sleep(10 * time.Second)
+		text, err := os.ReadFile(w.lay.Topology())
+		w.must(err)
+		w.must(os.WriteFile(w.lay.Topology(), []byte(strings.Replace(string(text), "data_dir: ", "data_dir: /edited/", 1)), 0o600))
+		w.nodes = append(w.nodes, fresh)
+		w.boot(fresh, false)
+		w.must(<-done)
+		if text, _ := os.ReadFile(w.lay.Topology()); !strings.Contains(string(text), "/edited/") {
+			w.t.Errorf("the edit is gone:\n%s", text)
+		}
+	})
+}
+
+func TestAChangeOfMembersNamesWhoDoesNotCount(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.net.CutBoth(host(3), brokerHost)
+		time.Sleep(20 * time.Second)
+		var out strings.Builder
+		w.must(w.changeMembers(context.Background(), &out, setup.MemberChange{Old: "n2", New: w.newSlot(5).described(), Dry: true}))
+		if strings.Count(out.String(), "does not count") != 1 || !strings.Contains(out.String(), "n4  does not count") {
+			w.t.Errorf("it says:\n%s", &out)
 		}
 	})
 }
