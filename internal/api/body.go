@@ -35,6 +35,8 @@ func unsupported(detail string) error {
 // refused, and no more of it is kept. Then the request has its whole time again, and its caller
 // is judged again: the body may have come slowly, and the token may be revoked by now.
 func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
+	c.s.bodies.Take(c.caller, 1, 1<<62)
+	defer c.s.bodies.Give(c.caller, 1)
 	most := limit + 1
 	if n := c.r.ContentLength; n > int64(limit) {
 		c.dropBody()
@@ -42,7 +44,7 @@ func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	} else if n >= 0 {
 		most = int(n)
 	}
-	b, err := dsv.ReadSecret(arriving{c}, most)
+	b, err := dsv.ReadSecret(arriving{c, true}, most)
 	if dsv.KindOf(err) == dsv.KindTooMany {
 		return dsv.Secret{}, err
 	}
@@ -76,7 +78,7 @@ const maxDropped = 16 << 20
 func (c *call) dropBody() {
 	waits := c.r.Header["Expect"] != nil && c.r.ContentLength >= 0
 	if !waits {
-		_, _ = io.CopyN(io.Discard, usedBody{c.r}, maxDropped)
+		_, _ = io.CopyN(io.Discard, arriving{c, false}, maxDropped)
 	}
 }
 

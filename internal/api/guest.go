@@ -18,8 +18,8 @@ import (
 const maxGuests = 2048
 
 // maxUnused is how many bytes may come before they give the head of a request, or the next piece of its body: the
-// longest head, and a record of TLS.
-const maxUnused = maxHeaderBytes + 28<<10
+// longest head and a record of TLS, or the whole body of the largest signed request.
+const maxUnused = 48 << 10
 
 // freeBytes cover a handshake and an administrator's command. unitBytes of the shortest headers take about as long as a small request.
 const freeBytes, unitBytes = 12 << 10, 256
@@ -110,16 +110,6 @@ func (s *Server) goOn(conn net.Conn, state http.ConnState) {
 		defer g.Close()
 	}
 	time.Sleep(time.Duration(min(rest, maxGuests)) * time.Millisecond)
-}
-
-// usedBody is the body of a request. A known caller's connection is allowed more bytes with each read; a stranger's is not.
-type usedBody struct{ r *http.Request }
-
-func (u usedBody) Read(b []byte) (int, error) {
-	if g := guestOf(u.r); g != nil && g.served.Load() {
-		g.Allow(maxUnused)
-	}
-	return u.r.Body.Read(b[:min(len(b), 16<<10)]) // a body in chunks would fill all of b
 }
 
 // guestOf is nil on a server of somebody else.

@@ -173,6 +173,8 @@ func (c *call) authenticate() error {
 	v := c.r.Header["Authorization"]
 	if len(v) != 1 {
 		return errNoIdentity
+	} else if len(c.r.Header) > maxHeaders { // such a request costs what a stranger's does
+		return tooLarge("the head of the request", maxHeaders, "headers")
 	}
 	scheme, token, ok := strings.Cut(v[0], " ")
 	if !ok || !strings.EqualFold(scheme, "Bearer") || token == "" {
@@ -184,7 +186,7 @@ func (c *call) authenticate() error {
 		err = errNoIdentity
 	}
 	if err == nil {
-		c.session.Hold = c.hold
+		c.session.Hold, c.session.MaxValue = c.hold, c.s.cfg.MaxValue
 	}
 	return err
 }

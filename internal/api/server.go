@@ -24,6 +24,7 @@ const (
 	writeTimeout      = 60 * time.Second
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 4 << 10 // net/http adds 4 KiB; tiny headers take twenty times their size
+	maxHeaders        = 100     // names, as in Apache httpd
 
 	maxHeld     = 512 << 20 // bytes of bodies, shards and values, of all requests under way
 	maxWatching = 4096
@@ -72,6 +73,7 @@ type Server struct {
 	inFlight crowd.Share // requests
 	watching crowd.Share // requests that wait for changes
 	memory   crowd.Share // bytes
+	bodies   crowd.Share // that are being read, see perByte
 	mostHeld int64       // bytes
 	draining atomic.Bool
 	duration *prometheus.HistogramVec // of requests

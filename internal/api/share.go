@@ -25,13 +25,26 @@ func (c *call) hold(n int) error {
 // all strangers, who must not keep a revocation out.
 const freeBody = 1 << 10
 
-// arriving is a request's body, which counts as it arrives: what is only announced takes nothing.
-type arriving struct{ c *call }
+// perByte paces the bodies that one caller sends at the same time, to 16 MB a second together. The first one is not slowed down.
+const perByte = 60 * time.Nanosecond
+
+// arriving is a request's body. If it is kept, it counts as it arrives: what is only announced takes nothing.
+// A known caller's connection is allowed more bytes with each read; a stranger's is not.
+type arriving struct {
+	c    *call
+	kept bool
+}
 
 func (a arriving) Read(b []byte) (int, error) {
-	n, err := usedBody{a.c.r}.Read(b)
-	if a.c.route.Guard == Signed && a.c.r.ContentLength >= 0 && a.c.r.ContentLength <= freeBody {
+	c := a.c
+	if g := guestOf(c.r); g != nil && g.served.Load() {
+		if g.Allow(maxUnused); g.Moved.Load() > freeBytes {
+			time.Sleep(time.Duration(g.Moved.Swap(0)*(c.s.bodies.Of(c.caller)-1)) * perByte)
+		}
+	}
+	n, err := c.r.Body.Read(b[:min(len(b), 16<<10)]) // a body in chunks would fill all of b
+	if !a.kept || c.route.Guard == Signed && c.r.ContentLength >= 0 && c.r.ContentLength <= freeBody {
 		return n, err
 	}
-	return n, cmp.Or(a.c.hold(n), err)
+	return n, cmp.Or(c.hold(n), err)
 }

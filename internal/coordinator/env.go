@@ -81,6 +81,9 @@ func Env(ctx context.Context, v Vault, s *Session, ns dsv.Namespace, q dsv.EnvRe
 	if len(faults) > 0 {
 		return dsv.Env{}, refusal(faults)
 	}
+	if most := cmp.Or(s.MaxValue, dsv.MaxValue); slices.ContainsFunc(plan.Stores, func(st dotenv.Store) bool { return st.Value.Len() > most }) {
+		return dsv.Env{}, dsv.E(dsv.KindTooLarge, dsv.CodeTooLarge, fmt.Sprintf("text has an enc() whose value is larger than %d bytes", most))
+	}
 	if len(plan.Stores) > 0 && (!q.At.IsZero() || cmp.Or(q.Consistency, dsv.Strict) != dsv.Strict) {
 		return dsv.Env{}, dsv.Invalid("text", "has enc(), which goes with neither at nor consistency")
 	}

@@ -17,7 +17,8 @@ type Session struct {
 	Caller *auth.Caller
 	Signer *auth.Signer
 	// Hold is told of memory, in bytes, before a large answer takes it, and may refuse that. It may be nil.
-	Hold func(bytes int) error
+	Hold     func(bytes int) error
+	MaxValue int // bytes of a value that Env takes from a text; 0 is dsv.MaxValue
 }
 
 func (s *Session) hold(bytes int) error {

@@ -48,6 +48,13 @@ func (s *Share) Used() int64 {
 	return s.used
 }
 
+// Of is what one caller holds.
+func (s *Share) Of(caller string) int64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.of[caller]
+}
+
 // Lines bounds the log lines that others can cause: each one once a minute, and 100 in that minute.
 // The zero value is ready, and safe for concurrent use.
 type Lines struct {
