@@ -120,6 +120,9 @@ func TestAWatchEndsAtADeposedLeader(t *testing.T) {
 		if f, err := c.Get(ctx, s, p, dsv.ReadOptions{Consistency: dsv.Local}); err == nil && f.Lag == 0 {
 			w.t.Errorf("a local read gives %q without lag", f.Value.Reveal())
 		}
+		if out, err := c.Namespaces(ctx, s, dsv.ListOptions{Limit: 10}); err == nil {
+			w.t.Errorf("it lists namespaces, and may lack some: %v", out.Namespaces)
+		}
 	})
 }
 
