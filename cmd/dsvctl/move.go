@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // secrets are values on their way, by KEY, or by sub/namespace:KEY below some namespace.
@@ -73,10 +74,7 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 	if err != nil {
 		return nil, err
 	}
-	var names []string
-	for _, n := range list {
-		names = append(names, strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:"))
-	}
+	names := lists.Map(list, func(n dsv.Name) string { return strings.TrimLeft(strings.TrimPrefix(n.Namespace, ns)+":"+n.Key, "/:") })
 	if next, _ := firstBelow(ctx, c, ns, below); next != "" {
 		a.note("note: the namespaces below %s, like %s, are left out without --recursive", ns, next)
 	}

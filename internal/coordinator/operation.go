@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -50,10 +51,6 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	return out, nil
 }
 
-func (c *Coordinator) lookupTx(t dsv.TxID) (st meta.TxStatus, err error) {
-	err = c.rep.View(func(tx store.Txn) error {
-		st, err = meta.LookupTx(tx, t)
-		return err
-	})
-	return st, err
+func (c *Coordinator) lookupTx(t dsv.TxID) (meta.TxStatus, error) {
+	return replica.Read(c.rep, func(tx store.Txn) (meta.TxStatus, error) { return meta.LookupTx(tx, t) })
 }

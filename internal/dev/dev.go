@@ -26,6 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 )
@@ -230,11 +231,7 @@ func (c *Cluster) Close() error {
 
 // Endpoints returns the URLs of the nodes.
 func (c *Cluster) Endpoints() []string {
-	var out []string
-	for _, n := range c.topo.Nodes {
-		out = append(out, "https://"+net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.API)))
-	}
-	return out
+	return lists.Map(c.topo.Nodes, func(n setup.Node) string { return "https://" + net.JoinHostPort(n.Host, strconv.Itoa(n.Ports.API)) })
 }
 
 // Exports returns lines for a shell, after which dsvctl finds the cluster, also if the

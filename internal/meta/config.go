@@ -239,9 +239,7 @@ func configOf(document []byte, before Config) (c Config, err error) {
 	if err != nil {
 		return c, err
 	}
-	for _, a := range doc.GetAddresses() {
-		c.Addresses = append(c.Addresses, Address{dsv.NodeID(a.GetMember()), a.GetPeer(), a.GetGossip(), a.GetApi()})
-	}
+	c.Addresses = lists.Map(doc.GetAddresses(), func(a *metapb.Address) Address { return Address{dsv.NodeID(a.Member), a.Peer, a.Gossip, a.Api} })
 	for _, p := range doc.GetPlaces() {
 		if len(p.GetSum()) != sha256.Size || p.GetNext() < 1 {
 			return c, fmt.Errorf("%w: a place is malformed", ErrRecord)

@@ -63,12 +63,8 @@ func (r *Replica) trimLoop(ctx context.Context) {
 	}
 }
 
-func (r *Replica) checkpoint(p dsv.Partition) (row *metapb.CheckpointRow, err error) {
-	err = r.View(func(tx store.Txn) error {
-		row, err = meta.ReadCheckpoint(tx, p)
-		return err
-	})
-	return row, err
+func (r *Replica) checkpoint(p dsv.Partition) (*metapb.CheckpointRow, error) {
+	return Read(r, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
 }
 
 func lastMark(row *metapb.CheckpointRow) int64 {
@@ -83,11 +79,8 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 	if row.GetWhole() <= 0 {
 		return true, nil
 	}
-	var seen []byte
-	if err := r.View(func(tx store.Txn) (err error) {
-		seen, err = valueOf(tx, seenKey(p))
-		return err
-	}); err != nil {
+	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return valueOf(tx, seenKey(p)) })
+	if err != nil {
 		return false, err
 	}
 	place := binary.BigEndian.AppendUint64(nil, uint64(row.GetWhole()))

@@ -262,6 +262,12 @@ func (r *Replica) View(f func(store.Txn) error) error {
 	return r.noteFailure(View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
 }
 
+// Read is Replica.View for an f with a result.
+func Read[T any](r *Replica, f func(store.Txn) (T, error)) (v T, err error) {
+	err = r.View(func(tx store.Txn) (err error) { v, err = f(tx); return err })
+	return v, err
+}
+
 // change runs f in a transaction and commits it, unless f returns an error. It returns
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.

@@ -54,9 +54,7 @@ func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.Publ
 // operator's, and gives the topology the cluster id that follows from it.
 func (t *Topology) Found(k Keys) error {
 	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: node.Software()}
-	for _, m := range c.Members {
-		c.MemberKeys = append(c.MemberKeys, public(k.Members[m]))
-	}
+	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
 	if err != nil {

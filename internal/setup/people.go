@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 )
 
@@ -161,9 +162,7 @@ func (r *Runner) writePeopleCluster() (*people.Cluster, error) {
 		return nil, local(r.lay.CACert(), err)
 	}
 	c := &people.Cluster{Name: r.t.Cluster.Name, ID: r.t.Cluster.ID, Fingerprint: r.t.Fingerprint, Authority: string(authority)}
-	for _, n := range r.t.Nodes {
-		c.Nodes = append(c.Nodes, people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)})
-	}
+	c.Nodes = lists.Map(r.t.Nodes, func(n Node) people.Node { return people.Node{ID: n.ID, API: join(n.Host, n.Ports.API)} })
 	return c, r.writeYAML(r.lay.PeopleCluster(), "", map[string]any{"cluster": c})
 }
 
