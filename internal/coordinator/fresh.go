@@ -35,13 +35,13 @@ func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
 		Detail: "this node has not applied the position asked for in time", Err: err}
 }
 
-// waitEnd waits for everything that a broker says is in the log now. It fails if this node has reason to doubt that broker.
+// waitEnd waits for everything that a broker says is in the log now. It fails if k other nodes have read further.
 func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition) error {
 	end, err := c.rep.Log().EndOffset(ctx, p) // it fails at once if the log is silent
 	if err != nil {
 		return replica.LogError(err)
 	}
-	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) && c.rep.Lag(p) == 0 {
+	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) && !c.rep.Behind(p) {
 		return err
 	}
 	return replica.ErrLogSilent

@@ -69,7 +69,7 @@ func (r *Replica) HeardOf(said []*wire.Info) {
 	revisions := lists.Map(said, (*wire.Info).GetSettings)
 	slices.Sort(revisions)
 	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
-	if k := r.cfg.Quorum.K; len(revisions) >= k {
+	if k := r.cfg.Quorum.K; len(revisions) >= k && revisions[len(revisions)-k] > uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
 		b.revision = revisions[len(revisions)-k]
 	}
 	if old := r.behind.Load(); old != nil && old.revision > r.Book().Revision() {

@@ -134,10 +134,7 @@ func (r *Replica) Age(p dsv.Partition, e int64) time.Duration {
 // read it to its end since the start, or lacks what k others had seconds ago.
 func (r *Replica) Lag(p dsv.Partition) time.Duration {
 	pt := r.part(p)
-	pt.mu.Lock()
-	behind := pt.others.toApply.missed(pt.head.Offset) // as at a leader that was deposed
-	pt.mu.Unlock()
-	if !behind && pt.complete.Load() && !r.cfg.Log.Silent(p) && !r.cfg.Log.Blocked(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
+	if !r.Behind(p) && pt.complete.Load() && !r.cfg.Log.Silent(p) && !r.cfg.Log.Blocked(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
 		return 0
 	}
 	idle := pt.idle() // since the start at most
@@ -145,6 +142,14 @@ func (r *Replica) Lag(p dsv.Partition) time.Duration {
 		idle = max(idle, time.Since(time.UnixMicro(t)))
 	}
 	return max(idle, time.Millisecond)
+}
+
+// Behind reports whether this node lacks what k others had seconds ago, as at a leader that was deposed.
+func (r *Replica) Behind(p dsv.Partition) bool {
+	pt := r.part(p)
+	pt.mu.Lock()
+	defer pt.mu.Unlock()
+	return pt.others.toApply.missed(pt.head.Offset)
 }
 
 // MaxChanges is the number of secrets whose newest change is remembered.

@@ -144,10 +144,9 @@ type owner struct {
 }
 
 func (r *Runner) owners() []owner {
-	var list []owner
-	for _, n := range r.t.Nodes {
-		list = append(list, owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)})
-	}
+	list := lists.Map(r.t.Nodes, func(n Node) owner {
+		return owner{r.lay.Node(n.ID), identity.RoleNode, string(n.ID), append([]string{n.Host}, n.Names...)}
+	})
 	for _, k := range r.t.Keepers.Keepers {
 		list = append(list, owner{r.lay.Keeper(k.Keeper), identity.RoleKeeper, string(k.Keeper), nil}) // no host name: with it, a keeper could pass for a node of its machine
 	}
