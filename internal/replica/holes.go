@@ -95,10 +95,7 @@ func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
 // DueHole returns the hole at a version, false if this node's shard is good, was never to be here,
 // or is not due to be made again.
 func (r *Replica) DueHole(l Lost) (h Hole, due bool, err error) {
-	err = r.View(func(tx store.Txn) (err error) {
-		h, _, err = r.holeAt(tx, l)
-		return err
-	})
+	err = r.View(func(tx store.Txn) (err error) { h, _, err = r.holeAt(tx, l); return err })
 	return h, h.State != ShardNotAsked && !h.Due.After(time.Now()), err
 }
 

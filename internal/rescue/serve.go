@@ -336,10 +336,7 @@ func (s *Source) close(conn io.Reader) error {
 		return ErrNotOpen
 	}
 	var configs []*metapb.Config
-	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
-		configs, err = replica.Configs(tx)
-		return err
-	}); err != nil {
+	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) { configs, err = replica.Configs(tx); return err }); err != nil {
 		return err
 	}
 	if !onlyCloses(configs, last) {

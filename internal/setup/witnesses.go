@@ -85,10 +85,7 @@ func (n *reported) copyTo(ctx context.Context, st store.Store, p dsv.Partition) 
 }
 
 func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Place, err error) {
-	err = replica.View(ctx, st, func(tx store.Txn) error {
-		at, err = replica.Place(tx, p)
-		return err
-	})
+	err = replica.View(ctx, st, func(tx store.Txn) (err error) { at, err = replica.Place(tx, p); return err })
 	return at, err
 }
 
