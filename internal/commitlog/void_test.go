@@ -209,3 +209,25 @@ func TestClose(t *testing.T) {
 		t.Errorf("start: %v", err)
 	}
 }
+
+// What comes at once is in memory at once, and tiny records take fifty times their bytes there.
+func TestAFetchIsBounded(t *testing.T) {
+	w := newWorld(t)
+	if w.broker == nil {
+		t.Skip("the bound is for each broker, and there may be three")
+	}
+	cl := w.raw(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for p := range dsv.Partition(w.cfg.Partitions) {
+		w.put(cl, p, &kgo.Record{Value: make([]byte, 900<<10)})
+	}
+	n := w.open()
+	if err := n.Start(nil); err != nil {
+		t.Fatal(err)
+	}
+	for got := 0; got < w.cfg.Partitions; {
+		b, err := n.Poll(ctx(t))
+		if got += len(b.Records); err != nil || len(b.Records) > 3 {
+			t.Fatalf("%d records of 900 KiB at once: %v", len(b.Records), err)
+		}
+	}
+}

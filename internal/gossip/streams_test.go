@@ -1,6 +1,8 @@
 package gossip
 
 import (
+	"bytes"
+	"compress/lzw"
 	"crypto/aes"
 	"crypto/cipher"
 	"io"
@@ -103,6 +105,33 @@ func TestAnswerIsReflected(t *testing.T) {
 		}()
 		if _, err := g.ml.Join([]string{l.Addr().String()}); err == nil || !strings.Contains(err.Error(), errForeign.Error()) {
 			t.Errorf("got %v", err)
+		}
+	})
+}
+
+// The gossip key: memberlist would unpack a packet to 40 MiB. So it must not get one, and answers only the plain ping.
+func TestACompressedPacketIsDropped(t *testing.T) {
+	ping := []byte("\x00\x82\xa5SeqNo\x01\xa4Node\xa0")
+	var packed bytes.Buffer
+	w := lzw.NewWriter(&packed, lzw.LSB, 8)
+	_, _ = w.Write(ping)
+	_ = w.Close()
+	compressed := append(append([]byte("\x09\x82\xa4Algo\x00\xa3Buf"), 0xa0+byte(packed.Len())), packed.Bytes()...)
+	survives(t, func(_ *Gossip, addr string) {
+		block, _ := aes.NewCipher(key.Reveal())
+		gcm, _ := cipher.NewGCM(block)
+		for _, m := range [][]byte{ping, compressed} {
+			c, err := net.Dial("udp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			nonce, plain := make([]byte, 12), m[0] == pingType
+			_, _ = c.Write(gcm.Seal(append([]byte{1}, nonce...), nonce, m, nil))
+			_ = c.SetReadDeadline(time.Now().Add(map[bool]time.Duration{true: 20 * time.Second, false: time.Second}[plain]))
+			if _, err := c.Read(make([]byte, 2048)); (err == nil) != plain {
+				t.Errorf("type %d: %v", m[0], err)
+			}
 		}
 	})
 }
