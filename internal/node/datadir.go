@@ -116,6 +116,8 @@ func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
 	}
 	if old, err := keeper.ReadCheck(filepath.Join(n.retiredDir(), filepath.Base(n.checkFile()))); err == nil && opt.New() {
 		opt.Retired = &old
+	} else if opt.New() {
+		opt.Retired = people.RootCheck(filepath.Join(n.retiredDir(), filepath.Base(n.sharesFile())))
 	}
 	return opt, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/sleep"
 )
@@ -55,7 +56,8 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if len(why) > 0 {
 		return refuse(why...)
 	}
-	if err := errors.Join(os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
+	// The check may be lost or damaged by now. Without it the next start would take the old key back from the keepers.
+	if err := errors.Join(keeper.WriteCheck(n.checkFile(), n.root.Check()), os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
 		_ = os.Remove(n.movingDir())
 		return refuse(err.Error())
 	}

@@ -28,6 +28,10 @@ func (d *drill) rotate() {
 	})
 	for i := range 2 {
 		d.Step(fmt.Sprintf("under writes, dsvctl keys rotate n%d", i+1), d.newKey(i, func(ctx context.Context) error {
+			if i == 1 { // then only its memory tells which key the node gives up
+				_ = os.Remove(filepath.Join(d.c.DataDir(i), "root.check"))
+				_ = os.Remove(filepath.Join(d.c.DataDir(i), "people.shares"))
+			}
 			writes := d.longest(ctx, func(ctx context.Context) error { return d.create(ctx, d.clients[4]) })
 			out, err := d.c.Ctl(ctx, "keys", "rotate", string(d.c.NodeID(i))).CombinedOutput()
 			d.Note("\n%sthe longest wait for a write was %v", out, writes())
@@ -37,9 +41,10 @@ func (d *drill) rotate() {
 			return nil
 		}))
 	}
-	d.Step("n3 is killed with half of its files moved, and goes on at its next start", d.newKey(2, func(context.Context) error {
+	d.Step("n3 is killed with half of its files moved, loses root.check, and goes on at its next start", d.newKey(2, func(context.Context) error {
 		part := filepath.Join(d.c.DataDir(2), "retired.part")
-		return errors.Join(d.c.Node(2).Kill(), os.Mkdir(part, 0o700), os.Rename(filepath.Join(d.c.DataDir(2), "store"), filepath.Join(part, "store")), d.c.Node(2).Start())
+		return errors.Join(d.c.Node(2).Kill(), os.Mkdir(part, 0o700), os.Rename(filepath.Join(d.c.DataDir(2), "store"), filepath.Join(part, "store")),
+			os.Remove(filepath.Join(d.c.DataDir(2), "root.check")), d.c.Node(2).Start())
 	}))
 	d.Step("everything is off, and on again", func(ctx context.Context) error { return errors.Join(d.c.Off(), d.sealed(ctx)) })
 	d.unseal()
