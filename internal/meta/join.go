@@ -48,7 +48,7 @@ func joinFields(p dsv.Partition, j *metapb.Join) [][]byte {
 }
 
 // join applies a JOIN. Its number is one above the last, so an old JOIN that lands again
-// brings no lost store back, and no number is ever used up.
+// brings no lost store back, and no number is ever used up. Only one that a new log has given up can count again.
 func (m *machine) join(c Config, j *metapb.Join) error {
 	if len(j.GetStoreId()) != len(dsv.StoreID{}) || len(j.GetMaskKey()) != len(Store{}.Mask) {
 		return m.void(VoidMalformed)
