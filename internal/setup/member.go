@@ -319,7 +319,7 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 			r.say("waiting: %s", now)
 		}
 		if !sleep.For(ctx, time.Second) {
-			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "not all shards are there yet. Run this again: it goes on. If a new node runs and stays sealed, its log says what it needs")
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "too few nodes have all their shards yet. Run this again: it goes on. If more machines are lost for good, replace these next. If a new node runs and stays sealed, its log says what it needs")
 		}
 	}
 	return nil

@@ -26,6 +26,7 @@ import (
 var (
 	seeds  = flag.Uint64("seeds", 2, "how many random runs, from -seed on")
 	length = flag.Duration("length", 30*time.Second, "for how long faults come in a random run, on simulated time")
+	quorum = flag.String("quorum", "", "n,k,w of all random runs, like 7,3,5; else the seed chooses")
 	logs   = flag.Bool("logs", false, "print all that happened in a random run")
 )
 
@@ -129,6 +130,7 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	if seed%4 == 1 || seed%4 == 3 {
 		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
 	}
+	_, _ = fmt.Sscanf(*quorum, "%d,%d,%d", &o.quorum.N, &o.quorum.K, &o.quorum.W) // without the flag it changes nothing
 	if *alone && seed%3 == 0 { // see startBroker
 		o.brokers = 3
 	}
