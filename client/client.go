@@ -80,9 +80,10 @@ func New(cfg Config) (*Client, error) {
 		c.auth = []string{"Bearer " + string(cfg.Token.Reveal())}
 		if strings.ContainsFunc(c.auth[0], func(r rune) bool { return r < ' ' || r > '~' }) {
 			bad("token", "has a character that no token has")
-		}
-		if strings.HasPrefix(c.auth[0], "Bearer "+dsv.AdminPrefix) {
+		} else if strings.HasPrefix(c.auth[0], "Bearer "+dsv.AdminPrefix) {
 			bad("token", "is an administrator's, which signs changes and is never sent: use another one here, like the file named token that dsvctl init made")
+		} else if !strings.HasPrefix(c.auth[0], "Bearer dsv.") { // it may be a key, which no node must see
+			bad("token", `does not begin with "dsv.", so it is no token and was not sent`)
 		}
 	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {

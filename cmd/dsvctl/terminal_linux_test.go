@@ -96,7 +96,7 @@ func TestMarkedPaste(t *testing.T) {
 			t.Errorf("%q: %q, %v, %d bytes are left", keys, got.Reveal(), err, in.Len())
 		}
 	}
-	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=x"), "secret create -n a K")
+	control, _, _ := onTerminal(t, append(os.Environ(), "TERM=xterm", "DSV_ADDR=127.0.0.1:1", "DSV_TOKEN=dsv.x"), "secret create -n a K")
 	readUntil(t, control, "\x1b[?2004h")
 	if _, err := control.WriteString(pasteBegins + "one\rtwo" + pasteEnds); err != nil {
 		t.Fatal(err)
