@@ -369,3 +369,10 @@ func TestWipingAfterACall(t *testing.T) {
 		v.Wipe()
 	}
 }
+
+func TestAKeyIsNoToken(t *testing.T) {
+	_, err := client.New(client.Config{Endpoints: []string{"h:1"}, Token: dsv.SecretOf([]byte("c2VjcmV0IGtleQ=="))})
+	if e := dsv.AsError(err); e == nil || e.Field != "token" {
+		t.Errorf("%v", err)
+	}
+}

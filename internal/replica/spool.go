@@ -33,10 +33,7 @@ func DropSpool(ctx context.Context, st store.Store) error {
 func Unspool(ctx context.Context, st store.Store, log int) (done bool, err error) {
 	var rows []store.Row
 	for page, more := (store.Page{Limit: 1}), true; more; page.After = rows[0].Key {
-		if err = View(ctx, st, func(tx store.Txn) (err error) {
-			rows, more, err = tx.Scan(spoolPrefix, page)
-			return err
-		}); err != nil || len(rows) == 0 {
+		if err = View(ctx, st, func(tx store.Txn) (err error) { rows, more, err = tx.Scan(spoolPrefix, page); return err }); err != nil || len(rows) == 0 {
 			return false, err
 		}
 		p, piece := dsv.Partition(binary.BigEndian.Uint16(rows[0].Key[2:])), new(metapb.State)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/ed25519"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -102,9 +103,10 @@ const filledType = "log filled"
 
 // Filled returns the record with which the operator says that all other partitions of the log that made begins have
 // their state. It belongs in the control topic, between made and the state. Without it, whoever has the key of
-// the log could complete that topic with copies, and nodes would wait for states that never come.
-func Filled(made meta.Config, key ed25519.PrivateKey) *auth.Setting {
-	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation)}
+// the log could complete that topic with copies, and nodes would wait for states that never come. It names the key of the log by its
+// SHA-256: a cluster that is restored for practice has another, so its log never counts in the living one. Earlier versions named none.
+func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret) *auth.Setting {
+	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation), Value: new(sha256.Sum256(logKey.Reveal()))[:]}
 	auth.SignAs(auth.Operator, key, made.ID(), s)
 	return s
 }

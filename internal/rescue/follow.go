@@ -1,8 +1,10 @@
 package rescue
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -88,7 +90,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	}
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: own}
 	var want []byte
-	filled := false // the operator has said so
+	filled, logKey := false, sha256.Sum256(cfg.Key.Reveal()) // the operator has said so, of a log with this key
 	err = Read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
@@ -101,7 +103,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				c.made = c.now
 			}
 		}
-		if s := m.GetSetting(); !filled && s.GetType() == filledType && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
+		if s := m.GetSetting(); !filled && s.GetType() == filledType && bytes.HasPrefix(logKey[:], s.GetValue()) && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
 			filled, want = true, c.made.Places[c.made.Partitions].Sum[:]
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), want); ok {

@@ -76,6 +76,7 @@ type making struct {
 	beside     func(dsv.Partition) // writes before the state of a partition
 	keys       [][]byte            // of the members, if they get new ones
 	stranger   bool                // he can copy CONFIGs, and sign nothing
+	otherKey   []byte              // changes the key of the log that the operator signs for
 }
 
 func begin(c *core.Cluster, after int) making {
@@ -114,7 +115,8 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Config{Config: x}})
 			}
 			if p == commitlog.Control && !m.stranger {
-				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: rescue.Filled(next, c.Operator)}})
+				key := dsv.SecretOf(slices.Concat(logConfig(c).Key.Reveal(), m.otherKey))
+				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: rescue.Filled(next, c.Operator, key)}})
 			}
 			if m.beside != nil {
 				m.beside(p)

@@ -224,10 +224,7 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 	var conf meta.Config
 	if s.Config != nil { // any stranger gets so far, and the store has a CONFIG for each partition
 		conf = s.Config()
-	} else if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
-		_, conf, err = configs(tx)
-		return err
-	}); err != nil {
+	} else if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) { _, conf, err = configs(tx); return err }); err != nil {
 		return err
 	}
 	if conf.Epoch == 0 {

@@ -159,7 +159,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, rescue.Filled(next, key), from); err != nil {
+	if err := l.fill(ctx, pb, rescue.Filled(next, key, cfg.Key), from); err != nil {
 		return err
 	}
 	for _, known := range []meta.Config{l.now, next} { // as the nodes will look for it, and as this directory will
