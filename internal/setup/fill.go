@@ -58,28 +58,37 @@ func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.Pr
 // fill writes the state of all partitions. The control topic comes last: with it the log is
 // complete, and nodes follow it.
 func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Setting, from [][]*reported) error {
-	if err := l.chain(ctx); err != nil {
+	if err := l.chain(ctx, next); err != nil {
 		return err
 	}
 	g, filling := errgroup.WithContext(ctx)
 	data := len(from) - 1
 	for i := range data {
-		g.Go(func() error { return l.fillOne(filling, dsv.Partition(i), next, nil, from[i]) })
+		g.Go(func() error { return l.fillOne(filling, dsv.Partition(i), from[i]) })
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	return l.fillOne(ctx, commitlog.Control, next, filled, from[data])
+	if err := appendConfigs(ctx, l.Log, control, next); err != nil {
+		return err
+	}
+	if err := appendSetting(ctx, l.Log, filled); err != nil {
+		return err
+	}
+	return l.fillOne(ctx, commitlog.Control, from[data])
 }
 
-// chain writes the CONFIGs that have counted. It fails if somebody has put another in the place of one of them:
-// that partition would never take the CONFIG of this log, nor any later one.
-func (l *newLog) chain(ctx context.Context) error {
+// chain writes the CONFIGs that have counted, and next into all but the control topic. It fails if somebody has put another in the
+// place of one of them: that partition would never take next, nor any later CONFIG. A practice restore signs a rival even of next.
+func (l *newLog) chain(ctx context.Context, next *metapb.Config) error {
 	if err := appendConfigs(ctx, l.Log, l.Partitions(), l.configs...); err != nil {
 		return err
 	}
-	all := make([]meta.Config, len(l.configs)+1) // by epoch
-	for i, c := range l.configs {
+	if err := appendConfigs(ctx, l.Log, dataPartitions(l.Log), next); err != nil {
+		return err
+	}
+	all := make([]meta.Config, len(l.configs)+2) // by epoch
+	for i, c := range append(slices.Clip(l.configs), next) {
 		all[i+1], _ = meta.Accept(all[i], c)
 	}
 	reader, err := commitlog.Open(ctx, l.cfg)
@@ -99,15 +108,7 @@ func (l *newLog) chain(ctx context.Context) error {
 
 // fillOne writes the state of a partition, which each node of from has. If one sends something else, the
 // next one is asked.
-func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, next *metapb.Config, filled *auth.Setting, from []*reported) error {
-	if err := appendConfigs(ctx, l.Log, []dsv.Partition{p}, next); err != nil {
-		return err
-	}
-	if filled != nil {
-		if err := appendSetting(ctx, l.Log, filled); err != nil {
-			return err
-		}
-	}
+func (l *newLog) fillOne(ctx context.Context, p dsv.Partition, from []*reported) error {
 	var errs []error
 	for _, n := range from {
 		err := l.fillState(ctx, p, n)
