@@ -131,7 +131,7 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
 	}
 	_, _ = fmt.Sscanf(*quorum, "%d,%d,%d", &o.quorum.N, &o.quorum.K, &o.quorum.W) // without the flag it changes nothing
-	if *alone && seed%3 == 0 { // see startBroker
+	if *alone && seed%3 == 0 {                                                    // see startBroker
 		o.brokers = 3
 	}
 	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
