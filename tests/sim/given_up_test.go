@@ -15,12 +15,7 @@ import (
 // restartFor lets time pass, and starts nodes again that end for a new log, as dsvnode does.
 func (w *world) restartFor(d time.Duration) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
-		for _, s := range w.nodes {
-			if n := s.get(); n != nil && n.Err() != nil {
-				_ = s.take().Close()
-				w.boot(s, true)
-			}
-		}
+		w.restartEnded()
 	}
 }
 

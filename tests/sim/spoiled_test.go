@@ -38,14 +38,19 @@ func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
 			return err
 		case <-time.After(time.Second):
 		}
-		for _, s := range w.nodes {
-			if n := s.get(); n != nil {
-				select {
-				case <-n.Failed():
-					_ = s.take().Close()
-					w.boot(s, true)
-				default:
-				}
+		w.restartEnded()
+	}
+}
+
+// restartEnded starts the nodes again that have ended, as dsvnode does for a new log.
+func (w *world) restartEnded() {
+	for _, s := range w.nodes {
+		if n := s.get(); n != nil {
+			select {
+			case <-n.Failed():
+				_ = s.take().Close()
+				w.boot(s, true)
+			default:
 			}
 		}
 	}
