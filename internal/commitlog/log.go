@@ -3,6 +3,8 @@ package commitlog
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +19,8 @@ import (
 // Log is one process's view of the log. Its methods are safe for concurrent
 // use, except that only one goroutine may be in Poll.
 type Log struct {
+	Scope string // the SHA-256 of its key, in hex. What is signed for it counts in no cluster with another key, such as a restored one
+
 	cfg  Config
 	cl   *kgo.Client
 	adm  *kadm.Client // of cl
@@ -52,7 +56,7 @@ func New(cfg Config) (*Log, error) {
 		return nil, err
 	}
 	cfg.Key = dsv.SecretOf(bytes.Clone(cfg.Key.Reveal()))
-	l := &Log{cfg: cfg, seal: newSealer(cfg)}
+	l := &Log{Scope: fmt.Sprintf("%x", sha256.Sum256(cfg.Key.Reveal())), cfg: cfg, seal: newSealer(cfg)}
 	l.health.init()
 	var err error
 	if l.cl, err = newClient(cfg, &l.health); err != nil {

@@ -51,10 +51,12 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 		return err
 	}
 	// Before the CONFIG that makes a new log, the operator revokes the tokens of a backup. Nothing else counts there.
-	s := m.GetSetting()
-	early := rec.Offset/dsv.LogPlaces > int64(conf.Generation) && (s.GetAuthor() != auth.Operator || len(s.GetValue()) > 0)
-	if s != nil && !early && m.GetVersion() <= max(conf.Level, 1) {
-		changed, err := putSetting(tx, s, meta.AppendTime(rec.AppendTime), conf.Level, &sum, out)
+	s, early := m.GetSetting(), rec.Offset/dsv.LogPlaces > int64(conf.Generation)
+	if s != nil && (!early || s.GetAuthor() == auth.Operator && len(s.GetValue()) == 0) && m.GetVersion() <= max(conf.Level, 1) {
+		if early && auth.SignedByAny(conf.Operators, r.cfg.Log.Scope, s) { // he signs for this log alone: the restore may be a practice
+			conf.ClusterID = r.cfg.Log.Scope
+		}
+		changed, err := putSetting(tx, conf, s, meta.AppendTime(rec.AppendTime), &sum, out)
 		if err != nil {
 			return err
 		}
@@ -106,8 +108,8 @@ func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
 }
 
 // putSetting makes or removes a token, and returns false if the setting has no effect.
-func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *settingsSum, out *applied) (bool, error) {
-	t, err := judgeSetting(tx, s, at)
+func putSetting(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64, sum *settingsSum, out *applied) (bool, error) {
+	t, err := judgeSetting(tx, conf, s, at)
 	if _, void := errors.AsType[*dsv.Error](err); void {
 		return false, nil
 	}
@@ -123,7 +125,7 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *se
 			return false, err
 		}
 		gone := &metapb.Token{Id: s.GetId(), CreatedUs: old.GetCreatedUs()}
-		if level >= 2 {
+		if conf.Level >= 2 {
 			gone.Name = old.GetName()
 		}
 		out.revoked = append(out.revoked, s.GetId())
@@ -140,12 +142,11 @@ func putSetting(tx store.Txn, s *metapb.Setting, at int64, level uint32, sum *se
 // the setting in the log: it counts if the operator or an administrator signed it with a key in
 // force, and if its revision follows the last one of its id. So copies of old records do nothing.
 // A token can be revoked before it is made: a node may have kept its record back.
-func judgeSetting(tx store.Txn, s *metapb.Setting, at int64) (*metapb.Token, error) {
-	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	if err = cmp.Or(err, checkSetting(s)); err == nil {
-		err = judgeSigner(tx, conf, s, at) // before the rest, whose errors can be long, and reveal which tokens exist
+func judgeSetting(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*metapb.Token, error) {
+	if err := checkSetting(s); err != nil {
+		return nil, err
 	}
-	if err != nil {
+	if err := judgeSigner(tx, conf, s, at); err != nil { // before the rest, whose errors can be long, and reveal which tokens exist
 		return nil, err
 	}
 	made, err := readSetting(s, at)
@@ -284,7 +285,10 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 	}
 	offset := int64(-1)
 	err := r.View(func(tx store.Txn) error {
-		_, err := judgeSetting(tx, s, time.Now().UnixMicro())
+		conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+		if err == nil {
+			_, err = judgeSetting(tx, conf, s, time.Now().UnixMicro())
+		}
 		if dsv.KindOf(err) == dsv.KindNotFound && len(s.GetValue()) == 0 { // revoked already, but the book may not know it yet
 			offset, _, err = readSettings(tx)
 		}

@@ -105,8 +105,11 @@ const filledType = "log filled"
 // their state. It belongs in the control topic, between made and the state. Without it, whoever has the key of
 // the log could complete that topic with copies, and nodes would wait for states that never come. It names the key of the log by its
 // SHA-256: a cluster that is restored for practice has another, so its log never counts in the living one. Earlier versions named none.
-func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret) *auth.Setting {
+func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
 	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation), Value: new(sha256.Sum256(logKey.Reveal()))[:]}
+	if restored { // earlier versions would skip its revocations, so they must not follow this log
+		s.Type += " from backups"
+	}
 	auth.SignAs(auth.Operator, key, made.ID(), s)
 	return s
 }

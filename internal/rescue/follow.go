@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strconv"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -103,7 +104,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				c.made = c.now
 			}
 		}
-		if s := m.GetSetting(); !filled && s.GetType() == filledType && bytes.HasPrefix(logKey[:], s.GetValue()) && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
+		if s := m.GetSetting(); !filled && strings.HasPrefix(s.GetType(), filledType) && bytes.HasPrefix(logKey[:], s.GetValue()) && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
 			filled, want = true, c.made.Places[c.made.Partitions].Sum[:]
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), want); ok {

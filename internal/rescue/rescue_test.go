@@ -116,7 +116,7 @@ func (m making) fill(c *core.Cluster, st store.Store, but ...dsv.Partition) {
 			}
 			if p == commitlog.Control && !m.stranger {
 				key := dsv.SecretOf(slices.Concat(logConfig(c).Key.Reveal(), m.otherKey))
-				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: rescue.Filled(next, c.Operator, key)}})
+				c.AppendAs(m.Log, p, &metapb.Record{Body: &metapb.Record_Setting{Setting: rescue.Filled(next, c.Operator, key, m.keys != nil)}})
 			}
 			if m.beside != nil {
 				m.beside(p)

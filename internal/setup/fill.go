@@ -173,7 +173,7 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 	}
 	for _, id := range old {
 		s := auth.Revocation(id)
-		auth.SignAs(auth.Operator, key, l.now.ClusterID, s)
+		auth.SignAs(auth.Operator, key, l.Scope, s) // not for the cluster, which may live on elsewhere
 		if err := appendSetting(ctx, l.Log, s); err != nil {
 			return err
 		}

@@ -81,7 +81,7 @@ func makeAnew(t *testing.T, l Layout) {
 	for _, c := range append(n.configs, pb) {
 		noFault(t, appendConfig(ctx, n.Log, c, n.Partitions()...))
 	}
-	noFault(t, appendSetting(ctx, n.Log, rescue.Filled(next, key, n.cfg.Key)))
+	noFault(t, appendSetting(ctx, n.Log, rescue.Filled(next, key, n.cfg.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 	noFault(t, err)
 	noFault(t, appendOne(ctx, n.Log, body, commitlog.Control))

@@ -99,7 +99,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 				s := issue(c.Admin, auth.Admin)
 				auth.SignAs(auth.Operator, c.Operator, next.ID(), s)
 				c.Must(appendSetting(ctx, l.Log, s))
-				c.Must(appendSetting(ctx, l.Log, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key)))
+				c.Must(appendSetting(ctx, l.Log, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)))
 			}
 			tx, err := c.Nodes[from[i][0].ID[1]-'1'].Store.Begin(ctx, store.ReadOnly)
 			c.Must(err)

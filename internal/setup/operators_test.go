@@ -255,7 +255,7 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	noFault(t, err)
 	noFault(t, appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
 	noFault(t, appendConfig(ctx, his, pb, commitlog.Control))
-	noFault(t, appendSetting(ctx, his, rescue.Filled(fork, stolen, ours.Key)))
+	noFault(t, appendSetting(ctx, his, rescue.Filled(fork, stolen, ours.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 	noFault(t, err)
 	noFault(t, appendOne(ctx, his, body, commitlog.Control))

@@ -159,7 +159,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, rescue.Filled(next, key, cfg.Key), from); err != nil {
+	if err := l.fill(ctx, pb, rescue.Filled(next, key, cfg.Key, restored), from); err != nil {
 		return err
 	}
 	for _, known := range []meta.Config{l.now, next} { // as the nodes will look for it, and as this directory will
@@ -247,7 +247,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 
 // closedChain returns the CONFIGs that the nodes or this directory know, up to the one that closes the log, which is
 // the same whenever it is signed. If the control topic is damaged, only the other partitions have that one, and their
-// states do not count without it.
+// states do not count without it. A restore signs it only if k backups have it already: the log may be in use elsewhere.
 func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
 	configs, now, err = newestChain(nodes, r.t.Cluster.ID)
 	known, newest, err2 := r.known()
@@ -266,7 +266,7 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 		}
 		configs, now = known, newest
 	}
-	if now.Closed {
+	if now.Closed || r.restoring && lists.Count(nodes, func(n *reported) bool { return len(n.Ended) > 0 }) < r.t.Quorum.K {
 		return configs, now, nil
 	}
 	before := now

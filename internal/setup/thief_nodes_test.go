@@ -112,7 +112,7 @@ func (r *robbed) higherLog() {
 	for _, c := range append(r.chain, pb) {
 		r.Must(appendConfig(ctx, his, c, his.Partitions()...))
 	}
-	r.Must(appendSetting(ctx, his, rescue.Filled(fork, r.stolen, r.tool().Key)))
+	r.Must(appendSetting(ctx, his, rescue.Filled(fork, r.stolen, r.tool().Key, false)))
 	r.Must(rescue.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, his.Partitions()...))
 }
 

@@ -321,7 +321,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	next.Generation, next.Places = l.cfg.Generation, places
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
-	c.Must(l.fill(ctx, pb, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key), from))
+	c.Must(l.fill(ctx, pb, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false), from))
 	l.configs = append(l.configs, pb)
 	return l
 }
