@@ -130,8 +130,10 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	if seed%4 == 1 || seed%4 == 3 {
 		o.quorum = dsv.Quorum{N: 4, K: 2, W: 3}
 	}
-	_, _ = fmt.Sscanf(*quorum, "%d,%d,%d", &o.quorum.N, &o.quorum.K, &o.quorum.W) // without the flag it changes nothing
-	if *alone && seed%3 == 0 {                                                    // see startBroker
+	if _, err := fmt.Sscanf(*quorum, "%d,%d,%d", &o.quorum.N, &o.quorum.K, &o.quorum.W); err != nil && *quorum != "" {
+		t.Fatalf("-quorum must be n,k,w, like 7,3,5: %v", err)
+	}
+	if *alone && seed%3 == 0 { // see startBroker
 		o.brokers = 3
 	}
 	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
@@ -302,7 +304,7 @@ func (r *run) close() {
 		_, _ = os.Stdout.Write(r.story.b.Bytes())
 	}
 	if r.t.Failed() {
-		r.t.Logf("make sim SEED=%d SIMFLAGS=-length=%v has this schedule again, with %+v:\n%s", r.seed, *length, r.quorum, strings.Join(r.steps, "\n"))
+		r.t.Logf("make sim SEED=%d SIMFLAGS='-length=%v -quorum=%d,%d,%d' has this schedule again:\n%s", r.seed, *length, r.quorum.N, r.quorum.K, r.quorum.W, strings.Join(r.steps, "\n"))
 		if f, err := os.CreateTemp("", fmt.Sprintf("dsv-sim-%d-*.log", r.seed)); err == nil {
 			_, _ = f.Write(r.story.b.Bytes())
 			_ = f.Close()
