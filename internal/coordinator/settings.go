@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -38,15 +38,11 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
 	members := append([]dsv.NodeID{}, c.rep.Members()...) // sorted
-	var wg sync.WaitGroup
-	for i, m := range members {
-		wg.Go(func() {
-			if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
-				members[i] = ""
-			}
-		})
-	}
-	wg.Wait()
+	lists.AtOnce(members, func(i int, m dsv.NodeID) {
+		if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
+			members[i] = ""
+		}
+	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
 	if revoked, made, _ := c.rep.Revoked(q.ID); len(q.Value) == 0 && revoked && !made {
 		detail := "no token has this id, and none can be made with it from now on"

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -192,28 +191,24 @@ func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) []string {
 	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
 	defer cancel()
-	var wg sync.WaitGroup
 	warnings := make([]string, len(members))
-	for i := range members {
+	lists.AtOnce(members, func(i int, _ dsv.MemberStatus) {
 		m := &members[i]
-		wg.Go(func() {
-			info, err := c.peers.Info(ctx, m.Node)
-			switch {
-			case err == nil:
-				m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
-				m.Lag, m.Sealed = max(0, applied-info.Position), false
-				m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
-				peer.SetStatus(m, info)
-				if w := cmp.Or(info.Displaced, info.Warning); w != "" {
-					warnings[i] = fmt.Sprintf("%s %.300s", m.Node, w)
-				}
-			case dsv.CodeOf(err) == dsv.CodeSealed:
-				m.Sealed = true
-			case c.peers.Reachable(m.Node):
-				m.MustRun = []string{"it has not told in time whether it could start again: ask once more"}
+		info, err := c.peers.Info(ctx, m.Node)
+		switch {
+		case err == nil:
+			m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
+			m.Lag, m.Sealed = max(0, applied-info.Position), false
+			m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
+			peer.SetStatus(m, info)
+			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
+				warnings[i] = fmt.Sprintf("%s %.300s", m.Node, w)
 			}
-		})
-	}
-	wg.Wait()
+		case dsv.CodeOf(err) == dsv.CodeSealed:
+			m.Sealed = true
+		case c.peers.Reachable(m.Node):
+			m.MustRun = []string{"it has not told in time whether it could start again: ask once more"}
+		}
+	})
 	return slices.DeleteFunc(warnings, func(w string) bool { return w == "" })
 }

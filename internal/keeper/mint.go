@@ -128,9 +128,9 @@ func (o *obtain) advance(ctx context.Context, views []view) *split {
 	if have >= s.threshold {
 		claim = "" // chosen: a keeper that lost its promise may take it all the same
 	}
-	o.each(func(i int) {
+	lists.AtOnce(o.links, func(i int, l *link) {
 		if v := &views[i]; v.err == nil && v.digest != digestOf(shares[i]) {
-			_, v.err = o.links[i].put(ctx, s.generation, claim, shares[i])
+			_, v.err = l.put(ctx, s.generation, claim, shares[i])
 		}
 	})
 	have, refused := 0, false

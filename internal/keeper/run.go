@@ -8,10 +8,10 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Run keeps the keepers filled until ctx ends: every PollEvery it looks at all
@@ -43,7 +43,7 @@ func (c *Client) Run(ctx context.Context) {
 func (c *Client) tend(ctx context.Context) bool {
 	began := time.Now().Round(0) // a machine that sleeps stops the monotonic clock
 	seen := make([]sight, len(c.links))
-	c.each(func(i int) { seen[i] = c.look(ctx, c.links[i]) })
+	lists.AtOnce(c.links, func(i int, l *link) { seen[i] = c.look(ctx, l) })
 	if ctx.Err() != nil || c.yields(began, seen) {
 		return false
 	}
@@ -55,17 +55,8 @@ func (c *Client) tend(ctx context.Context) bool {
 		}
 	}
 	full := make([]bool, len(c.links))
-	c.each(func(i int) { full[i] = c.fill(ctx, c.links[i], seen[i]) })
+	lists.AtOnce(c.links, func(i int, l *link) { full[i] = c.fill(ctx, l, seen[i]) })
 	return !slices.Contains(full, false)
-}
-
-// each calls f for all keepers at once.
-func (c *Client) each(f func(i int)) {
-	var all sync.WaitGroup
-	for i := range c.links {
-		all.Go(func() { f(i) })
-	}
-	all.Wait()
 }
 
 // sight is what a look at a keeper showed.

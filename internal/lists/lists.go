@@ -1,5 +1,7 @@
-// Package lists has two functions that package slices lacks: Map and Count.
+// Package lists has functions that package slices lacks: Map, Count and AtOnce.
 package lists
+
+import "sync"
 
 // Map returns f of each element, nil if there are none.
 func Map[T, U any](all []T, f func(T) U) (out []U) {
@@ -17,4 +19,13 @@ func Count[T any](all []T, f func(T) bool) (n int) {
 		}
 	}
 	return n
+}
+
+// AtOnce calls f for all elements at the same time, and waits for them.
+func AtOnce[T any](all []T, f func(i int, x T)) {
+	var wg sync.WaitGroup
+	for i, x := range all {
+		wg.Go(func() { f(i, x) })
+	}
+	wg.Wait()
 }

@@ -6,10 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -261,21 +261,17 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	var wg sync.WaitGroup
 	members := n.members()
 	said := make([]*wire.Info, len(members))
-	for i, m := range members { // in parallel: a node that hangs must not hide the others
+	lists.AtOnce(members, func(i int, m Member) { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
-			continue
+			return
 		}
-		wg.Go(func() {
-			if info, err := n.peers.Info(ctx, m.ID); err == nil {
-				n.heard.Store(m.ID, info)
-				said[i] = info
-			}
-		})
-	}
-	wg.Wait()
+		if info, err := n.peers.Info(ctx, m.ID); err == nil {
+			n.heard.Store(m.ID, info)
+			said[i] = info
+		}
+	})
 	rep.HeardOf(slices.DeleteFunc(said, func(i *wire.Info) bool { return i == nil }))
 	n.compareDigests(rep)
 }

@@ -9,11 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Look is how a person found a node.
@@ -35,21 +35,17 @@ type Look struct {
 // share back to each node that waits for it. It takes 10 seconds at most.
 func (k *Key) Look(ctx context.Context, give bool) []Look {
 	out := make([]Look, len(k.Cluster.Nodes))
-	var all sync.WaitGroup
-	for i, n := range k.Cluster.Nodes {
-		all.Go(func() {
-			l, share := k.look(ctx, n, nil)
-			defer clear(share)
-			if give && l.Sealed && l.Good {
-				var again []byte
-				l, again = k.look(ctx, n, share)
-				clear(again)
-				l.Given = true // whatever the node says: it may have the share now
-			}
-			out[i] = l
-		})
-	}
-	all.Wait()
+	lists.AtOnce(k.Cluster.Nodes, func(i int, n Node) {
+		l, share := k.look(ctx, n, nil)
+		defer clear(share)
+		if give && l.Sealed && l.Good {
+			var again []byte
+			l, again = k.look(ctx, n, share)
+			clear(again)
+			l.Given = true // whatever the node says: it may have the share now
+		}
+		out[i] = l
+	})
 	return out
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -166,26 +165,22 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	answers, refused := make([][]*replica.Part, len(choice)), make([]bool, len(choice))
 	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
 	defer cancel()
-	var wg sync.WaitGroup
 	began, took := time.Now(), make([]time.Duration, len(choice))
-	for i, rank := range choice {
-		wg.Go(func() {
-			var err error
-			answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q)
-			took[i] = time.Since(began)
-			if err != nil {
-				r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
-				answers[i] = make([]*replica.Part, len(jobs)) // nothing is known of its shards
-				_, refused[i] = errors.AsType[*dsv.Error](err)
-			}
-			if err == nil || refused[i] {
-				r.doubted.Delete(holders[rank])
-			} else {
-				r.doubted.Store(holders[rank], nil)
-			}
-		})
-	}
-	wg.Wait()
+	lists.AtOnce(choice, func(i, rank int) {
+		var err error
+		answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q)
+		took[i] = time.Since(began)
+		if err != nil {
+			r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
+			answers[i] = make([]*replica.Part, len(jobs)) // nothing is known of its shards
+			_, refused[i] = errors.AsType[*dsv.Error](err)
+		}
+		if err == nil || refused[i] {
+			r.doubted.Delete(holders[rank])
+		} else {
+			r.doubted.Store(holders[rank], nil)
+		}
+	})
 	r.pace(holders, choice, took)
 	var remade []replica.Remade
 	for i, j := range jobs {

@@ -6,7 +6,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -145,10 +144,4 @@ func wholeOf(nodes []*reported) []dsv.NodeID {
 }
 
 // atOnce calls ask for all nodes at the same time, and waits for them.
-func atOnce(nodes []*reported, ask func(i int, n *reported)) {
-	var wg sync.WaitGroup
-	for i, n := range nodes {
-		wg.Go(func() { ask(i, n) })
-	}
-	wg.Wait()
-}
+var atOnce = lists.AtOnce[*reported]
