@@ -98,7 +98,7 @@ func (r *quorumRead) take(reply peer.Reply) {
 // combine rebuilds the value from k shards. Each fits its digest (see take), so other shards would not help after an error.
 func (r *quorumRead) combine() (result, error) {
 	b := shard.Binding{ClusterID: r.c.rep.ClusterID(), Path: r.q.path, Set: r.match.version.ShareSet}
-	value, _, err := shard.Combine(r.c.rep.Quorum(), b, r.match.version.Digests, r.shards)
+	value, err := shard.Combine(r.c.rep.Quorum(), b, r.match.version.Digests, r.shards)
 	if err != nil {
 		return result{}, &dsv.Error{Kind: dsv.KindInternal, Code: dsv.CodeInternal, Op: "combine", Path: r.q.path.String(), Err: err}
 	}

@@ -82,7 +82,7 @@ func combine(c *core.Cluster, n *core.Node, h *core.Hand, shards map[int][]byte)
 		return err
 	})
 	b := shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: h.Set(0)}
-	value, _, err := shard.Combine(c.Config().Q, b, v.Digests, shards)
+	value, err := shard.Combine(c.Config().Q, b, v.Digests, shards)
 	return value, err
 }
 

@@ -179,7 +179,7 @@ func storeOfAnother(t *testing.T, late int) {
 			}
 		}
 		if len(shards) > 1 {
-			value, _, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: id, Path: target, Set: v.ShareSet}, v.Digests, shards)
+			value, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: id, Path: target, Set: v.ShareSet}, v.Digests, shards)
 			t.Errorf("n5 has %d shards, and reads %q (%v)", len(shards), value.Reveal(), err)
 		}
 	})

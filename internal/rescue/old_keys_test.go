@@ -67,7 +67,7 @@ func unmask(c *core.Cluster, path dsv.Path, fake [2]proof.Store) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if len(shards) > 1 {
-		value, _, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: v.ShareSet}, v.Digests, shards)
+		value, err := shard.Combine(c.Config().Q, shard.Binding{ClusterID: c.Config().ClusterID, Path: path, Set: v.ShareSet}, v.Digests, shards)
 		c.T.Errorf("n5 has %d shards, and reads %q (%v)", len(shards), value.Reveal(), err)
 	}
 }

@@ -35,7 +35,7 @@ func BenchmarkCombine(b *testing.B) {
 				b.SetBytes(int64(size))
 				b.ReportAllocs()
 				for b.Loop() {
-					if _, _, err := Combine(q, bind, digests, shards); err != nil {
+					if _, err := Combine(q, bind, digests, shards); err != nil {
 						b.Fatal(err)
 					}
 				}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/dsvault/dsv"
@@ -12,12 +11,12 @@ import (
 )
 
 // Combine rebuilds the value from k or more shards. shards maps a holder's rank
-// to what it handed out; a rank that is not there, or has no bytes, is absent
-// and not reported. digests are those of the metadata, n of 32 bytes.
+// to what it handed out; a rank that is not there, or has no bytes, is absent.
+// digests are those of the metadata, n of 32 bytes.
 //
 // Every shard given is checked against its digest, and left out if it is not
-// right; shards of two share sets never meet. bad says why, by rank, also beside
-// an error.
+// right; shards of two share sets never meet. Check says why a shard is left
+// out.
 //
 // Errors: ErrTooFew if fewer than k are good; ErrCorrupt if k
 // good ones do not make the value, which no holder can cause: then the digests
@@ -25,29 +24,29 @@ import (
 // binding or digests that are not well-formed.
 //
 // The shards are only read. The caller owns the value and wipes it.
-func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (value dsv.Secret, bad map[int]error, err error) {
+func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (value dsv.Secret, err error) {
 	if err := q.Validate(); err != nil {
-		return dsv.Secret{}, nil, err
+		return dsv.Secret{}, err
 	}
 	if err := b.validate(); err != nil {
-		return dsv.Secret{}, nil, err
+		return dsv.Secret{}, err
 	}
 	if len(digests) != q.N {
-		return dsv.Secret{}, nil, dsv.Invalid("digests", fmt.Sprintf("are %d, not %d", len(digests), q.N))
+		return dsv.Secret{}, dsv.Invalid("digests", fmt.Sprintf("are %d, not %d", len(digests), q.N))
 	}
 	if slices.ContainsFunc(digests, func(d []byte) bool { return len(d) != sha256.Size }) {
-		return dsv.Secret{}, nil, dsv.Invalid("digests", "are not of 32 bytes each")
+		return dsv.Secret{}, dsv.Invalid("digests", "are not of 32 bytes each")
 	}
-	good, bad := sift(q, b.Set, digests, shards)
+	good := sift(q, b.Set, digests, shards)
 	if len(good) < q.K {
-		return dsv.Secret{}, bad, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
+		return dsv.Secret{}, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
 	}
 	good = good[:q.K] // ascending: data rows come first and need no decoding
 	text, err := gather(q, good, digests)
 	if err == nil {
 		value, err = open(b, good, text)
 	}
-	return value, bad, err
+	return value, err
 }
 
 // gather puts the ciphertext together from exactly k checked shards of one share set. It also computes
@@ -87,26 +86,15 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 	return slices.Concat(fragments[:q.K]...)[:padded+tagSize], nil
 }
 
-// sift returns the good shards by ascending rank, and what is wrong with the
+// sift returns the good shards by ascending rank, and leaves out the
 // others.
-func sift(q dsv.Quorum, set dsv.ShareSet, digests [][]byte, shards map[int][]byte) ([]Shard, map[int]error) {
-	good, bad := make([]Shard, 0, len(shards)), map[int]error{}
-	for _, rank := range slices.Sorted(maps.Keys(shards)) {
-		if len(shards[rank]) == 0 {
-			continue
+func sift(q dsv.Quorum, set dsv.ShareSet, digests [][]byte, shards map[int][]byte) (good []Shard) {
+	for rank, digest := range digests {
+		if s, err := check(q, shards[rank], set, rank, digest); err == nil {
+			good = append(good, s)
 		}
-		if rank < 0 || rank >= q.N {
-			bad[rank] = fmt.Errorf("%w: there is no rank %d", ErrForeign, rank)
-			continue
-		}
-		s, err := check(q, shards[rank], set, rank, digests[rank])
-		if err != nil {
-			bad[rank] = err
-			continue
-		}
-		good = append(good, s)
 	}
-	return good, bad
+	return good
 }
 
 // open decrypts text, in place, with the key that the shards give.

@@ -24,7 +24,7 @@ func TestEveryDamagedByteIsRefused(t *testing.T) {
 			}
 			shards := pick(s, 0, 2, 4)
 			shards[1] = bad
-			got, wrong, err := Combine(q, b, digestsOf(s), shards)
+			got, wrong, err := combineAndCheck(q, b, digestsOf(s), shards)
 			if err != nil || !bytes.Equal(got.Reveal(), want) {
 				t.Fatalf("byte %d: %v", at, err)
 			}
@@ -32,7 +32,7 @@ func TestEveryDamagedByteIsRefused(t *testing.T) {
 				t.Fatalf("byte %d: %v", at, wrong)
 			}
 			delete(shards, 4)
-			if _, _, err := Combine(q, b, digestsOf(s), shards); !errors.Is(err, ErrTooFew) {
+			if _, err := Combine(q, b, digestsOf(s), shards); !errors.Is(err, ErrTooFew) {
 				t.Fatalf("byte %d, too few: %v", at, err)
 			}
 		}
@@ -99,7 +99,7 @@ func TestSetsNeverMix(t *testing.T) {
 				mine++
 			}
 		}
-		got, bad, err := Combine(q, b, digestsOf(one), shards)
+		got, bad, err := combineAndCheck(q, b, digestsOf(one), shards)
 		if len(bad) != q.N-mine {
 			t.Fatalf("mask %b: %v", mask, bad)
 		}
@@ -127,7 +127,7 @@ func TestForeignInCombine(t *testing.T) {
 	shards[9] = s.Shards[4]  // no such rank
 	shards[-1] = s.Shards[4] // nor such
 	shards[4] = nil          // silent: not a fault of the holder
-	got, bad, err := Combine(q, b, digestsOf(s), shards)
+	got, bad, err := combineAndCheck(q, b, digestsOf(s), shards)
 	if err != nil || string(got.Reveal()) != "value" {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestForeignInCombine(t *testing.T) {
 	}
 	// the right shards under a quorum that is not theirs
 	wrong := dsv.Quorum{K: 2, N: 5, W: 4}
-	if _, bad, err := Combine(wrong, b, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrTooFew) || len(bad) != 3 {
+	if _, bad, err := combineAndCheck(wrong, b, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrTooFew) || len(bad) != 3 {
 		t.Fatalf("another quorum: %v", err)
 	}
 }
@@ -156,14 +156,14 @@ func TestBindingIsChecked(t *testing.T) {
 	key.Path, _ = dsv.ParsePath("team-a/app", "BOUND2")
 	ns.Path, _ = dsv.ParsePath("team-a", "BOUND")
 	for _, other := range []Binding{cluster, key, ns} {
-		got, bad, err := Combine(q, other, digestsOf(s), pick(s, 0, 1, 2))
+		got, bad, err := combineAndCheck(q, other, digestsOf(s), pick(s, 0, 1, 2))
 		if !errors.Is(err, ErrCorrupt) || got.Len() != 0 || len(bad) != 0 {
 			t.Errorf("%v: %v", other, err)
 		}
 	}
 	other := b
 	other.Set.Tx.T0++
-	if _, bad, err := Combine(q, other, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrTooFew) || len(bad) != 3 {
+	if _, bad, err := combineAndCheck(q, other, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrTooFew) || len(bad) != 3 {
 		t.Errorf("share set: %v", err)
 	}
 	for name, empty := range map[string]Binding{
@@ -173,7 +173,7 @@ func TestBindingIsChecked(t *testing.T) {
 		if _, err := Seal(q, empty, dsv.Secret{}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("seal without %s: %v", name, err)
 		}
-		if _, _, err := Combine(q, empty, digestsOf(s), nil); dsv.KindOf(err) != dsv.KindInvalid {
+		if _, err := Combine(q, empty, digestsOf(s), nil); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("combine without %s: %v", name, err)
 		}
 	}
@@ -186,7 +186,7 @@ func TestWrongKeyShareUnderARightDigest(t *testing.T) {
 	s := seal(t, q, b, []byte("value"))
 	s.Shards[0][offKeyShare] ^= 1
 	s.Digests[0] = Digest(s.Shards[0])
-	if got, _, err := Combine(q, b, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrCorrupt) || got.Len() != 0 {
+	if got, err := Combine(q, b, digestsOf(s), pick(s, 0, 1, 2)); !errors.Is(err, ErrCorrupt) || got.Len() != 0 {
 		t.Fatal(err)
 	}
 }
@@ -230,7 +230,24 @@ func TestShardsOfTwoValues(t *testing.T) {
 	for rank := range q.K {
 		shards[rank] = one.Shards[rank]
 	}
-	if value, _, err := Combine(q, b, digestsOf(one), shards); !errors.Is(err, ErrCorrupt) {
+	if value, err := Combine(q, b, digestsOf(one), shards); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("%q, %v", value.Reveal(), err)
 	}
+}
+
+// combineAndCheck is Combine, and beside it what is wrong with each shard that was given, by rank.
+func combineAndCheck(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (dsv.Secret, map[int]error, error) {
+	bad := map[int]error{}
+	for rank, s := range shards {
+		if len(s) == 0 {
+			continue
+		}
+		if rank < 0 || rank >= q.N {
+			bad[rank] = ErrForeign
+		} else if err := Check(q, s, b.Set, rank, digests[rank]); err != nil {
+			bad[rank] = err
+		}
+	}
+	value, err := Combine(q, b, digests, shards)
+	return value, bad, err
 }

@@ -67,7 +67,7 @@ func FuzzCombine(f *testing.F) {
 				honest++
 			}
 		}
-		got, bad, err := Combine(q, b, digestsOf(s), shards)
+		got, bad, err := combineAndCheck(q, b, digestsOf(s), shards)
 		switch {
 		case honest >= q.K && (err != nil || string(got.Reveal()) != "value"):
 			t.Fatalf("%d good shards: %v", honest, err)
@@ -98,7 +98,7 @@ func FuzzOpen(f *testing.F) {
 			shards[p.Rank], digests[p.Rank] = in, sum[:]
 			same = same && bytes.Equal(in, s.Shards[p.Rank])
 		}
-		got, _, err := Combine(q, b, digests, shards)
+		got, err := Combine(q, b, digests, shards)
 		if err == nil && (!same || string(got.Reveal()) != "value") {
 			t.Fatal("a value of forged shards")
 		}

@@ -19,7 +19,7 @@ func TestSizes(t *testing.T) {
 			t.Fatalf("%d bytes: padded to %d", n, s.PaddedSize)
 		}
 		for _, ranks := range [][]int{{0, 1, 2}, {2, 3, 4}} {
-			got, _, err := Combine(q, b, digestsOf(s), pick(s, ranks...))
+			got, err := Combine(q, b, digestsOf(s), pick(s, ranks...))
 			if err != nil || !bytes.Equal(got.Reveal(), want) {
 				t.Fatalf("%d bytes of %v: %v", n, ranks, err)
 			}

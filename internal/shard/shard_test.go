@@ -67,7 +67,7 @@ func TestEverySubset(t *testing.T) {
 		want := randomBytes(301)
 		s := seal(t, q, b, bytes.Clone(want))
 		subsets(q.N, func(ranks []int) {
-			got, bad, err := Combine(q, b, digestsOf(s), pick(s, ranks...))
+			got, bad, err := combineAndCheck(q, b, digestsOf(s), pick(s, ranks...))
 			if len(ranks) < q.K {
 				if !errors.Is(err, ErrTooFew) || !strings.Contains(err.Error(), fmt.Sprintf("%d good shards, %d needed", len(ranks), q.K)) {
 					t.Fatalf("%v of %v: %v", ranks, q, err)
@@ -103,7 +103,7 @@ func TestLargeQuorum(t *testing.T) {
 		shards[r] = s.Shards[r]
 	}
 	shards[0] = s.Shards[0]
-	got, _, err := Combine(q, b, digestsOf(s), shards)
+	got, err := Combine(q, b, digestsOf(s), shards)
 	if err != nil || !bytes.Equal(got.Reveal(), want) {
 		t.Fatal("wrong value", err)
 	}
@@ -115,15 +115,15 @@ func TestBadArguments(t *testing.T) {
 		if _, err := Seal(q, b, dsv.Secret{}); err == nil {
 			t.Errorf("seal with %+v", q)
 		}
-		if _, _, err := Combine(q, b, nil, nil); err == nil {
+		if _, err := Combine(q, b, nil, nil); err == nil {
 			t.Errorf("combine with %+v", q)
 		}
 	}
 	q := quorums[1]
-	if _, _, err := Combine(q, b, make([][]byte, 4), nil); dsv.KindOf(err) != dsv.KindInvalid {
+	if _, err := Combine(q, b, make([][]byte, 4), nil); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("four digests: %v", err)
 	}
-	if _, _, err := Combine(q, b, make([][]byte, 5), nil); dsv.KindOf(err) != dsv.KindInvalid {
+	if _, err := Combine(q, b, make([][]byte, 5), nil); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("empty digests: %v", err)
 	}
 }
@@ -144,7 +144,7 @@ func TestSealLeavesItsInputAlone(t *testing.T) {
 	for r := range before {
 		before[r] = bytes.Clone(before[r])
 	}
-	got, _, err := Combine(q, b, digestsOf(one), pick(one, 2, 3, 4))
+	got, err := Combine(q, b, digestsOf(one), pick(one, 2, 3, 4))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -248,7 +248,7 @@ func TestManyAtOnce(t *testing.T) {
 				for j := range last {
 					last[j] = q.N - 1 - j
 				}
-				if got, _, err := Combine(q, b, digestsOf(s), pick(s, last...)); err != nil || !bytes.Equal(got.Reveal(), want) {
+				if got, err := Combine(q, b, digestsOf(s), pick(s, last...)); err != nil || !bytes.Equal(got.Reveal(), want) {
 					t.Error("wrong value", err)
 					return
 				}

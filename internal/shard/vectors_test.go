@@ -84,7 +84,7 @@ func TestVectors(t *testing.T) {
 				for _, r := range ranks {
 					some[r] = shards[r]
 				}
-				got, _, err := Combine(q, b, digests, some)
+				got, err := Combine(q, b, digests, some)
 				if err != nil || !bytes.Equal(got.Reveal(), value) {
 					t.Fatalf("ranks %v: %v", ranks, err)
 				}

@@ -221,7 +221,7 @@ func steal(ctx context.Context, t *thief) (string, error) {
 	if first == nil {
 		return "", reason
 	}
-	value, _, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
+	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
 	if err != nil {
 		return "", cmp.Or(reason, err)
 	}

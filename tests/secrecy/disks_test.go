@@ -242,7 +242,7 @@ func (h *house) rebuild(t *testing.T, loots []*loot, s stored) {
 			t.Fatal(err)
 		}
 		shards[part.Rank] = plain
-		v, _, err := shard.Combine(q, bind, digests, shards)
+		v, err := shard.Combine(q, bind, digests, shards)
 		switch {
 		case i < len(loots)-1 && !errors.Is(err, shard.ErrTooFew):
 			t.Errorf("%s: %d disks give %v", s.path, i+1, err)
