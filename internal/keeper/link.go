@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/dsvault/dsv"
 )
@@ -145,15 +144,12 @@ func readAnswer(resp *http.Response) (answer, error) {
 	return a, nil
 }
 
+var controls = regexp.MustCompile(`\p{Cc}`)
+
 // clip bounds what is repeated of another's words to one printable line.
 func clip(s string) string {
 	if len(s) > 200 {
 		s = s[:200] + "…"
 	}
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, strings.ToValidUTF8(s, "?"))
+	return controls.ReplaceAllString(strings.ToValidUTF8(s, "?"), " ")
 }

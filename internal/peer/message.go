@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
@@ -182,21 +182,16 @@ func encodeError(err error) []byte {
 	return wire.Marshal(&wire.Error{Kind: uint32(e.Kind), Code: clip(string(e.Code)), Field: clip(e.Field), Detail: clip(e.Detail), RetryMs: e.RetryAfter.Milliseconds()})
 }
 
+var controls = regexp.MustCompile(`\p{Cc}`)
+
 // clip bounds a text sent to or from another node. It leaves no control characters: texts
 // reach headers, logs and terminals.
 func clip(s string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) {
-			return ' '
-		}
-		return r
-	}, strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), "")) // a part would keep the whole in memory
+	return controls.ReplaceAllString(strings.ToValidUTF8(strings.Clone(s[:min(len(s), maxText)]), ""), " ") // a part would keep the whole in memory
 }
 
 // isCode reports whether s has the form of a dsv.Code.
-func isCode(s string) bool {
-	return s != "" && len(s) <= 64 && !strings.ContainsFunc(s, func(r rune) bool { return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '_' })
-}
+var isCode = regexp.MustCompile(`^[a-z0-9_]{1,64}$`).MatchString
 
 // passedOn are the kinds that reach callers. With a code of its choice, a holder could tell them that a secret exists, or is missing.
 var passedOn = map[dsv.Kind]dsv.Code{dsv.KindUnauthenticated: dsv.CodeUnauthenticated, dsv.KindDenied: dsv.CodeDenied, dsv.KindTooMany: dsv.CodeTooMany, dsv.KindDiskFull: dsv.CodeDiskFull}
