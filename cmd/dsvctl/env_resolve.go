@@ -9,6 +9,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -20,9 +21,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 		return dsv.Env{}, nil
 	}
 	q.Text, q.At, q.Consistency, q.Update = e.file.Names(), e.at, a.how, a.update
-	for _, st := range plan.Stores {
-		q.Values = append(q.Values, dsv.Op{Key: st.Key, Value: st.Value})
-	}
+	q.Values = lists.Map(plan.Stores, func(st dotenv.Store) dsv.Op { return dsv.Op{Key: st.Key, Value: st.Value} })
 	got, err := c.Env(ctx, cmp.Or(e.ns, refs[0].NS), q, nil)
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/setup"
 )
@@ -76,8 +76,7 @@ func (a *app) unseal(ctx context.Context, k *people.Key, check bool) error {
 	}); err != nil {
 		return err
 	}
-	bad := slices.DeleteFunc(slices.Clone(found), func(l people.Look) bool { return l.Good && l.Problem == "" })
-	switch len(bad) {
+	switch lists.Count(found, func(l people.Look) bool { return !l.Good || l.Problem != "" }) {
 	case 0:
 		return nil
 	case len(found):

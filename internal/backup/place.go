@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // place is where backups lie. Files are named as a user would: by their path, or as s3://BUCKET/KEY.
@@ -51,10 +52,7 @@ func (directory) list(_ context.Context, dir string) (files []string, err error)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
-	for _, e := range entries {
-		files = append(files, dir+e.Name())
-	}
-	return files, err
+	return lists.Map(entries, func(e os.DirEntry) string { return dir + e.Name() }), err
 }
 
 func (directory) open(_ context.Context, file string) (io.ReadCloser, error) { return os.Open(file) }

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Init makes the two topics of a cluster right: it creates what is missing, and
@@ -79,9 +81,7 @@ func Init(ctx context.Context, cfg Config) error {
 func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState) bool {
 	for _, b := range st.brokers {
 		req := kmsg.NewPtrMetadataRequest()
-		for _, name := range cfg.topics() {
-			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-		}
+		req.Topics = lists.Map(cfg.topics(), func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} })
 		resp, err := cl.Broker(int(b.NodeID)).Request(ctx, req)
 		if err != nil {
 			continue
@@ -115,10 +115,9 @@ func create(ctx context.Context, adm *kadm.Client, cfg Config, topic string, rep
 }
 
 func correct(ctx context.Context, adm *kadm.Client, topic string, ws []wanted) error {
-	var alter []kadm.AlterConfig
-	for _, w := range ws {
-		alter = append(alter, kadm.AlterConfig{Op: kadm.SetConfig, Name: w.name, Value: kadm.StringPtr(w.value)})
-	}
+	alter := lists.Map(ws, func(w wanted) kadm.AlterConfig {
+		return kadm.AlterConfig{Op: kadm.SetConfig, Name: w.name, Value: &w.value}
+	})
 	resps, err := adm.AlterTopicConfigs(ctx, alter, topic)
 	if err != nil {
 		return fmt.Errorf("commitlog: correct topic %s: %w", topic, err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -24,10 +25,7 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 	if err == nil {
 		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
 			names, more, err := meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted})
-			out.Names, out.Next = make([]dsv.Name, len(names)), ""
-			for i, n := range names {
-				out.Names[i] = c.name(n)
-			}
+			out.Names, out.Next = append([]dsv.Name{}, lists.Map(names, c.name)...), ""
 			if more {
 				out.Next = names[len(names)-1].Key.String()
 			}

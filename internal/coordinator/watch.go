@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -67,8 +68,6 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 		return out, err
 	}
 	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })
-	for _, n := range changed {
-		out.Changes = append(out.Changes, c.name(n))
-	}
+	out.Changes = append(out.Changes, lists.Map(changed, c.name)...)
 	return out, nil
 }

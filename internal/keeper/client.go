@@ -132,12 +132,8 @@ func (c *Client) Threshold() int {
 func (c *Client) Alarms() (list []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, l := range c.links {
-		if l.alarm != "" {
-			list = append(list, l.alarm)
-		}
-	}
-	return list
+	list = lists.Map(c.links, func(l *link) string { return l.alarm })
+	return slices.DeleteFunc(list, func(alarm string) bool { return alarm == "" })
 }
 
 func (c *Client) raise(l *link, alarm string) {

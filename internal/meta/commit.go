@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 )
@@ -176,13 +177,11 @@ func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
 }
 
 func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
-	out := make([]*metapb.OpShape, len(ops))
-	for i, op := range ops {
-		out[i] = &metapb.OpShape{
+	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {
+		return &metapb.OpShape{
 			Key: op.GetKey(), Kind: askedKind(op), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
 		}
-	}
-	return out
+	})
 }
 
 // askedKind is the kind of operation that the caller asked for.

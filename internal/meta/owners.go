@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Owners stand in a table that an operator signs. A member keeps its rank in a partition until it
@@ -122,15 +123,9 @@ func (c Config) keepsRanks(before Config) bool {
 }
 
 // encodeOwners writes a table with the place of each owner in Members.
-func (c Config) encodeOwners(table [][]dsv.NodeID) (out [][]byte) {
-	for _, owners := range table {
-		row := make([]byte, len(owners))
-		for r, m := range owners {
-			row[r] = byte(slices.Index(c.Members, m))
-		}
-		out = append(out, row)
-	}
-	return out
+func (c Config) encodeOwners(table [][]dsv.NodeID) [][]byte {
+	place := func(m dsv.NodeID) byte { return byte(slices.Index(c.Members, m)) }
+	return lists.Map(table, func(owners []dsv.NodeID) []byte { return lists.Map(owners, place) })
 }
 
 func (c Config) decodeOwners(table [][]byte) (out [][]dsv.NodeID, err error) {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
@@ -148,11 +150,7 @@ func (p probe) Alarms() []string {
 }
 
 func (p probe) Warnings() (list []string) {
-	for _, e := range p.n.ends() {
-		if w := e.Warning(); w != "" {
-			list = append(list, w)
-		}
-	}
+	list = slices.DeleteFunc(lists.Map(p.n.ends(), identity.End.Warning), func(w string) bool { return w == "" })
 	if w := p.n.refusal(); w != "" {
 		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
 	}

@@ -112,14 +112,10 @@ type comparison struct {
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
-	var offsets []int64
-	k, lost := r.cfg.Quorum.K, 0
-	for _, at := range others {
-		offsets = append(offsets, at.GetOffset())
-		if at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) { // not of another log
-			lost++
-		}
-	}
+	k, offsets := r.cfg.Quorum.K, lists.Map(others, (*wire.Position).GetOffset)
+	lost := lists.Count(others, func(at *wire.Position) bool {
+		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
+	})
 	p.mu.Lock()
 	c := &p.others
 	wrong := p.vote(c.last, k) || p.vote(others, k)
