@@ -83,8 +83,9 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		return nil, 0, err
 	}
 	if err = mark(ctx, l, next, key); err == nil {
-		var c control
-		if c, err = readControl(ctx, next, now); err == nil && c.begun(now.Operators, cfg.ClusterID) > 1 {
+		if c, failed := readControl(ctx, next, now); failed != nil && !errors.Is(failed, errForeign) { // anybody may have copied a CONFIG into it
+			err = failed
+		} else if c.begun(now.Operators, cfg.ClusterID) > 1 {
 			err = ErrOther
 		}
 	}
@@ -106,7 +107,7 @@ const filledType = "log filled"
 // the log could complete that topic with copies, and nodes would wait for states that never come. It names the key of the log by its
 // SHA-256: a cluster that is restored for practice has another, so its log never counts in the living one. Earlier versions named none.
 func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
-	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation), Value: new(sha256.Sum256(logKey.Reveal()))[:]}
+	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation), Value: named(logKey)}
 	if restored { // earlier versions would skip its revocations, so they must not follow this log
 		s.Type += " from backups"
 	}
@@ -114,9 +115,12 @@ func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restore
 	return s
 }
 
-// mark records in the control topic that this tool was there. The incarnation tells tools apart.
+// named returns how a record names the key of a log.
+func named(logKey dsv.Secret) []byte { return new(sha256.Sum256(logKey.Reveal()))[:] }
+
+// mark records in the control topic that this tool was there. The incarnation tells tools apart. Then it names the key of the log, as Filled does.
 func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
-	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: cfg.Incarnation[:]}
+	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: append(cfg.Incarnation[:], named(cfg.Key)...)}
 	auth.SignAs(auth.Operator, key, cfg.ClusterID, s)
 	return Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control)
 }

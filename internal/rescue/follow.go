@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -91,12 +90,13 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	}
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: own}
 	var want []byte
-	filled, logKey := false, sha256.Sum256(cfg.Key.Reveal()) // the operator has said so, of a log with this key
+	filled, logKey := false, named(cfg.Key) // the operator has said so, of a log with this key
 	err = Read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
 		}
-		if s := m.GetSetting(); !c.whole && cfg.Generation > 0 && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark {
+		if s := m.GetSetting(); !c.whole && cfg.Generation > 0 && s.GetType() == markType && s.GetId() == strconv.Itoa(cfg.Generation) && proto.Size(s) <= maxMark &&
+			(len(s.GetValue()) == len(dsv.Incarnation{}) || bytes.HasSuffix(s.GetValue(), logKey)) { // earlier versions named no key
 			c.marks = append(c.marks, s)
 		}
 		if pb := m.GetConfig(); pb != nil && chain.Add(pb) {
@@ -104,7 +104,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 				c.made = c.now
 			}
 		}
-		if s := m.GetSetting(); !filled && strings.HasPrefix(s.GetType(), filledType) && bytes.HasPrefix(logKey[:], s.GetValue()) && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
+		if s := m.GetSetting(); !filled && strings.HasPrefix(s.GetType(), filledType) && bytes.HasPrefix(logKey, s.GetValue()) && auth.SignedByAny(c.made.Operators, c.made.ID(), s) {
 			filled, want = true, c.made.Places[c.made.Partitions].Sum[:]
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), want); ok {

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -187,7 +188,7 @@ func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, closing bo
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	faults := make([]string, len(nodes))
-	atOnce(nodes, func(i int, n *reported) {
+	lists.AtOnce(nodes, func(i int, n *reported) {
 		switch has, err := n.NextBrokers(ctx); {
 		case err != nil:
 			faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)

@@ -140,7 +140,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	next := l.now
 	next.Generation, next.Places = l.cfg.Generation, places
 	if restored { // they have new keys, and no token counts that was revoked since the backup
-		next.MemberKeys = memberKeys
+		next.MemberKeys, next.Salt = memberKeys, cfg.Incarnation[:] // no earlier run has signed this CONFIG: ahead of the revocations, it would void them
 		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
 			return err
 		}
@@ -197,6 +197,9 @@ func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
 
 // mayClose refuses to close the log where the nodes' state would not be taken afterwards.
 func (r *Runner) mayClose(nodes []*reported, newest bool) error {
+	if have := r.answered(nodes); !r.restoring && 2*lists.Count(have, func(n *reported) bool { return n.Restored }) >= max(len(have), 1) {
+		return r.errNoRestore()
+	}
 	for _, n := range nodes {
 		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || len(r.answered(nodes)) == 0) {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed by this run (if an earlier one has closed it, writes wait): start all nodes and run this again, or add --newest, which needs at least one node that counts", n.ID))
@@ -234,7 +237,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 	}
 	errs := make([]error, len(follow))
 	// All at once: if this run broke off, one alone could have it and keep it for later.
-	atOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
+	lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range follow {
 		if errs[i] != nil {
 			r.say("%s  has not closed the log: %v", n.ID, errs[i])

@@ -83,7 +83,7 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 
 // ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
 func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
-	atOnce(nodes, func(_ int, n *reported) {
+	lists.AtOnce(nodes, func(_ int, n *reported) {
 		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
 			n.Report, n.err = n.Node.Report(ctx)
 			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
@@ -130,7 +130,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 
 // look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
 func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue.Node, context.Context) (rescue.Report, error)) []*reported {
-	atOnce(nodes, func(_ int, n *reported) {
+	lists.AtOnce(nodes, func(_ int, n *reported) {
 		if n.Report, n.err = ask(&n.Node, ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
 			n.err = errors.New("has not read the newest CONFIG yet")
 		}
@@ -142,6 +142,3 @@ func wholeOf(nodes []*reported) []dsv.NodeID {
 	whole := those(nodes, func(n *reported) bool { return n.err == nil && n.Whole })
 	return lists.Map(whole, func(n *reported) dsv.NodeID { return n.ID })
 }
-
-// atOnce calls ask for all nodes at the same time, and waits for them.
-var atOnce = lists.AtOnce[*reported]

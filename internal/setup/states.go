@@ -54,7 +54,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		return places, from, true, err
 	}
 	if 2*len(own) <= len(have) { // else a node that lies could outvote the backups
-		return nil, nil, false, conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
+		return nil, nil, false, r.errNoRestore()
 	}
 	for _, n := range nodes {
 		if errors.Is(n.err, rescue.ErrNew) {
@@ -63,6 +63,10 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	}
 	places, from, err = r.newestStates(ctx, nodes, own, newest)
 	return places, from, false, err
+}
+
+func (r *Runner) errNoRestore() error {
+	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
 }
 
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It

@@ -2,8 +2,12 @@ package main
 
 import (
 	"context"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -17,88 +21,181 @@ import (
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
-// The operator practises a restore with a key that is in force. A thief has a node of the practice and one of the living
-// cluster, and copies all that was signed for the practice into the living log.
-func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
+// twins are a living cluster with one secret, and one that is restored from it up to dsvctl log rebuild.
+type twins struct {
+	*testing.T
+	ctx              context.Context
+	living, restored *cluster.Cluster
+}
+
+func startTwins(t *testing.T) twins {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	t.Cleanup(cancel)
 	dir := t.TempDir()
 	living, err := cluster.Start(ctx, cluster.Options{Dir: dir, Partitions: 2})
 	must(t, err)
-	defer living.Close()
-	ctl := func(c *cluster.Cluster, args ...string) string {
-		t.Helper()
-		out, err := c.Ctl(ctx, args...).CombinedOutput()
-		if err != nil {
-			t.Fatalf("dsvctl %v: %v\n%s", args, err, out)
-		}
-		return strings.TrimSpace(string(out))
-	}
-	lay := living.Layout()
-	cl, err := living.Client()
-	must(t, err)
-	defer cl.Close()
-	path, _ := dsv.ParsePath("app", "K")
-	_, err = cl.Create(ctx, path, dsv.SecretOf([]byte("first")), nil)
-	must(t, err)
-	works := func(when string) {
-		t.Helper()
-		if err := cluster.Within(ctx, 30*time.Second, func() error {
-			_, err := cl.Update(ctx, path, dsv.SecretOf([]byte(when)), nil)
-			return err
-		}); err != nil {
-			t.Fatalf("%s: %v", when, err)
-		}
-	}
-
+	t.Cleanup(func() { _ = living.Close() })
+	w, lay := twins{T: t, ctx: ctx, living: living}, living.Layout()
+	w.writes("FIRST")
 	top, err := setup.LoadTopology(lay.Topology())
 	must(t, err)
 	var backups []string
 	for _, n := range []string{"n1", "n2", "n3"} {
 		place := t.TempDir()
-		ctl(living, "backup", n, "--out", place, "--cluster", lay.PeopleCluster())
+		w.ok(w.ctl(living, "backup", n, "--out", place, "--cluster", lay.PeopleCluster()))
 		files, _ := filepath.Glob(filepath.Join(place, "*.dsvbackup"))
 		backups = append(backups, files...)
 	}
-	practice, err := cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Bin: filepath.Join(dir, "bin"), Partitions: 2, Restore: backups, Init: []string{"--fingerprint", top.Cluster.ID}})
+	w.restored, err = cluster.Start(ctx, cluster.Options{Dir: t.TempDir(), Bin: filepath.Join(dir, "bin"), Partitions: 2, Restore: backups, Init: []string{"--fingerprint", top.Cluster.ID}})
 	must(t, err)
-	defer practice.Close()
-	must(t, cluster.Within(ctx, time.Minute, func() error {
-		for _, person := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
-			_ = practice.Ctl(ctx, "unseal", lay.PersonKey(person), "--cluster", practice.Layout().PeopleCluster()).Run()
-		}
-		return practice.Ctl(ctx, "log", "rebuild", "--dir", practice.Layout().Dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3").Run()
-	}))
-	if practice.Ctl(ctx, "token", "list", "--token-file", lay.Token()).Run() == nil {
-		t.Error("an old token counts in the restored cluster")
-	}
-	must(t, cluster.Within(ctx, time.Minute, func() error { return practice.Ctl(ctx, "secret", "get", "-n", "app", "K").Run() }))
-	signed := signedRecords(ctx, t, practice)
-	must(t, practice.Close())
+	t.Cleanup(func() { _ = w.restored.Close() })
+	return w
+}
 
-	l := logOf(ctx, t, living, 0)
-	for _, m := range signed {
-		must(t, rescue.Append(ctx, l, m, l.Partitions()...))
+func (w twins) ctl(c *cluster.Cluster, args ...string) (string, error) {
+	out, err := c.Ctl(w.ctx, args...).CombinedOutput()
+	return string(out), err
+}
+
+func (w twins) ok(out string, err error) {
+	w.Helper()
+	if err != nil {
+		w.Fatalf("%v\n%s", err, out)
 	}
-	_, err = living.Issue(ctx, cl, auth.Request{Name: "after the copies", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+}
+
+// writes makes a secret in the living cluster.
+func (w twins) writes(key string) {
+	w.Helper()
+	cl, err := w.living.Client()
+	must(w.T, err)
+	defer cl.Close()
+	path, _ := dsv.ParsePath("app", key)
+	w.ok(key, cluster.Within(w.ctx, 30*time.Second, func() error {
+		_, err := cl.Create(w.ctx, path, dsv.SecretOf([]byte("v")), nil)
+		return err
+	}))
+}
+
+// restore unseals the restored nodes and runs dsvctl log rebuild from dir, until that says want.
+func (w twins) restore(dir, want string, more ...string) {
+	w.Helper()
+	lay, out := w.living.Layout(), ""
+	err := cluster.Within(w.ctx, time.Minute, func() error {
+		for _, person := range []string{"person-1", "person-2"} { // it fails for the nodes without a backup
+			_, _ = w.ctl(w.restored, "unseal", lay.PersonKey(person), "--cluster", w.restored.Layout().PeopleCluster())
+		}
+		if out, _ = w.ctl(w.restored, append([]string{"log", "rebuild", "--dir", dir, "--with", lay.OperatorKey(1), "--trust", "n1,n2,n3"}, more...)...); !strings.Contains(out, want) {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	w.ok(out, err)
+}
+
+// revoked wants that the restored cluster serves its new token, and no old one.
+func (w twins) revoked() {
+	w.Helper()
+	must(w.T, cluster.Within(w.ctx, time.Minute, func() error { return w.restored.Ctl(w.ctx, "secret", "get", "-n", "app", "FIRST").Run() }))
+	if _, err := w.ctl(w.restored, "secret", "get", "-n", "app", "FIRST", "--token-file", w.living.Layout().Token()); err == nil {
+		w.Error("an old token counts in the restored cluster")
+	}
+}
+
+// The operator practises a restore with a key that is in force. A thief has a node of the practice and one of the living
+// cluster, and copies all that was signed for the practice into the living logs.
+func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
+	w := startTwins(t)
+	lay, dir := w.living.Layout(), w.restored.Layout().Dir
+
+	// Without one of its keys the directory is not known as that of a restore. It must not sign the end of the log.
+	key := w.restored.Layout().MemberKey("n5")
+	must(t, os.Rename(key, key+".away"))
+	w.restore(dir, "is not the directory of dsvctl restore", "--close", "--newest")
+	must(t, os.Rename(key+".away", key))
+
+	w.restore(dir, "the new topics have all of it")
+	w.revoked()
+	signed := signedRecords(w.ctx, t, w.restored)
+	must(t, w.restored.Close())
+
+	l := logOf(w.ctx, t, w.living, 0)
+	for _, m := range signed {
+		must(t, rescue.Append(w.ctx, l, m, l.Partitions()...))
+	}
+	cl, err := w.living.Client()
 	must(t, err)
-	works("after the copies")
-	ctl(living, "operator", "replace", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
-	works("after a change of keys")
-	ctl(living, "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
-	works("in the next log")
+	defer cl.Close()
+	_, err = w.living.Issue(w.ctx, cl, auth.Request{Name: "after the copies", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+	must(t, err)
+	w.writes("AFTER_THE_COPIES")
+
+	// He is the first in each new log. His marks spoil none, and his CONFIG only the log with its number.
+	rebuild := func(generation int, copies []*metapb.Record) (string, error) {
+		ctx, stop := context.WithCancel(w.ctx)
+		l, err := commitlog.New(logConfig(t, w.living, lay.Node("n1"), generation))
+		must(t, err)
+		defer l.Close()
+		var thief sync.WaitGroup
+		defer thief.Wait()
+		defer stop()
+		thief.Go(func() {
+			for ctx.Err() == nil && l.Connect(ctx) != nil {
+				time.Sleep(time.Millisecond)
+			}
+			for _, m := range copies {
+				if err := rescue.Append(ctx, l, m, commitlog.Control); err != nil {
+					t.Errorf("the thief in log %d: %v", generation, err)
+				}
+			}
+		})
+		return w.ctl(w.living, "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
+	}
+	w.ok(rebuild(1, slices.DeleteFunc(slices.Clone(signed), func(m *metapb.Record) bool { return m.GetConfig() != nil })))
+	w.writes("AFTER_HIS_MARKS")
+	w.ok(rebuild(2, signed))
+	w.writes("AFTER_HIS_CONFIG")
+	w.ok(w.ctl(w.living, "operator", "replace", "--dir", lay.Dir, "--with", lay.OperatorKey(1)))
+	w.writes("AFTER_A_CHANGE_OF_KEYS")
+}
+
+// A restore breaks off after its CONFIG, its topics are deleted, and it begins again from a copy of the directory. A thief
+// has kept that CONFIG. If the second run signed the same, he could put it ahead of the revocations, and so void them.
+func TestARestoreSignsNoConfigTwice(t *testing.T) {
+	w := startTwins(t)
+	must(t, w.living.Close())
+	lay, first := w.restored.Layout(), filepath.Join(t.TempDir(), "first")
+	must(t, exec.Command("cp", "-a", lay.Dir, first).Run())
+	must(t, os.WriteFile(filepath.Join(first, "admin.token"), []byte("x"), 0o600))
+	w.restore(first, "does not hold a token")
+	signed := signedRecords(w.ctx, t, w.restored)
+	must(t, w.restored.LoseLog(w.ctx))
+	must(t, commitlog.Init(w.ctx, logConfig(t, w.restored, lay.Operator(), 1)))
+	l := logOf(w.ctx, t, w.restored, 1)
+	for _, m := range signed {
+		if m.GetConfig() != nil {
+			must(t, rescue.Append(w.ctx, l, m, commitlog.Control))
+		}
+	}
+	w.restore(lay.Dir, "the new topics have all of it")
+	w.revoked()
+}
+
+// logConfig reaches a generation of the log with the certificate in a directory.
+func logConfig(t *testing.T, c *cluster.Cluster, dir string, generation int) commitlog.Config {
+	top, err := setup.LoadTopology(c.Layout().Topology())
+	must(t, err)
+	own, err := identity.Load(setup.Identity(dir))
+	must(t, err)
+	key, err := identity.ReadKeyFile(filepath.Join(c.Layout().Node("n1"), "log.key"))
+	must(t, err)
+	return commitlog.Config{Brokers: top.Log.Brokers, TLS: own.BrokerTLS, Cluster: top.Cluster.Name, ClusterID: top.Cluster.ID,
+		Generation: generation, Partitions: top.Log.Partitions, Key: key, Incarnation: dsv.NewIncarnation()}
 }
 
 // logOf opens a generation of the log, as one of its nodes could.
 func logOf(ctx context.Context, t *testing.T, c *cluster.Cluster, generation int) *commitlog.Log {
-	top, err := setup.LoadTopology(c.Layout().Topology())
-	must(t, err)
-	own, err := identity.Load(setup.Identity(c.Layout().Node("n1")))
-	must(t, err)
-	key, err := identity.ReadKeyFile(filepath.Join(c.Layout().Node("n1"), "log.key"))
-	must(t, err)
-	l, err := commitlog.Open(ctx, commitlog.Config{Brokers: top.Log.Brokers, TLS: own.BrokerTLS, Cluster: top.Cluster.Name, ClusterID: top.Cluster.ID,
-		Generation: generation, Partitions: top.Log.Partitions, Key: key, Incarnation: dsv.NewIncarnation()})
+	l, err := commitlog.Open(ctx, logConfig(t, c, c.Layout().Node("n1"), generation))
 	must(t, err)
 	t.Cleanup(func() { _ = l.Close() })
 	return l
