@@ -50,7 +50,8 @@ type Broker struct {
 	unlock  func() error
 	once    sync.Once
 
-	conns     sync.Map // its keys are the open *brokerConn
+	conns     sync.Map // the open *brokerConn, by number: addresses would give another order in each run of a simulation
+	accepted  atomic.Uint64
 	strangers crowd.Crowd
 	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
 	lax       atomic.Bool  // take batches that nodes cannot read; for tests
@@ -112,7 +113,7 @@ func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
 
 // CutConnections closes every connection; answers under way are lost.
 func (b *Broker) CutConnections() {
-	for c := range b.conns.Range {
+	for _, c := range b.conns.Range {
 		_ = c.(*brokerConn).Close()
 	}
 }

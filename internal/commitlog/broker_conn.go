@@ -126,13 +126,13 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 	}
 	wire := crowd.Meter(conn, crowd.Handshake)
 	l.broker.strangers.Admit(conn, maxStrangers)
-	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker}
+	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker, number: l.broker.accepted.Add(1)}
 	if conf := l.broker.cfg.TLS; conf != nil {
 		c.secure = tls.Server(wire, conf)
 		c.Conn = checked(c.secure, conf)
 	}
 	c.in = bufio.NewReaderSize(c.Conn, 16<<10)
-	l.broker.conns.Store(c, nil)
+	l.broker.conns.Store(c.number, c)
 	return c, nil
 }
 
@@ -154,6 +154,7 @@ type brokerConn struct {
 	secure  *tls.Conn      // nil without TLS
 	known   sync.Once      // it leaves the strangers
 	broker  *Broker
+	number  uint64
 	in      *bufio.Reader
 	left    int      // of the request being read
 	fetches sync.Map // int16, the version of each that is not answered, by correlation id
@@ -234,7 +235,7 @@ func markFetch(b []byte, version int16) {
 }
 
 func (c *brokerConn) Close() error {
-	c.broker.conns.Delete(c)
+	c.broker.conns.Delete(c.number)
 	c.broker.strangers.Leave(c.wire.Conn)
 	return c.Conn.Close()
 }

@@ -102,6 +102,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setState(&st)
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
+	if t, ok := c.rep.Overdue(); ok {
+		st.Warnings = append(st.Warnings, fmt.Sprintf("operation %s has been undecided for over a minute, and its secrets take no other write. If that lasts while Kafka answers, the brokers keep it back: dsvctl log rebuild --close ends it", t))
+	}
 	return st, ctx.Err()
 }
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -22,7 +23,8 @@ type stagedIndex struct {
 
 type stagedEntry struct {
 	paths   []dsv.Path
-	writing bool // its rows are being written
+	since   time.Time // or since the start of this node
+	writing bool      // its rows are being written
 }
 
 // begin adds a transaction whose rows are about to be written.
@@ -32,7 +34,7 @@ func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path) {
 	if _, ok := x.txs[t]; ok { // from a write that failed
 		x.removeLocked(t)
 	}
-	x.txs[t] = &stagedEntry{paths: paths, writing: true}
+	x.txs[t] = &stagedEntry{paths: paths, since: time.Now(), writing: true}
 	for _, p := range paths {
 		x.byPath[p] = append(x.byPath[p], t)
 	}
@@ -110,4 +112,29 @@ func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
 		}
 	}
 	return out
+}
+
+// overdue reports whether a change has been undecided for a minute by this node's clock. Only the log's clock
+// ends a transaction. So brokers could stop that clock, keep a COMMIT back, and append it after later writes.
+func (e *stagedEntry) overdue() bool { return len(e.paths) > 0 && time.Since(e.since) > time.Minute }
+
+// blocked reports whether a change of a key is overdue.
+func (x *stagedIndex) blocked(p dsv.Path) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.ContainsFunc(x.byPath[p], func(t dsv.TxID) bool { return x.txs[t].overdue() })
+}
+
+// Overdue returns a transaction for which Stage refuses others with ErrOverdue, if there is one.
+func (r *Replica) Overdue() (one dsv.TxID, ok bool) {
+	for _, p := range r.parts {
+		p.index.mu.Lock()
+		for t, e := range p.index.txs {
+			if e.overdue() {
+				one, ok = t, true
+			}
+		}
+		p.index.mu.Unlock()
+	}
+	return one, ok
 }

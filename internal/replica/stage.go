@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -43,6 +44,7 @@ var (
 	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
 	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
 	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
+	ErrOverdue        = &dsv.Error{Kind: dsv.KindUnavailable, Code: "overdue", Detail: "the log has not decided an earlier write to this secret: try again, or ask dsvctl status", RetryAfter: time.Second}
 	ErrStagedFull     = &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this node has too many undecided writes; try again", RetryAfter: time.Second}
 )
 
@@ -164,6 +166,9 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	paths, err := changedBy(st)
 	if err != nil {
 		return false, err
+	}
+	if slices.ContainsFunc(paths, p.index.blocked) {
+		return false, ErrOverdue
 	}
 	if !r.stats.stagedBytes.Take(string(q.From), int64(st.Bytes), r.cfg.StagedBytes-int64(st.Bytes)) {
 		return false, ErrStagedFull

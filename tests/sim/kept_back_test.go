@@ -1,0 +1,109 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// withholder is a broker without any key of DSV. It goes by the sizes of records.
+type withholder struct {
+	kept atomic.Pointer[[]byte] // the first COMMIT
+	left atomic.Bool
+}
+
+// keepBack has the broker acknowledge and drop the next COMMIT, and all TICKs: so the log's clock stands.
+func (w *world) keepBack() *withholder {
+	k := new(withholder)
+	w.broker.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		w.broker.Fake().KeepControl()
+		topic := r.(*kmsg.ProduceRequest).Topics[0]
+		var batch kmsg.RecordBatch
+		var rec kmsg.Record
+		_ = batch.ReadFrom(topic.Partitions[0].Records)
+		_ = rec.ReadFrom(batch.Records)
+		switch n := len(rec.Value); {
+		case k.left.Load():
+			return nil, nil, false
+		case n > 300 && k.kept.Load() == nil:
+			k.kept.Store(new(bytes.Clone(rec.Value)))
+		case n > 52:
+			return nil, nil, false
+		}
+		resp := r.ResponseKind().(*kmsg.ProduceResponse)
+		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{kmsg.NewProduceResponseTopicPartition()}}}
+		return resp, nil, true
+	})
+	return k
+}
+
+// The brokers keep a destroy back for five minutes, to append it behind the next write. That write must be refused
+// until the destroy has taken effect, has expired, or has ended with its log.
+func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
+	for _, end := range []string{"appended", "expired", "rebuilt"} {
+		t.Run(end, func(t *testing.T) {
+			withPartitions(t, 1, func(w *world) {
+				ctx, path := context.Background(), simPath("DB")
+				write := func(i int, op dsv.Op) error {
+					c, s, _ := w.session(i)
+					_, err := c.Write(ctx, s, path.NS, op, coordinator.Meta{})
+					return err
+				}
+				warns := func() bool {
+					return slices.ContainsFunc(w.status(2).Warnings, func(s string) bool { return strings.Contains(s, "undecided for over a minute") })
+				}
+				w.put(0, path, "first")
+				w.put(1, simPath("OTHER"), "x")
+				time.Sleep(time.Second)
+				k := w.keepBack()
+				if err := write(0, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); err == nil {
+					w.t.Fatal("the destroy was not kept back")
+				}
+				time.Sleep(5 * time.Minute)
+				err := write(1, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("too early"))})
+				if !strings.Contains(fmt.Sprint(err), "earlier write") || !warns() {
+					w.t.Fatalf("the next write: %v; warnings: %q", err, w.status(2).Warnings)
+				}
+				w.put(1, simPath("OTHER"), "y")
+
+				k.left.Store(true)
+				cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.Dialer(w.net.DialFrom("admin")), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+				w.must(err)
+				defer cl.Close()
+				bring := func() {
+					w.must(cl.ProduceSync(ctx, &kgo.Record{Topic: "sim.log", Value: *k.kept.Load()}).FirstErr())
+					time.Sleep(time.Second)
+				}
+				switch end {
+				case "appended":
+					bring()
+				case "expired":
+					time.Sleep(15 * time.Second)
+				case "rebuilt":
+					w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+					w.restartFor(20 * time.Second)
+				}
+				w.put(1, path, "later")
+				bring()
+				c, s, _ := w.session(2)
+				got, err := c.Get(ctx, s, path, dsv.ReadOptions{})
+				if string(got.Value.Reveal()) != "later" || warns() {
+					w.t.Errorf("reads %q, %v; warnings: %q", got.Value.Reveal(), err, w.status(2).Warnings)
+				}
+			})
+		})
+	}
+}
