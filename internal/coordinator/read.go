@@ -180,11 +180,12 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 	if r.confirmed && !r.needsShards() {
 		return r.result(dsv.Secret{})
 	}
+	began := time.Now()
 	r.ask(ctx)
 	var err error
 	for err == nil {
 		switch {
-		case !r.confirmed && r.replies >= r.k:
+		case !r.confirmed && r.enough(began):
 			err = r.confirm(ctx)
 		case r.confirmed && !r.needsShards():
 			return r.result(dsv.Secret{})
@@ -195,6 +196,13 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 		}
 	}
 	return result{}, err
+}
+
+// enough reports whether the replies can confirm a state. Any n-w+2 holders include two that have staged a write, so one
+// may lie. Where that is more than k, as with four or seven nodes, k do if no other answers within a quarter of a second.
+func (r *quorumRead) enough(began time.Time) bool {
+	q := r.c.rep.Quorum()
+	return r.replies >= r.k && (r.replies >= q.N-q.W+2 || r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > time.Second/4)
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {

@@ -120,7 +120,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 				agree[what] = map[string]bool{}
 			}
 			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
-				t.want[p], next[p] = r.GetSum(), r.GetSum()
+				t.want[p], next[p], lacks[p] = r.GetSum(), r.GetSum(), r.GetPlace() // a late CONFIRM of an older MARK must not replace it
 			}
 			agree[what][r.GetNode()] = true
 		}
@@ -136,7 +136,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	if ctx.Err() != nil && t.ctx.Err() == nil {
 		for p, begin := range lacks {
 			if next[p] != nil {
-				return fmt.Errorf("%w: partition %d of the log begins at place %d, and the state that %d members have confirmed is not whole yet", ErrNoState, p, begin, conf.Q.K)
+				return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet", ErrNoState, p, begin, conf.Q.K)
 			}
 			return fmt.Errorf("%w: partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
 				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", ErrNoState, p, begin, conf.Q.K)

@@ -1,0 +1,87 @@
+package coordinator_test
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// The reader and the other n-w-1 nodes have missed a write. Of the w that have it, the nearest hides it.
+func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
+	for _, q := range []dsv.Quorum{{N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}, {N: 5, K: 3, W: 4}} {
+		t.Run(fmt.Sprint(q.N), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := core.New(t, core.Options{Nodes: q.N, Quorum: q})
+				path, reader := core.Path("app", "K"), c.Nodes[q.N-1]
+				_, err := c.Nodes[0].Put(path, "old")
+				c.Must(err)
+				time.Sleep(time.Second)
+				for i := q.W; i < q.N; i++ {
+					c.Cut(0, i)
+					c.DelayLog(i, 400*time.Millisecond)
+				}
+				for _, n := range c.Nodes[2:q.W] {
+					c.Net.DelayBoth(n.Host, reader.Host, 20*time.Millisecond)
+				}
+				time.Sleep(time.Second)
+				c.Nodes[1].Lie = func(kind byte, b []byte) []byte {
+					const fetch = 3
+					m := new(wire.Answer)
+					if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
+						return b
+					}
+					m.Decided, m.Staged = 0, nil
+					return wire.Marshal(m)
+				}
+				_, err = c.Nodes[0].Put(path, "new")
+				c.Must(err)
+				if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {
+					t.Errorf("a strict read gives %q, %v", f.Value.Reveal(), err)
+				}
+			})
+		})
+	}
+}
+
+// With k nodes and no log, strict reads go on, also where the others hang.
+func TestKHoldersStillConfirmARead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
+		path, n := core.Path("app", "K"), c.Nodes[0]
+		_, err := n.Put(path, "v")
+		c.Must(err)
+		time.Sleep(time.Second)
+		c.CutLog(0)
+		for _, far := range c.Nodes[2:] {
+			c.Net.DelayBoth(far.Host, n.Host, time.Minute)
+		}
+		began := time.Now()
+		if _, err := n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err != nil || time.Since(began) > 300*time.Millisecond {
+			t.Errorf("after %v: %v", time.Since(began), err)
+		}
+	})
+}
+
+// An update that changed nothing commits after a delete. Gossip must not tell of the secret as live.
+func TestAKeepIsNoChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		n, path := c.Nodes[0], core.Path("app", "K")
+		_, err := n.Put(path, "v")
+		c.Must(err)
+		keep := c.Begin("app", core.Op{Kind: metapb.OpKind_KEEP, Key: "K", Version: 1, Asked: metapb.OpKind_PUT}).Stage(0, 1, 2, 3)
+		_, err = n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
+		c.Must(err)
+		n.Applied(0, keep.Commit())
+		if changes := n.Rep.RecentChanges(); changes[0].Live {
+			t.Error(changes)
+		}
+	})
+}

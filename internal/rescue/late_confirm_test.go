@@ -1,0 +1,80 @@
+package rescue_test
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+func checkpointRow(n *core.Node) (row *metapb.CheckpointRow) {
+	n.View(func(tx store.Txn) (err error) { row, err = meta.ReadCheckpoint(tx, 0); return err })
+	return row
+}
+
+func markOf(c *core.Cluster, n *core.Node, after int64) *metapb.Record {
+	seed := sha256.Sum256(append([]byte(n.ID), 0))
+	return &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(c.Config().ClusterID, 0, n.ID, after, ed25519.NewKeyFromSeed(seed[:]))}}
+}
+
+// One late CONFIRM of an older MARK must not hide the state that members write after a change of members.
+func TestALateConfirmHidesNoState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 6, Strangers: 1, Repair: true, KeepLog: 168 * time.Hour})
+		n1, n2, n4, h, n6 := c.Nodes[0], c.Nodes[1], c.Nodes[3], c.Nodes[4], c.Nodes[5]
+		write(c, "K", "v", c.Nodes[:5]...)
+		time.Sleep(2 * time.Second)
+		n4.Stop() // a restart
+		h.Stop()  // stands for: he keeps his CONFIRM
+		c.Must(n1.Rep.Append(0, markOf(c, n1, -1), nil))
+		time.Sleep(time.Second)
+		a := checkpointRow(n1).GetWhole()
+		n4.Start()
+		n4.Ready()
+		h.Start()
+		h.Ready()
+		c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, a)) // as the nodes do after log.keep
+		time.Sleep(5 * time.Second)
+		n2.Stop() // dies: member replace n2 n6 --gone
+		next, _, err := c.Invite(n6).Appoint(n2.ID, n6.ID)
+		c.Must(err)
+		c.Enforce(next.Retire(n2.ID), commitlog.Control, 0)
+		n4.Stop()
+		h.Stop()
+		m0 := c.Append(0, markOf(c, h, checkpointRow(n1).GetMark()))
+		time.Sleep(200 * time.Millisecond)
+		row := checkpointRow(n1)
+		sum := row.GetConfirmed()[0].GetSum()
+		n4.Start()
+		n4.Ready()
+		h.Start()
+		h.Ready()
+		c.Must(h.Rep.Append(0, markOf(c, h, m0), nil))
+		for len(checkpointRow(n1).GetWant()) == 0 {
+			time.Sleep(time.Millisecond)
+		}
+		// His last act; from here on he follows the protocol.
+		c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: h.Confirm(0, m0, sum)}})
+		for range 10 {
+			write(c, "K", fmt.Sprint(time.Now()), n1)
+			time.Sleep(8 * time.Second)
+		}
+		st := store.OpenMemory()
+		defer st.Close()
+		_, err = rescue.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Errorf("the new member cannot begin: %v", err)
+		}
+	})
+}
