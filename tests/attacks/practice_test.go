@@ -5,7 +5,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
@@ -93,6 +93,14 @@ func (w twins) restore(dir, want string, more ...string) {
 	w.ok(out, err)
 }
 
+// copyOfDir copies the directory of the restore, without the nodes' data.
+func (w twins) copyOfDir() setup.Layout {
+	to := w.TempDir()
+	out, err := exec.Command("sh", "-c", `tar -C "$0" --exclude=data -c . | tar -C "$1" -xp`, w.restored.Layout().Dir, to).CombinedOutput()
+	w.ok(string(out), err)
+	return setup.Layout{Dir: to}
+}
+
 // revoked wants that the restored cluster serves its new token, and no old one.
 func (w twins) revoked() {
 	w.Helper()
@@ -109,14 +117,22 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 	lay, dir := w.living.Layout(), w.restored.Layout().Dir
 
 	// Without one of its keys the directory is not known as that of a restore. It must not sign the end of the log.
-	key := w.restored.Layout().MemberKey("n5")
-	must(t, os.Rename(key, key+".away"))
-	w.restore(dir, "is not the directory of dsvctl restore", "--close", "--newest")
-	must(t, os.Rename(key+".away", key))
+	part := w.copyOfDir()
+	must(t, os.Remove(part.MemberKey("n5")))
+	w.restore(part.Dir, "is not the directory of dsvctl restore", "--close", "--newest")
 
 	w.restore(dir, "the new topics have all of it")
 	w.revoked()
-	signed := signedRecords(w.ctx, t, w.restored)
+	signed := signedRecords(w.ctx, t, w.restored, 1)
+	if n := lists.Count(signed, func(m *metapb.Record) bool {
+		return m.GetSetting().GetType() == auth.TokenType && len(m.GetSetting().GetValue()) == 0
+	}); n != 2 {
+		t.Fatalf("the restore has revoked %d tokens, not both", n)
+	}
+	must(t, cluster.Within(w.ctx, time.Minute, func() error { // when all nodes are there
+		return w.restored.Ctl(w.ctx, "log", "rebuild", "--close", "--dir", dir, "--with", lay.OperatorKey(1)).Run()
+	}))
+	mark := signedRecords(w.ctx, t, w.restored, 2)[0]
 	must(t, w.restored.Close())
 
 	l := logOf(w.ctx, t, w.living, 0)
@@ -151,10 +167,11 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 		})
 		return w.ctl(w.living, "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
 	}
-	w.ok(rebuild(1, slices.DeleteFunc(slices.Clone(signed), func(m *metapb.Record) bool { return m.GetConfig() != nil })))
-	w.writes("AFTER_HIS_MARKS")
-	w.ok(rebuild(2, signed))
-	w.writes("AFTER_HIS_CONFIG")
+	if out, err := rebuild(1, signed); err == nil {
+		t.Fatalf("the spoiled log counts:\n%s", out)
+	}
+	w.ok(rebuild(2, append(signed, mark)))
+	w.writes("IN_THE_NEXT_LOG")
 	w.ok(w.ctl(w.living, "operator", "replace", "--dir", lay.Dir, "--with", lay.OperatorKey(1)))
 	w.writes("AFTER_A_CHANGE_OF_KEYS")
 }
@@ -164,11 +181,10 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 func TestARestoreSignsNoConfigTwice(t *testing.T) {
 	w := startTwins(t)
 	must(t, w.living.Close())
-	lay, first := w.restored.Layout(), filepath.Join(t.TempDir(), "first")
-	must(t, exec.Command("cp", "-a", lay.Dir, first).Run())
+	lay, first := w.restored.Layout(), w.copyOfDir().Dir
 	must(t, os.WriteFile(filepath.Join(first, "admin.token"), []byte("x"), 0o600))
 	w.restore(first, "does not hold a token")
-	signed := signedRecords(w.ctx, t, w.restored)
+	signed := signedRecords(w.ctx, t, w.restored, 1)
 	must(t, w.restored.LoseLog(w.ctx))
 	must(t, commitlog.Init(w.ctx, logConfig(t, w.restored, lay.Operator(), 1)))
 	l := logOf(w.ctx, t, w.restored, 1)
@@ -201,22 +217,16 @@ func logOf(ctx context.Context, t *testing.T, c *cluster.Cluster, generation int
 	return l
 }
 
-// signedRecords returns the CONFIGs and settings in the first log after a restore.
-func signedRecords(ctx context.Context, t *testing.T, c *cluster.Cluster) (all []*metapb.Record) {
-	l, revocations := logOf(ctx, t, c, 1), 0
+// signedRecords returns the CONFIGs and settings in a generation of the log.
+func signedRecords(ctx context.Context, t *testing.T, c *cluster.Cluster, generation int) (all []*metapb.Record) {
+	l := logOf(ctx, t, c, generation)
 	end, err := l.EndOffset(ctx, commitlog.Control)
 	must(t, err)
 	must(t, rescue.Read(ctx, l, 10*time.Second, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition == commitlog.Control && (m.GetConfig() != nil || m.GetSetting() != nil) {
 			all = append(all, m)
 		}
-		if s := m.GetSetting(); s.GetType() == auth.TokenType && len(s.GetValue()) == 0 {
-			revocations++
-		}
 		return rec.Partition == commitlog.Control && rec.Offset+1 >= end, nil
 	}))
-	if revocations != 2 {
-		t.Fatalf("the restore has revoked %d tokens, not both", revocations)
-	}
 	return all
 }
