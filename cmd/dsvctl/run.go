@@ -316,7 +316,7 @@ func spoiltByNext(file string, variables []dotenv.Variable) []string {
 }
 
 // loaders are the names that make a program, a shell or a language load or run code
-// of another's choice. Whoever may write a secret must not get a shell by that.
+// of another's choice. Whoever may write a secret must not get a shell by that, nor, by DSV_ADDR, a token.
 const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MODULES OPENSSL_ENGINES
  BASH_ENV SHELLOPTS BASHOPTS PROMPT_COMMAND PS4 ZDOTDIR FPATH
  NODE_OPTIONS NODE_PATH NODE_REPL_EXTERNAL_MODULE PYTHONPATH PYTHONHOME PYTHONSTARTUP PYTHONINSPECT PYTHONBREAKPOINT PYTHONWARNINGS
@@ -329,7 +329,7 @@ const loaders = ` PATH GCONV_PATH GLIBC_TUNABLES LOCPATH OPENSSL_CONF OPENSSL_MO
  CC CXX SHELL BUN_OPTIONS YARN_YARN_PATH PYTEST_ADDOPTS PYTEST_PLUGINS PYTHONPLATLIBDIR GUNICORN_CMD_ARGS CATALINA_OPTS `
 
 func loader(name string) bool {
-	prefixes := []string{"LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
+	prefixes := []string{"DSV_", "LD_", "DYLD_", "BASH_FUNC_", "LUA_INIT", "CORECLR_", "COR_", "GIT_CONFIG", "NPM_CONFIG_"}
 	return slices.Contains(strings.Fields(loaders), name) ||
 		slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(strings.ToUpper(name), p) })
 }
@@ -339,7 +339,7 @@ func loaderFaults(e *envFile, allow []string) []dsv.Fault {
 	var faults []dsv.Fault
 	for _, x := range e.file.Assignments() {
 		if !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.only == nil || slices.Contains(e.only, x.Name)) {
-			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code: if it is meant, give --allow " + x.Name})
+			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name})
 		}
 	}
 	return faults

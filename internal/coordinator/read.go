@@ -48,6 +48,7 @@ type result struct {
 	value    dsv.Secret
 	states   map[int]replica.ShardState // what the holders said of their shards, by rank
 	position dsv.Position
+	pending  bool // a holder has named a write that was not decided in time
 }
 
 // quorumRead is one read under way. It asks holders for two things at once:
@@ -78,6 +79,7 @@ type quorumRead struct {
 	decided   int64 // the largest offset that a holder has named: of a decision, or of a change of owners
 	staged    map[dsv.TxID]struct{}
 	unnamed   bool // a holder has more staged than it named
+	pending   bool // see result
 }
 
 // bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
@@ -206,7 +208,7 @@ func (r *quorumRead) enough(began time.Time) bool {
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
-	return result{version: r.match.version, value: value, states: r.states, position: dsv.Position{Partition: r.partition, Offset: r.offset}}, r.match.err
+	return result{version: r.match.version, value: value, states: r.states, pending: r.pending, position: dsv.Position{Partition: r.partition, Offset: r.offset}}, r.match.err
 }
 
 // tooFew is the error of a read that cannot be answered, with the holders that

@@ -52,7 +52,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		return err
 	}
 	known := !r.unnamed && (r.c.rep.Ended(r.partition) || r.awaitDecisions(ctx)) // after the end nothing is decided
-	if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+	if r.pending = !known; known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 		return nil
 	}
 	return r.barrier(ctx)

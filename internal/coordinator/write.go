@@ -151,7 +151,7 @@ const compareTimeout = 500 * time.Millisecond
 // another value. It is a strict read before the write begins, so that nothing is stored for an
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
 // be rebuilt in time, or is not of the version that if_version names, counts as different: the log
-// then decides.
+// then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
 func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op) (uint64, dsv.Position, error) {
 	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {
 		return 0, dsv.Position{}, nil
@@ -165,7 +165,7 @@ func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespac
 	switch {
 	case isDenial(err):
 		return 0, got.position, err
-	case err != nil, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
+	case err != nil, got.pending, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
 		return 0, got.position, nil
 	}
 	return got.version.Number, got.position, nil

@@ -23,18 +23,18 @@ type stagedIndex struct {
 
 type stagedEntry struct {
 	paths   []dsv.Path
-	since   time.Time // or since the start of this node
-	writing bool      // its rows are being written
+	since   time.Time
+	writing bool // its rows are being written
 }
 
 // begin adds a transaction whose rows are about to be written.
-func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path) {
+func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.txs[t]; ok { // from a write that failed
 		x.removeLocked(t)
 	}
-	x.txs[t] = &stagedEntry{paths: paths, since: time.Now(), writing: true}
+	x.txs[t] = &stagedEntry{paths: paths, since: since, writing: true}
 	for _, p := range paths {
 		x.byPath[p] = append(x.byPath[p], t)
 	}

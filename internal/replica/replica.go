@@ -200,7 +200,7 @@ func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
 	r.stats.staged.Add(1)
 	r.stats.stagedBytes.Give(s.Coordinator, -int64(s.Bytes))
 	index := r.parts[t.Partition].index
-	index.begin(t, paths)
+	index.begin(t, paths, time.UnixMicro(s.SinceUs)) // the brokers can make a node start again
 	index.written(t, true)
 	return nil
 }

@@ -309,7 +309,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return 0, err
 	}
 	if len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
-		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, or somebody tampers with the log; nothing took effect")
+		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, and nothing took effect. Or somebody tampers with the log: so revoke a new token that you cannot use")
 	}
 	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
 }

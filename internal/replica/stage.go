@@ -44,7 +44,7 @@ var (
 	ErrTooLate        = dsv.E(dsv.KindConflict, "settled", "the transaction is decided or expired")
 	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
 	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
-	ErrOverdue        = &dsv.Error{Kind: dsv.KindUnavailable, Code: "overdue", Detail: "the log has not decided an earlier write to this secret: try again, or ask dsvctl status", RetryAfter: time.Second}
+	ErrOverdue        = &dsv.Error{Kind: dsv.KindUnavailable, Code: "overdue", Detail: "the log has not decided an earlier write to this secret: try again, or ask dsvctl status at a node that holds it", RetryAfter: time.Second}
 	ErrStagedFull     = &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this node has too many undecided writes; try again", RetryAfter: time.Second}
 )
 
@@ -118,7 +118,7 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
-	st := &staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes}
+	st := &staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes, SinceUs: time.Now().UnixMicro()}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
 		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})
@@ -173,7 +173,7 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	if !r.stats.stagedBytes.Take(string(q.From), int64(st.Bytes), r.cfg.StagedBytes-int64(st.Bytes)) {
 		return false, ErrStagedFull
 	}
-	p.index.begin(q.Tx, paths)
+	p.index.begin(q.Tx, paths, time.Now())
 	err = r.put(ctx, rows)
 	p.index.written(q.Tx, err == nil)
 	if err != nil {

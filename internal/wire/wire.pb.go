@@ -1453,7 +1453,8 @@ type StagedRow struct {
 	Namespace     string                 `protobuf:"bytes,3,opt,name=namespace,proto3" json:"namespace,omitempty"`
 	Bytes         uint32                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"` // of its shards, for the limit on staged bytes
 	Ops           []*StagedOp            `protobuf:"bytes,5,rep,name=ops,proto3" json:"ops,omitempty"`
-	Revoked       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"` // the shards are gone; reads still name the transaction
+	Revoked       bool                   `protobuf:"varint,6,opt,name=revoked,proto3" json:"revoked,omitempty"`                // the shards are gone; reads still name the transaction
+	SinceUs       int64                  `protobuf:"varint,7,opt,name=since_us,json=sinceUs,proto3" json:"since_us,omitempty"` // when it was staged, by this node's clock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1528,6 +1529,13 @@ func (x *StagedRow) GetRevoked() bool {
 		return x.Revoked
 	}
 	return false
+}
+
+func (x *StagedRow) GetSinceUs() int64 {
+	if x != nil {
+		return x.SinceUs
+	}
+	return 0
 }
 
 type StagedOp struct {
@@ -1790,14 +1798,15 @@ const file_wire_proto_rawDesc = "" +
 	"\aleaving\x18\x05 \x01(\bR\aleaving\x12\x1a\n" +
 	"\bsoftware\x18\x06 \x01(\tR\bsoftware\x12\x14\n" +
 	"\x05empty\x18\a \x01(\bR\x05empty\x12\x0e\n" +
-	"\x02to\x18\b \x01(\fR\x02to\"\xbe\x01\n" +
+	"\x02to\x18\b \x01(\fR\x02to\"\xd9\x01\n" +
 	"\tStagedRow\x12 \n" +
 	"\vcoordinator\x18\x01 \x01(\tR\vcoordinator\x12\x18\n" +
 	"\aprepare\x18\x02 \x01(\fR\aprepare\x12\x1c\n" +
 	"\tnamespace\x18\x03 \x01(\tR\tnamespace\x12\x14\n" +
 	"\x05bytes\x18\x04 \x01(\rR\x05bytes\x12'\n" +
 	"\x03ops\x18\x05 \x03(\v2\x15.dsv.wire.v1.StagedOpR\x03ops\x12\x18\n" +
-	"\arevoked\x18\x06 \x01(\bR\arevoked\"0\n" +
+	"\arevoked\x18\x06 \x01(\bR\arevoked\x12\x19\n" +
+	"\bsince_us\x18\a \x01(\x03R\asinceUs\"0\n" +
 	"\bStagedOp\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\rR\x04kind\"\x9d\x01\n" +

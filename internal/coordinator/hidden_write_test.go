@@ -2,6 +2,7 @@ package coordinator_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -82,6 +84,40 @@ func TestAKeepIsNoChange(t *testing.T) {
 		n.Applied(0, keep.Commit())
 		if changes := n.Rep.RecentChanges(); changes[0].Live {
 			t.Error(changes)
+		}
+	})
+}
+
+// The brokers keep a destroy back and let their clock stand. Neither a restart of all holders, nor an update
+// to the value that the secret has, may get a write acknowledged which that destroy would then remove.
+func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		path := core.Path("app", "K")
+		_, err := c.Nodes[0].Put(path, "old")
+		c.Must(err)
+		destroy := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: "K", All: true}).Stage(0, 1, 2, 3, 4)
+		go func() {
+			for sleep.For(t.Context(), 100*time.Millisecond) {
+				c.Broker.Jump(-100 * time.Millisecond)
+			}
+		}()
+		time.Sleep(2 * time.Minute)
+		for _, n := range c.Nodes {
+			n.Stop()
+			n.Start()
+			n.Ready()
+		}
+		n := c.Nodes[0]
+		for _, value := range []string{"new", "old"} {
+			op := dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}
+			if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "earlier write") {
+				t.Errorf("the update to %q: %v", value, err)
+			}
+		}
+		n.Applied(0, destroy.Commit())
+		if _, err := n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err == nil {
+			t.Error("the destroy has expired, so this test shows nothing")
 		}
 	})
 }
