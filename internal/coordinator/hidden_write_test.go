@@ -15,6 +15,46 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
+// hideWrites takes all that a holder knows of writes out of its answers to reads.
+func hideWrites(kind byte, b []byte) []byte {
+	const fetch = 3
+	m := new(wire.Answer)
+	if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
+		return b
+	}
+	m.Decided, m.Staged = 0, nil
+	return wire.Marshal(m)
+}
+
+// The reader is cut from Kafka, and does not know the new stores of the two honest holders. What they say must still warn it.
+func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
+		path, reader := core.Path("app", "K"), c.Nodes[3]
+		_, err := c.Nodes[0].Put(path, "old")
+		c.Must(err)
+		time.Sleep(time.Second)
+		c.CutLog(3)
+		c.Cut(0, 3)
+		time.Sleep(20 * time.Second)
+		_, err = c.Nodes[0].Put(path, "new")
+		c.Must(err)
+		time.Sleep(time.Second)
+		c.Heal(0, 3)
+		time.Sleep(10 * time.Second)
+		for _, n := range []*core.Node{c.Nodes[0], c.Nodes[2]} {
+			n.Crash()
+			n.Start()
+			n.Ready()
+		}
+		time.Sleep(2 * time.Second)
+		c.Nodes[1].Lie = hideWrites
+		if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
+			t.Errorf("a strict read gives %q", f.Value.Reveal())
+		}
+	})
+}
+
 // The reader and the other n-w-1 nodes have missed a write. Of the w that have it, the nearest hides it.
 func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
 	for _, q := range []dsv.Quorum{{N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}, {N: 5, K: 3, W: 4}} {
@@ -33,15 +73,7 @@ func TestOneLiarAmongFourOrSevenHidesNoWrite(t *testing.T) {
 					c.Net.DelayBoth(n.Host, reader.Host, 20*time.Millisecond)
 				}
 				time.Sleep(time.Second)
-				c.Nodes[1].Lie = func(kind byte, b []byte) []byte {
-					const fetch = 3
-					m := new(wire.Answer)
-					if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
-						return b
-					}
-					m.Decided, m.Staged = 0, nil
-					return wire.Marshal(m)
-				}
+				c.Nodes[1].Lie = hideWrites
 				_, err = c.Nodes[0].Put(path, "new")
 				c.Must(err)
 				if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); string(f.Value.Reveal()) != "new" {

@@ -67,6 +67,9 @@ func (r *quorumRead) take(reply peer.Reply) {
 	} else if dsv.CodeOf(reply.Err) == dsv.CodeLogDiverged { // a holder must not choose what the caller is told
 		r.ahead = dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, string(reply.Node)+" says that the part of the log that this namespace lies in is damaged; `dsvctl status` says what to do")
 	}
+	if !newer { // also of a store that does not count, since this node has not read its JOIN
+		r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
+	}
 	if reply.Err != nil || !r.confirmed && (newer || !r.c.rep.CurrentStore(r.partition, reply.Node, answer.Store)) {
 		if r.failed == nil || isDenial(reply.Err) {
 			r.failed = reply.Err
@@ -77,7 +80,6 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if !r.confirmed {
 		r.count(answer)
 	}
-	r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
 	state := answer.State
 	if state == replica.ShardGood {
 		v := r.match.version

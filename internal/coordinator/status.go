@@ -103,7 +103,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
 	if t, ok := c.rep.Overdue(); ok {
-		st.Warnings = append(st.Warnings, fmt.Sprintf("operation %s has been undecided for over a minute, and its secrets take no other write. If that lasts while Kafka answers, the brokers keep it back: dsvctl log rebuild --close ends it", t))
+		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. If other nodes say so too while Kafka answers, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
 	}
 	return st, ctx.Err()
 }

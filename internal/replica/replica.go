@@ -197,6 +197,9 @@ func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
 	if err != nil || int(t.Partition) >= len(r.parts) {
 		return errRow
 	}
+	if t.T0 > r.parts[t.Partition].headNow().E+meta.MaxSkew+meta.MaxStep { // a new log has set the clock back: it can neither commit nor expire
+		paths = nil
+	}
 	r.stats.staged.Add(1)
 	r.stats.stagedBytes.Give(s.Coordinator, -int64(s.Bytes))
 	index := r.parts[t.Partition].index

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,7 +64,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 					return err
 				}
 				warns := func() bool {
-					return slices.ContainsFunc(w.status(2).Warnings, func(s string) bool { return strings.Contains(s, "undecided for over a minute") })
+					return slices.ContainsFunc(w.status(2).Warnings, func(s string) bool { return strings.Contains(s, "waited over a minute") })
 				}
 				w.put(0, path, "first")
 				w.put(1, simPath("OTHER"), "x")
@@ -106,4 +107,44 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The log is lost during a write, and made anew from a node that is five minutes behind. By the clock of the new log,
+// that write would stay undecided for as long.
+func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{options: options{quorum: dsv.Quorum{N: 4, K: 2, W: 3}, partitions: 1, tls: true}}
+		w.build(t, dir, io.Discard)
+		defer w.close()
+		path := simPath("DB")
+		write := func() error {
+			c, s, _ := w.session(0)
+			_, err := c.Write(context.Background(), s, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("new"))}, coordinator.Meta{})
+			return err
+		}
+		w.put(0, path, "v")
+		time.Sleep(5 * time.Second)
+		w.stopNode(3)
+		for i := range 60 {
+			w.put(0, simPath("OTHER"), fmt.Sprint(i))
+			time.Sleep(5 * time.Second)
+		}
+		w.cutLog()
+		_ = write()
+		for i := range 3 {
+			w.stopNode(i)
+		}
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		w.healLog()
+		w.start(3)
+		w.restartFor(30 * time.Second)
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}))
+		for i := range 3 {
+			w.start(i)
+		}
+		w.restartFor(90 * time.Second)
+		w.must(write())
+	})
 }
