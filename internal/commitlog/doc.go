@@ -36,9 +36,9 @@
 //	    29   n+16 the body of n bytes, sealed with AES-256-GCM
 //
 // The key of the seal is HKDF-SHA256(cluster log key, no salt,
-// "dsv commitlog record v1" || incarnation), 32 bytes. The nonce is one 96-bit
-// big-endian counter over all partitions of the process, begun at a random
-// value. The additional data is, in this order, the version byte, and then each
+// "dsv commitlog record v1" || incarnation), 32 bytes. The nonce begins at 96
+// random bits, whose last 64 are one big-endian counter over all partitions of the
+// process. The additional data is, in this order, the version byte, and then each
 // after its length as 4 bytes big-endian: cluster id, topic name, the Kafka
 // partition number as 4 bytes big-endian, incarnation. A record that was
 // altered, comes from another cluster, or was moved to another partition or

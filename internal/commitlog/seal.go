@@ -4,7 +4,7 @@ import (
 	"crypto/cipher"
 	"crypto/rand"
 	"encoding/binary"
-	"sync"
+	"sync/atomic"
 
 	lru "github.com/hashicorp/golang-lru/v2"
 
@@ -28,9 +28,8 @@ type sealer struct {
 	mine   cipher.AEAD
 	others *lru.Cache[dsv.Incarnation, cipher.AEAD]
 
-	mu sync.Mutex
-	hi uint32 // the nonce counter: hi and lo as 96 bits
-	lo uint64
+	hi uint32        // the first 32 bits of each nonce
+	lo atomic.Uint64 // the other 64, which count
 }
 
 func newSealer(cfg Config) *sealer {
@@ -39,7 +38,8 @@ func newSealer(cfg Config) *sealer {
 	s.mine = s.derive(cfg.Incarnation)
 	var start [nonceSize]byte
 	_, _ = rand.Read(start[:])
-	s.hi, s.lo = binary.BigEndian.Uint32(start[:4]), binary.BigEndian.Uint64(start[4:])
+	s.hi = binary.BigEndian.Uint32(start[:4])
+	s.lo.Store(binary.BigEndian.Uint64(start[4:]))
 	return s
 }
 
@@ -48,18 +48,6 @@ func (s *sealer) derive(inc dsv.Incarnation) cipher.AEAD {
 	key := crypt.Derive(s.cfg.Key.Reveal(), keyInfo+string(inc[:]))
 	defer clear(key)
 	return crypt.GCM(key)
-}
-
-// nonce puts the next nonce into dst.
-func (s *sealer) nonce(dst []byte) {
-	s.mu.Lock()
-	if s.lo++; s.lo == 0 {
-		s.hi++
-	}
-	hi, lo := s.hi, s.lo
-	s.mu.Unlock()
-	binary.BigEndian.PutUint32(dst, hi)
-	binary.BigEndian.PutUint64(dst[4:], lo)
 }
 
 // aad is the additional data of a record of inc in a topic's partition.
@@ -79,7 +67,8 @@ func (s *sealer) seal(topic string, part int32, body []byte) []byte {
 	v[0] = formatVersion
 	copy(v[1:], inc[:])
 	nonce := v[headerSize-nonceSize : headerSize]
-	s.nonce(nonce)
+	binary.BigEndian.PutUint32(nonce, s.hi)
+	binary.BigEndian.PutUint64(nonce[4:], s.lo.Add(1))
 	return s.mine.Seal(v, nonce, body, s.aad(topic, part, inc))
 }
 

@@ -13,19 +13,18 @@ func testSealer(t testing.TB, inc dsv.Incarnation) *sealer {
 	return newSealer(Config{ClusterID: "id", Key: dsv.SecretOf(bytes.Repeat([]byte{1}, 32)), Incarnation: inc})
 }
 
-// No nonce comes twice, also where the lower half of the counter overflows.
+// No nonce comes twice, also where the counter overflows.
 func TestNonce(t *testing.T) {
 	s := testSealer(t, dsv.NewIncarnation())
-	s.lo = ^uint64(0) - 50
+	s.lo.Store(^uint64(0) - 50)
 	seen := map[string]bool{}
 	var last []byte
 	for range 100 {
-		n := make([]byte, nonceSize)
-		s.nonce(n)
+		n := s.seal("t", 0, nil)[headerSize-nonceSize : headerSize]
 		if seen[string(n)] {
 			t.Fatal("a nonce came twice")
 		}
-		if last != nil && s.lo > 0 && bytes.Compare(last, n) >= 0 && s.hi != 0 {
+		if last != nil && s.lo.Load() > 0 && bytes.Compare(last, n) >= 0 {
 			t.Errorf("the counter does not grow: %x after %x", n, last)
 		}
 		seen[string(n)], last = true, n
@@ -81,7 +80,8 @@ func FuzzOpen(f *testing.F) {
 // The format on disk does not change by accident.
 func TestFormat(t *testing.T) {
 	s := testSealer(t, dsv.Incarnation{1, 2, 3})
-	s.hi, s.lo = 0, 41
+	s.hi = 0
+	s.lo.Store(41)
 	const want = "\x01\x01\x02\x03\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x2a"
 	v := s.seal("c.log", 7, []byte("body"))
 	if string(v[:headerSize]) != want {
