@@ -25,14 +25,9 @@ func corrupt(key []byte, what any) error {
 // get reads a row into msg (if msg is not nil) and returns its bytes, nil if
 // there is none.
 func get(tx store.Txn, key []byte, msg proto.Message) ([]byte, error) {
-	value, err := tx.Get(key)
-	switch {
-	case errors.Is(err, store.ErrNotFound):
-		return nil, nil
-	case err != nil:
-		return nil, err
-	case msg == nil:
-		return value, nil
+	value, err := store.Value(tx, key)
+	if err != nil || value == nil || msg == nil {
+		return value, err
 	}
 	return value, unmarshal(store.Row{Key: key, Value: value}, msg)
 }

@@ -227,7 +227,7 @@ func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	err := r.View(func(tx store.Txn) error {
 		for _, p := range r.all() {
 			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At, Epoch: -1}
-			row, err := valueOf(tx, epochKey(p.id))
+			row, err := store.Value(tx, epochKey(p.id))
 			if err != nil {
 				return err
 			}

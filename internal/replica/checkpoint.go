@@ -79,7 +79,7 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 	if row.GetWhole() <= 0 {
 		return true, nil
 	}
-	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return valueOf(tx, seenKey(p)) })
+	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, seenKey(p)) })
 	if err != nil {
 		return false, err
 	}

@@ -160,7 +160,7 @@ func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) er
 // how to go on.
 func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after, to uint64, left *int, out *applied) error {
 	key := appendPath(gonePrefix(p), path)
-	switch row, err := valueOf(tx, key); {
+	switch row, err := store.Value(tx, key); {
 	case err != nil:
 		return err
 	case len(row) == 16: // of an earlier DESTROY

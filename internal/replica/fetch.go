@@ -101,7 +101,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 // readShard reads this node's shard of a share set that was made for path. A shard of another path
 // counts as damaged and is not handed out.
 func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (ShardState, []byte, error) {
-	row, err := valueOf(tx, shardKey(set))
+	row, err := store.Value(tx, shardKey(set))
 	if err != nil {
 		return ShardNotAsked, nil, err
 	}

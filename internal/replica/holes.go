@@ -82,7 +82,7 @@ func (r *Replica) holeAt(tx store.Txn, l Lost) (h Hole, known bool, err error) {
 	if err != nil || state != ShardMissing && state != ShardDamaged {
 		return h, false, err
 	}
-	row, err := valueOf(tx, holeKey(v.ShareSet))
+	row, err := store.Value(tx, holeKey(v.ShareSet))
 	if rank, gone := r.Rank(l.Path.NS); err != nil || gone != nil {
 		return h, false, err
 	} else if row == nil {

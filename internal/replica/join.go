@@ -26,10 +26,10 @@ import (
 // that have not read its JOIN.
 func (r *Replica) openStoreKeys() error {
 	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		seeds, err1 := valueOf(tx, storeSeedKey)
-		home, err2 := valueOf(tx, homeKey)
-		elsewhere, err3 := valueOf(tx, elsewhereKey)
-		unchecked, err4 := valueOf(tx, uncheckedKey)
+		seeds, err1 := store.Value(tx, storeSeedKey)
+		home, err2 := store.Value(tx, homeKey)
+		elsewhere, err3 := store.Value(tx, elsewhereKey)
+		unchecked, err4 := store.Value(tx, uncheckedKey)
 		if err := errors.Join(err1, err2, err3, err4, r.compareKeys(tx)); err != nil {
 			return err
 		}
@@ -61,15 +61,6 @@ func (r *Replica) openStoreKeys() error {
 		r.keys, r.former = r.former[0], r.former[1:]
 		return nil
 	})
-}
-
-// valueOf returns the value of a row, nil if there is none.
-func valueOf(tx store.Txn, key []byte) ([]byte, error) {
-	value, err := tx.Get(key)
-	if errors.Is(err, store.ErrNotFound) {
-		err = nil
-	}
-	return value, err
 }
 
 // maxSeeds is how many stores of this node are remembered.

@@ -59,7 +59,7 @@ func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...Hole)
 		for _, h := range holes {
 			key := holeKey(h.Set)
 			h.Due = time.Now().Add(wait)
-			old, err := valueOf(tx, key)
+			old, err := store.Value(tx, key)
 			if old != nil { // else it is destroyed, or filled after all
 				err = tx.Put(key, h.encode())
 			}

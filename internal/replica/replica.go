@@ -167,7 +167,7 @@ func (r *Replica) load(tx store.Txn) error {
 			return err
 		}
 	}
-	filled, err1 := valueOf(tx, filledKey)
+	filled, err1 := store.Value(tx, filledKey)
 	shards, err2 := tx.Count([]byte("rs"))
 	holes, err3 := Lacks(tx)
 	r.filled.Store(filled != nil)
@@ -179,8 +179,8 @@ func (r *Replica) load(tx store.Txn) error {
 // loadPart reads the head and the stores of a partition, and this node's notes on it.
 func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	head, err1 := meta.ReadHead(tx, p.id)
-	walk, err2 := valueOf(tx, walkKey(p.id))
-	known, err3 := valueOf(tx, knownKey(p.id))
+	walk, err2 := store.Value(tx, walkKey(p.id))
+	known, err3 := store.Value(tx, knownKey(p.id))
 	p.setHead(head)
 	p.walk.Store(walk != nil)
 	if len(known) == 8 {

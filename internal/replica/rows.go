@@ -123,7 +123,7 @@ func changedBy(s *staged) (paths []dsv.Path, err error) {
 
 // readStaged reads the row 'x' of a transaction, nil if nothing is staged.
 func readStaged(tx store.Txn, t dsv.TxID) (*staged, error) {
-	row, err := valueOf(tx, stagedKey(t))
+	row, err := store.Value(tx, stagedKey(t))
 	if err != nil || row == nil {
 		return nil, err
 	}

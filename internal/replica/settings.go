@@ -87,9 +87,9 @@ func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Rec
 // settingsHead returns the head of the control topic. Its digest is the settingsSum.
 func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
 	head := meta.Head{Partition: commitlog.Control, Offset: offset}
-	sum, err := valueOf(tx, settingsDigestKey)
+	sum, err := store.Value(tx, settingsDigestKey)
 	copy(head.Digest[:], sum)
-	at, err2 := valueOf(tx, settingsTimeKey)
+	at, err2 := store.Value(tx, settingsTimeKey)
 	if of, n := binary.Varint(at); n > 0 && of == offset {
 		head.At, _ = binary.Varint(at[n:])
 	}
@@ -97,7 +97,7 @@ func settingsHead(tx store.Txn, offset int64) (meta.Head, error) {
 }
 
 func readSettings(tx store.Txn) (offset int64, revision uint64, err error) {
-	row, err := valueOf(tx, settingsKey)
+	row, err := store.Value(tx, settingsKey)
 	if err != nil || row == nil {
 		return -1, 0, err
 	}

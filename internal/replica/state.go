@@ -327,7 +327,7 @@ var generationKey = []byte{'r', 'g'}
 
 // ReadGeneration returns what SetGeneration has stored.
 func ReadGeneration(tx store.Txn) (Generation, error) {
-	row, err := valueOf(tx, generationKey)
+	row, err := store.Value(tx, generationKey)
 	switch {
 	case err != nil:
 		return Generation{}, err

@@ -31,7 +31,7 @@ func (rows tokenRows) key(id string) []byte { return []byte(string(rows) + id) }
 
 // find returns a token, nil if there is none.
 func (rows tokenRows) find(tx store.Txn, id string) (*metapb.Token, error) {
-	b, err := valueOf(tx, rows.key(id))
+	b, err := store.Value(tx, rows.key(id))
 	if err != nil || b == nil {
 		return nil, err
 	}
@@ -98,15 +98,15 @@ func (s *settingsSum) mixToken(kind byte, t *metapb.Token) error {
 
 // store changes the sum in the store by this one.
 func (s *settingsSum) store(tx store.Txn) error {
-	old, err := tx.Get(settingsDigestKey)
-	if errors.Is(err, store.ErrNotFound) {
+	old, err := store.Value(tx, settingsDigestKey)
+	if err != nil {
+		return err
+	}
+	if old == nil {
 		first := settingsSum{} // nothing is there yet
 		first.mix('c', make([]byte, sha256.Size))
 		first.mix('r', make([]byte, 8))
-		old, err = first[:], nil
-	}
-	if err != nil {
-		return err
+		old = first[:]
 	}
 	sum := make([]byte, len(s))
 	subtle.XORBytes(sum, old, s[:])

@@ -33,7 +33,7 @@ func (r *Replica) verify() error {
 	}
 	again := false
 	err := r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		noted, err := valueOf(tx, settingsDigestKey)
+		noted, err := store.Value(tx, settingsDigestKey)
 		if err != nil {
 			return err
 		}

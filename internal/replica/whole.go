@@ -78,8 +78,8 @@ func (r *Replica) mayFollow(before meta.Store) bool {
 // filling remembers that over any number of starts: see mayFollow.
 func (r *Replica) compareKeys(tx store.Txn) error {
 	own := r.member.Public().(ed25519.PublicKey)
-	last, err1 := valueOf(tx, memberKey)
-	filled, err2 := valueOf(tx, filledKey)
+	last, err1 := store.Value(tx, memberKey)
+	filled, err2 := store.Value(tx, filledKey)
 	r.rekeyed = last != nil && !bytes.Equal(last, own)
 	if err := errors.Join(err1, err2); err != nil || last != nil && (!r.rekeyed || filled == nil) {
 		return err

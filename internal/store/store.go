@@ -93,6 +93,15 @@ type Txn interface {
 	Abort() error
 }
 
+// Value is Get for a row that may be missing: it returns nil then.
+func Value(tx Txn, key []byte) ([]byte, error) {
+	value, err := tx.Get(key)
+	if errors.Is(err, ErrNotFound) {
+		err = nil
+	}
+	return value, err
+}
+
 // Row is a key and its value.
 type Row struct{ Key, Value []byte }
 
