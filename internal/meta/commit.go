@@ -227,12 +227,10 @@ type Decision struct {
 
 // DecidedOp is one operation of a decided transaction.
 type DecidedOp struct {
-	Op        uint16 // 0-based, as in the share set
 	Path      dsv.Path
 	Kind      metapb.OpKind
 	Version   uint64 // committed: the version assigned or affected; else 0
 	ShareSet  dsv.ShareSet
-	HasShards bool           // false: holders staged a mark
 	Gone      []dsv.ShareSet // of the versions that were destroyed by name
 	AllGone   bool           // all versions above GoneAfter up to Version were destroyed; Gone is empty then
 	GoneAfter uint64
@@ -275,9 +273,8 @@ func decisionOf(t *transaction, key []byte, out *metapb.TxRow, states []*opState
 	}
 	for i, op := range t.Msg.GetOps() {
 		o := &d.Ops[i]
-		o.Op, o.Path, o.Kind = uint16(i), t.Path(i), op.GetKind()
+		o.Path, o.Kind = t.Path(i), op.GetKind()
 		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
-		o.HasShards = HasShards(op.GetKind())
 		if d.Status.State == TxCommitted {
 			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
 			o.AllGone = op.GetAll()

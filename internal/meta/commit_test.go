@@ -212,8 +212,8 @@ func TestBatchIsOnePointInTheOrder(t *testing.T) {
 		shards  bool
 	}{{"A", 1, true}, {"B", 2, true}, {"C", 1, false}} {
 		o := d.Ops[i]
-		if o.Path != path(want.key) || o.Version != want.version || o.HasShards != want.shards ||
-			o.ShareSet != (dsv.ShareSet{Tx: id, Op: uint16(i)}) || int(o.Op) != i || o.Gone != nil {
+		if o.Path != path(want.key) || o.Version != want.version || HasShards(o.Kind) != want.shards ||
+			o.ShareSet != (dsv.ShareSet{Tx: id, Op: uint16(i)}) || o.Gone != nil {
 			t.Errorf("op %d: %+v", i, o)
 		}
 		if s := w.secret(want.key); s.ChangedOffset != w.off {

@@ -51,7 +51,7 @@
 //  2. The precondition and if_version of each operation hold.
 //  3. Each secret that a check names has the version that the check says.
 //
-// Operations count from 0 in dsv.ShareSet and DecidedOp.Op, and from 1 in
+// Operations count from 0 in dsv.ShareSet, and from 1 in
 // TxStatus.FailedOp.
 //
 // # Rows

@@ -29,14 +29,14 @@ func (r *Replica) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *
 		return nil
 	}
 	rank, left := d.Config.Rank(d.Tx.Partition, r.cfg.Node), clearAtOnce
-	for _, o := range d.Ops {
+	for i, o := range d.Ops {
 		if err := r.dropGone(tx, o, out, &left); err != nil {
 			return err
 		}
-		if rank < 0 || !o.HasShards || have {
+		if rank < 0 || !meta.HasShards(o.Kind) || have {
 			continue
 		}
-		h := Hole{Lost{o.Path, o.Version, o.ShareSet}, int(ops[o.Op].GetPaddedSize()), ops[o.Op].GetDigests()[rank], ShardMissing, r.due(d.Tx.Partition)}
+		h := Hole{Lost{o.Path, o.Version, o.ShareSet}, int(ops[i].GetPaddedSize()), ops[i].GetDigests()[rank], ShardMissing, r.due(d.Tx.Partition)}
 		if err := r.putHole(tx, h, out); err != nil {
 			return err
 		}
