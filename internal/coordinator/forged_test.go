@@ -47,7 +47,7 @@ func steal(c *core.Cluster, times int) (play func()) {
 				return
 			}
 			for _, r := range b.Records {
-				m, _ := meta.Decode(r.Body)
+				m := meta.Decode(r.Body)
 				k := m.GetCommit()
 				if k == nil || r.Offset <= from || seen[string(k.Preimage)] || len(seen) == times {
 					continue

@@ -65,8 +65,8 @@ func BenchmarkDecode(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Decode(body); err != nil {
-			b.Fatal(err)
+		if Decode(body) == nil {
+			b.Fatal("not a record")
 		}
 	}
 }

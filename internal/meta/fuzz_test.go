@@ -66,9 +66,7 @@ func FuzzDecodeApply(f *testing.F) {
 			if !ok {
 				break
 			}
-			if in.Record, err = Decode(body); err != nil && (!errors.Is(err, ErrRecord) || in.Record != nil) {
-				t.Fatalf("Decode: %v", err)
-			}
+			in.Record = Decode(body)
 			eff, err := Apply(tx, in)
 			if err != nil {
 				t.Fatalf("Apply at %d: %v", in.Offset, err)
@@ -90,8 +88,8 @@ func TestDecodeRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back, err := Decode(b); err != nil || !proto.Equal(back, good) {
-		t.Fatalf("round trip: %v %v", back, err)
+	if back := Decode(b); !proto.Equal(back, good) {
+		t.Fatalf("round trip: %v", back)
 	}
 	marshal := func(r *metapb.Record) []byte {
 		b, err := proto.Marshal(r)
@@ -117,8 +115,8 @@ func TestDecodeRefuses(t *testing.T) {
 		"a later version":                          marshal(&metapb.Record{Version: Level + 1, Body: good.Body}),
 		"too long":                                 marshal(&metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: &metapb.Setting{Value: make([]byte, MaxRecord)}}}),
 	} {
-		if rec, err := Decode(b); !errors.Is(err, ErrRecord) || rec != nil {
-			t.Errorf("%s: %v %v", name, rec, err)
+		if rec := Decode(b); rec != nil {
+			t.Errorf("%s: %v", name, rec)
 		}
 	}
 	for name, r := range map[string]*metapb.Record{

@@ -144,8 +144,8 @@ func (r *run) replay(log []Input) {
 					if err != nil {
 						r.fatalf("%w", err)
 					}
-					if in.Record, err = Decode(b); err != nil {
-						r.fatalf("%w", err)
+					if in.Record = Decode(b); in.Record == nil {
+						r.fatalf("an encoded record cannot be read")
 					}
 				}
 				if _, err := Apply(tx, in); err != nil {

@@ -21,29 +21,25 @@ var ErrTooOld = errors.New("this version of DSV is too old")
 // 1 MiB.
 const MaxRecord = 1_000_000
 
-// ErrRecord is wrapped by the errors of Decode and Encode.
+// ErrRecord is wrapped by the errors of Encode, and of a CONFIG that cannot be read.
 var ErrRecord = errors.New("meta: not a record")
 
 var deterministic = proto.MarshalOptions{Deterministic: true}
 
-// Decode reads a record. It returns ErrRecord for anything that is not a record of
-// a level up to Level, has unknown fields, or is longer than MaxRecord. The caller then
-// applies a nil record.
-func Decode(body []byte) (*metapb.Record, error) {
-	if len(body) > MaxRecord {
-		return nil, fmt.Errorf("%w: %d bytes", ErrRecord, len(body))
-	}
+// Decode reads a record. It returns nil for anything that is not a record of a level
+// up to Level, has unknown fields, or is longer than MaxRecord. A nil record is void.
+func Decode(body []byte) *metapb.Record {
 	rec := new(metapb.Record)
-	if err := proto.Unmarshal(body, rec); err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrRecord, err)
+	if len(body) > MaxRecord || proto.Unmarshal(body, rec) != nil {
+		return nil
 	}
 	if v := rec.GetVersion(); v < 1 || v > Level || v > 1 && rec.GetConfig() != nil { // every version must read a CONFIG alike
-		return nil, fmt.Errorf("%w: version %d", ErrRecord, rec.GetVersion())
+		return nil
 	}
-	if rec.GetBody() == nil || unknown(rec) {
-		return nil, fmt.Errorf("%w: a body or field of another version", ErrRecord)
+	if rec.GetBody() == nil || unknown(rec) { // of another version
+		return nil
 	}
-	return rec, nil
+	return rec
 }
 
 // Encode marshals a record, of level 1 if it names none. A record that Decode

@@ -119,8 +119,8 @@ func (w *world) do(body any) Effects {
 		if err != nil {
 			w.t.Fatalf("Encode: %v", err)
 		}
-		if in.Record, err = Decode(b); err != nil {
-			w.t.Fatalf("Decode: %v", err)
+		if in.Record = Decode(b); in.Record == nil {
+			w.t.Fatalf("an encoded record cannot be read")
 		}
 	}
 	if c := in.Record.GetCommit(); c != nil && w.quick {

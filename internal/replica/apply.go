@@ -148,8 +148,7 @@ type entry struct {
 }
 
 func (r *Replica) decode(rec commitlog.Record) entry {
-	e := entry{Record: rec}
-	e.m, _ = meta.Decode(rec.Body) // a record that cannot be read is void
+	e := entry{Record: rec, m: meta.Decode(rec.Body)} // a record that cannot be read is void
 	if c := e.m.GetCommit(); c != nil && rec.Partition != commitlog.Control {
 		e.commit = meta.ReadCommit(c, r.cfg.Quorum.N, r.roots.signed)
 	}

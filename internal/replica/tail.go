@@ -81,9 +81,7 @@ func (t *Tail) Between(p dsv.Partition, log int, from, to int64) (records []meta
 		if row == nil {
 			return nil
 		}
-		in := meta.Input{Partition: p, Offset: at, AppendTime: int64(binary.BigEndian.Uint64(row))}
-		in.Record, _ = meta.Decode(row[8:]) // a record that cannot be read is void
-		records = append(records, in)
+		records = append(records, meta.Input{Partition: p, Offset: at, AppendTime: int64(binary.BigEndian.Uint64(row)), Record: meta.Decode(row[8:])})
 	}
 	return records
 }

@@ -160,8 +160,7 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 			return fmt.Errorf("partition %d of the log %w: %s", d.Partition, ErrUnreadable, d.Reason)
 		}
 		for _, rec := range b.Records {
-			m, _ := meta.Decode(rec.Body)
-			if done, err := each(rec, m); done || err != nil {
+			if done, err := each(rec, meta.Decode(rec.Body)); done || err != nil {
 				return err
 			}
 			last = time.Now()

@@ -149,9 +149,9 @@ func readLog(t *testing.T, l Layout) map[string]*metapb.Record {
 			t.Fatal(err)
 		}
 		for _, x := range b.Records {
-			rec, err := meta.Decode(x.Body)
-			if err != nil {
-				t.Fatal(err)
+			rec := meta.Decode(x.Body)
+			if rec == nil {
+				t.Fatal("a record cannot be read")
 			}
 			out[dsv.Position{Partition: x.Partition, Offset: x.Offset}.String()] = rec
 		}

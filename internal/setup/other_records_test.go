@@ -30,7 +30,7 @@ func (a *apart) play(records []commitlog.Record) func(store.Store) {
 		head, _ := meta.ReadHead(tx, 0)
 		run := meta.NewRun(tx)
 		for i, r := range records {
-			m, _ := meta.Decode(r.Body)
+			m := meta.Decode(r.Body)
 			at := head.Offset + 1 + int64(i)
 			_, err := run.Apply(meta.Input{Offset: at, AppendTime: r.AppendTime, Record: m})
 			a.Must(err)
@@ -41,7 +41,7 @@ func (a *apart) play(records []commitlog.Record) func(store.Store) {
 	})
 }
 
-func isCommit(r commitlog.Record) bool { m, _ := meta.Decode(r.Body); return m.GetCommit() != nil }
+func isCommit(r commitlog.Record) bool { m := meta.Decode(r.Body); return m.GetCommit() != nil }
 
 // Two nodes lag. In the records of n5, a write that was refused stands at the end, where it succeeds.
 func TestARefusedWriteStaysRefused(t *testing.T) {

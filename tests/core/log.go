@@ -24,7 +24,7 @@ type Logged struct {
 func (c *Cluster) ReadLog(p dsv.Partition) (out []Logged) {
 	c.T.Helper()
 	for _, r := range c.Records(p) {
-		m, _ := meta.Decode(r.Body)
+		m := meta.Decode(r.Body)
 		out = append(out, Logged{Offset: r.Offset, Incarnation: r.Incarnation, Record: m})
 	}
 	return out

@@ -40,7 +40,7 @@ func Compare(records []commitlog.Record) (Agreed, error) {
 	defer func() { _ = tx.Abort() }()
 	m, run := New(records[0].Partition), meta.NewRun(tx)
 	for i, r := range records {
-		record, _ := meta.Decode(r.Body)
+		record := meta.Decode(r.Body)
 		effects, err := run.Apply(meta.Input{Partition: r.Partition, Offset: r.Offset, AppendTime: r.AppendTime, Record: record})
 		if err == nil {
 			err = m.differs(m.Apply(r), effects)

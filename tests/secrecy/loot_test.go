@@ -150,7 +150,11 @@ func (h *house) readLog(t *testing.T) []logRecord {
 			t.Errorf("record %d of partition %d does not open", r.Offset, r.Partition)
 			continue
 		}
-		all = append(all, logRecord{r.Body, must[*metapb.Record](t)(meta.Decode(r.Body))})
+		rec := meta.Decode(r.Body)
+		if rec == nil {
+			t.Fatalf("record %d of partition %d cannot be read", r.Offset, r.Partition)
+		}
+		all = append(all, logRecord{r.Body, rec})
 	}
 	return all
 }
