@@ -279,14 +279,9 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 // keepHearing calls hear every second. The log may fall silent for this node alone, and a node that
 // knows more may answer later.
 func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica) {
-	tick := time.Tick(time.Second)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick:
-			n.hear(ctx, rep)
-		}
+	for began := time.Now(); sleep.For(ctx, time.Second-time.Since(began)); {
+		began = time.Now()
+		n.hear(ctx, rep)
 	}
 }
 

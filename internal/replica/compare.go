@@ -217,11 +217,9 @@ func (r *Replica) Fresh(spare bool) bool {
 		end, err := r.cfg.Log.EndOffset(ctx, p.id)
 		return err == nil && r.cfg.Log.Gone() == "" && p.diverged.Load() == nil && r.await(ctx, p, end-1) == nil
 	}
-	results := make(chan bool, len(r.all()))
-	for _, p := range r.all() {
-		go func() { results <- spare && r.Ended(p.id) || test(p) }()
-	}
-	return lists.Count(r.all(), func(*part) bool { return !<-results }) == 0
+	fresh := make([]bool, len(r.all()))
+	lists.AtOnce(r.all(), func(i int, p *part) { fresh[i] = spare && r.Ended(p.id) || test(p) })
+	return !slices.Contains(fresh, false)
 }
 
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few
