@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // maxEnvFile bounds a .env file.
@@ -117,21 +118,16 @@ func (t *targets) mayReplace(source, template []byte) error {
 		return t.losesNothing(name, template, template)
 	}
 	references := func(f *dotenv.File, variable string) int { return len(f.Only([]string{variable}).References()) }
-	var open, replaced []string
-	for _, x := range next.Assignments() {
-		if references(next, x.Name) < references(old, x.Name) {
-			open = append(open, x.Name)
-		}
-	}
+	open := lists.Pick(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
+		return x.Name, references(next, x.Name) < references(old, x.Name)
+	})
 	if len(open) > 0 {
 		return usage(name + " has secret() for " + strings.Join(open, ", ") + ", and would get readable values there: make your changes in " + name + ", and encrypt that with --in-place")
 	}
 	there, stored := old.PlainValues(), was.PlainValues()
-	for _, x := range old.Assignments() {
-		if x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0 {
-			replaced = append(replaced, x.Name)
-		}
-	}
+	replaced := lists.Pick(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
+		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0
+	})
 	return t.losesNothing(name, template, template, replaced...)
 }
 

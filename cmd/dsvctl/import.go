@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 func secretImport(a *app) *cobra.Command {
@@ -129,12 +130,7 @@ func (in *importer) readDotenv(ctx context.Context, name string, literal bool) e
 	if len(e.file.References()) > 0 {
 		return usage(name + " has secret() or enc(), so it is a template: store its values with dsvctl env encrypt")
 	}
-	var except []string
-	for _, x := range e.file.Assignments() {
-		if in.skips(x.Name) {
-			except = append(except, x.Name)
-		}
-	}
+	except := lists.Pick(e.file.Assignments(), func(x dotenv.Assignment) (string, bool) { return x.Name, in.skips(x.Name) })
 	m, faults := e.file.Mark(nil, literal, except...)
 	in.tellLines("left out", m.Left)
 	in.tellCutOff(m.Text)

@@ -151,12 +151,10 @@ func (a *app) runFile(ctx context.Context, c *client.Client, name string, only [
 		return nil, err
 	}
 	if len(only) > 0 {
-		var faults []dsv.Fault
-		for _, n := range only {
-			if !slices.ContainsFunc(e.file.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone }) {
-				faults = append(faults, dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + name + ": check how the name is written"})
-			}
-		}
+		faults := lists.Pick(only, func(n string) (dsv.Fault, bool) {
+			missing := !slices.ContainsFunc(e.file.Assignments(), func(x dotenv.Assignment) bool { return x.Name == n && !x.Alone })
+			return dsv.Fault{Name: n, Code: dsv.CodeInvalid, Detail: "has no value in " + name + ": check how the name is written"}, missing
+		})
 		if len(faults) > 0 {
 			return nil, dotenv.Refusal(name, faults)
 		}
@@ -257,12 +255,10 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, all
 // the environment, or from a file like .env.test, which frameworks let the environment override.
 func (a *app) tellReplaced(e *envFile, variables []dotenv.Variable) {
 	tell := func(where, todo string, get func(string) (string, bool)) {
-		var names []string
-		for _, v := range variables {
-			if old, ok := get(v.Name); ok && old != string(v.Value.Reveal()) {
-				names = append(names, v.Name)
-			}
-		}
+		names := lists.Pick(variables, func(v dotenv.Variable) (string, bool) {
+			old, ok := get(v.Name)
+			return v.Name, ok && old != string(v.Value.Reveal())
+		})
 		if len(names) > 0 {
 			a.note("note: the program gets %s from %s, not from %s%s", strings.Join(names, ", "), e.name, where, todo)
 		}
@@ -306,13 +302,7 @@ func spoiltByNext(file string, variables []dotenv.Variable) []string {
 	if _, err := os.Stat(filepath.Join(filepath.Dir(file), "node_modules/@next/env")); err != nil || !readByNext.MatchString(filepath.Base(file)) {
 		return nil
 	}
-	var out []string
-	for _, v := range variables {
-		if nextFills.Match(v.Value.Reveal()) {
-			out = append(out, v.Name)
-		}
-	}
-	return out
+	return lists.Pick(variables, func(v dotenv.Variable) (string, bool) { return v.Name, nextFills.Match(v.Value.Reveal()) })
 }
 
 // loaders are the names that make a program, a shell or a language load or run code
@@ -336,11 +326,8 @@ func loader(name string) bool {
 
 // loaderFaults lists the names of e that are passed only where allow names them.
 func loaderFaults(e *envFile, allow []string) []dsv.Fault {
-	var faults []dsv.Fault
-	for _, x := range e.file.Assignments() {
-		if !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.only == nil || slices.Contains(e.only, x.Name)) {
-			faults = append(faults, dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name})
-		}
-	}
-	return faults
+	return lists.Pick(e.file.Assignments(), func(x dotenv.Assignment) (dsv.Fault, bool) {
+		refused := !x.Alone && loader(x.Name) && !slices.Contains(allow, x.Name) && (e.only == nil || slices.Contains(e.only, x.Name))
+		return dsv.Fault{Line: x.Line, Name: x.Name, Code: dsv.CodeInvalid, Detail: "can make programs run other code, or give away their token: if it is meant, give --allow " + x.Name}, refused
+	})
 }

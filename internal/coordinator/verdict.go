@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 )
 
@@ -97,12 +98,9 @@ func (c *Coordinator) setState(st *dsv.Status) {
 // unreadable returns the alarm for shards that cannot be made again, and the state that follows. A version that nobody
 // can read lacks two shards or more, so the word of one other node alone does not make the cluster unavailable.
 func unreadable(st *dsv.Status) (alarm, state string) {
-	var list []string
-	for _, m := range st.Members {
-		if m.Unreadable > 0 {
-			list = append(list, fmt.Sprintf("%d on %s", m.Unreadable, m.Node))
-		}
-	}
+	list := lists.Pick(st.Members, func(m dsv.MemberStatus) (string, bool) {
+		return fmt.Sprintf("%d on %s", m.Unreadable, m.Node), m.Unreadable > 0
+	})
 	alarm, state = "some versions cannot be read", dsv.Unavailable
 	switch {
 	case len(list) == 0:
@@ -173,11 +171,7 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		own := m.MustRun
 		m.MustRun = []string{}
 		if c.fewest(st, func(o dsv.MemberStatus) bool { return o.Node != m.Node && bad[o.Node] == "" }) < st.W {
-			for _, o := range st.Members {
-				if why := bad[o.Node]; why != "" && o.Node != m.Node {
-					m.MustRun = append(m.MustRun, why)
-				}
-			}
+			m.MustRun = lists.Pick(st.Members, func(o dsv.MemberStatus) (string, bool) { return bad[o.Node], bad[o.Node] != "" && o.Node != m.Node })
 			if len(m.MustRun) == 0 {
 				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders: see docs/SMALL.md", st.W, st.N))
 			}

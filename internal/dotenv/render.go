@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Render fills in the values of all references and writes the file for a
@@ -315,13 +316,9 @@ func (d *dialect) fillsIn(variable []byte) bool {
 
 // activeAt lists where the parts begin that are active in this dialect.
 func (d *dialect) activeAt(r reading) []int {
-	var out []int
-	for _, a := range r.active {
-		if c := r.value[a.from]; strings.IndexByte(d.fills, c) >= 0 && (d.fills != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.fills))) {
-			out = append(out, a.from)
-		}
-	}
-	return out
+	return lists.Pick(r.active, func(a span) (int, bool) {
+		return a.from, strings.IndexByte(d.fills, r.value[a.from]) >= 0 && (d.fills != "${" || bytes.HasPrefix(r.value[a.from:], []byte(d.fills)))
+	})
 }
 
 // verify reads the whole output again.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // written is a variable in the text of a value, or one that a back-slash protects.
@@ -183,12 +184,7 @@ func (v *variables) value(it *item, name, or string, text []byte) (value []byte,
 // that text for the value.
 func (f *File) Unfilled() (faults []dsv.Fault) {
 	for _, it := range f.items {
-		var names []string
-		for _, m := range f.variables(it) {
-			if len(m[1]) > 0 {
-				names = append(names, string(m[1]))
-			}
-		}
+		names := lists.Pick(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
 		if len(names) > 0 {
 			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
 				". Write each as ${NAME}, and set it once in a line above (dsvctl run also looks in the environment); or write ${NAME:-default}. In single quotes the text stays as it is"))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -109,12 +110,9 @@ func (c *Client) settle(ctx context.Context) error {
 		if sleep.For(ctx, jitter(obtainEvery)) {
 			continue
 		}
-		var faults []string
-		for _, k := range c.Status() {
-			if k.Problem != "" {
-				faults = append(faults, fmt.Sprintf("keeper %s at %s %s", k.Keeper, k.Addr, k.Problem))
-			}
-		}
+		faults := lists.Pick(c.Status(), func(k dsv.KeeperStatus) (string, bool) {
+			return fmt.Sprintf("keeper %s at %s %s", k.Keeper, k.Addr, k.Problem), k.Problem != ""
+		})
 		return errors.New(cmp.Or(strings.Join(faults, "; "), "the keepers are too slow"))
 	}
 	return nil

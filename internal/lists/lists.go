@@ -1,4 +1,4 @@
-// Package lists has functions that package slices lacks: Map, Count and AtOnce.
+// Package lists has functions that package slices lacks: Map, Pick, Count and AtOnce.
 package lists
 
 import "sync"
@@ -7,6 +7,16 @@ import "sync"
 func Map[T, U any](all []T, f func(T) U) (out []U) {
 	for _, x := range all {
 		out = append(out, f(x))
+	}
+	return out
+}
+
+// Pick is Map for some elements: it keeps what f returns together with true.
+func Pick[T, U any](all []T, f func(T) (U, bool)) (out []U) {
+	for _, x := range all {
+		if y, ok := f(x); ok {
+			out = append(out, y)
+		}
 	}
 	return out
 }

@@ -45,13 +45,11 @@ func (n *Node) filled() []dsv.NodeID {
 	return n.others(func(m gossip.Member) bool { return m.Current && !m.Sealed && !m.Empty })
 }
 
-func (n *Node) others(are func(gossip.Member) bool) (list []dsv.NodeID) {
-	for _, m := range n.members() {
-		if g := n.gossip.Member(m.ID); g.Status == gossip.Alive && are(g) {
-			list = append(list, m.ID)
-		}
-	}
-	return list
+func (n *Node) others(are func(gossip.Member) bool) []dsv.NodeID {
+	return lists.Pick(n.members(), func(m Member) (dsv.NodeID, bool) {
+		g := n.gossip.Member(m.ID)
+		return m.ID, g.Status == gossip.Alive && are(g)
+	})
 }
 
 // leaveFor is how long leave waits for the other nodes.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Protocol is the name of the conversation in TLS (ALPN).
@@ -146,11 +147,9 @@ func (g *Gate) take(a *Answer, list []Share, share []byte) {
 }
 
 // of returns the shares that were given and belong to this list.
-func (g *Gate) of(list []Share) (have [][]byte) {
-	for _, s := range list {
-		if share := g.given[string(s.Digest)]; share != nil {
-			have = append(have, share)
-		}
-	}
-	return have
+func (g *Gate) of(list []Share) [][]byte {
+	return lists.Pick(list, func(s Share) ([]byte, bool) {
+		share := g.given[string(s.Digest)]
+		return share, share != nil
+	})
 }

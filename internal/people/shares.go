@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Share is one person's share of a node's root key, sealed to that person.
@@ -123,12 +124,7 @@ func ReadFile(path string) ([]byte, error) {
 func InForce(path string, root *keeper.Root) string {
 	list, _ := readShares(path)
 	check := root.Check()
-	var ids [][]byte
-	for _, s := range list {
-		if bytes.Equal(s.Check, check.Value[:]) {
-			ids = append(ids, s.Person)
-		}
-	}
+	ids := lists.Pick(list, func(s Share) ([]byte, bool) { return s.Person, bytes.Equal(s.Check, check.Value[:]) })
 	if len(ids) == 0 || len(ids) < list[0].Need {
 		return dsv.Nobody
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
@@ -68,12 +69,7 @@ func (r *Runner) Admit(req *Request) error {
 	if r.rep.Log().Silent(p) || r.rep.Log().Blocked(p) || r.rep.Ended(p) {
 		return replica.ErrLogSilent
 	}
-	var silent []string
-	for _, h := range holders {
-		if !r.peers.Reachable(h) {
-			silent = append(silent, string(h))
-		}
-	}
+	silent := lists.Pick(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
 	if up := len(holders) - len(silent); up < need {
 		return quorumError(up, need, silent, nil)
 	}
