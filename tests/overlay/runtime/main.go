@@ -8,8 +8,8 @@
 //
 // Time also passes while goroutines wait for a mutex. Go's own bubble stands still then.
 //
-// The order of a map with more than eight pointers as keys stays random. Some seeds do not repeat, for that or
-// another reason: see tests/README.md.
+// Addresses differ from run to run, so all pointers have the same hash as keys of a map. That does not hold for
+// pointers inside of other keys, such as interfaces: the order of a sync.Map with such keys stays random.
 package main
 
 import (
@@ -76,6 +76,20 @@ func simNext() {
 
 `
 
+// hasher is added to package maps of the runtime, and stands in for each use of a map's hash function.
+const hasher = `
+func simHash(typ *abi.MapType, m *Map, key unsafe.Pointer, seed uintptr) uintptr {
+	if typ.Key.Kind() != abi.Pointer {
+		return typ.Hasher(key, seed)
+	}
+	if m.used > maxTableCapacity/2 { // a table with one hash cannot be split
+		fatal("this runtime has no room for so many pointers as keys of one map")
+	}
+	return 0
+}
+
+`
+
 func edit(file, old, new string) overlay.Edit    { return overlay.Edit{File: file, Old: old, New: new} }
 func after(file, old, more string) overlay.Edit  { return edit(file, old, old+more) }
 func before(file, old, more string) overlay.Edit { return edit(file, old, more+old) }
@@ -121,6 +135,9 @@ var edits = []overlay.Edit{
 	after("runtime/runtime2.go", "var isIdleInSynctest = [len(waitReasonStrings)]bool{\n",
 		"waitReasonSyncMutexLock: true, waitReasonSyncRWMutexRLock: true, waitReasonSyncRWMutexLock: true,\n"),
 
+	// The collector runs when it likes, so it leaves the pools as they are.
+	after("sync/pool.go", "func poolCleanup() {\n", "if true { return }\n"),
+
 	// A context ends its children in the order of their birth, not of their addresses.
 	after("context/context.go", "\t\"errors\"\n", "\"maps\"\n\"slices\"\n"),
 	edit("context/context.go", "children map[canceler]struct{}", "births int\nchildren map[canceler]int"),
@@ -147,5 +164,14 @@ func write(args []string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return overlay.Write(filepath.Join(strings.TrimSpace(string(root)), "src"), args[0], edits)
+	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), edits
+	for _, name := range []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"} {
+		file := "internal/runtime/maps/" + name
+		text, err := os.ReadFile(filepath.Join(src, file))
+		if err != nil {
+			return "", err
+		}
+		all = append(all, edit(file, string(text), strings.ReplaceAll(string(text), "typ.Hasher(", "simHash(typ, m, ")))
+	}
+	return overlay.Write(src, args[0], append(all, before("internal/runtime/maps/runtime.go", "// Functions below pushed from runtime.", hasher)))
 }
