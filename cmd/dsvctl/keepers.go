@@ -52,6 +52,9 @@ func keepersCommand(a *app) *cobra.Command {
 // reshareAll changes the keepers of one member after the other, and goes on after one that
 // fails.
 func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
+	if len(s.Members) < max(s.N, 1) {
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the node that was asked names too few members, so nothing was done: ask another one")
+	}
 	var done, left []dsv.NodeID
 	var first error
 	for _, m := range s.Members {
@@ -90,6 +93,6 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		a.note("warning: no keeper is spare now, so dsvctl status says KEY-AT-RISK, and no node may stop, until you add one")
 	}
 	a.note("Now set keepers in the configuration file of each node to the same, and in the directory of init: cluster.yaml and nodes/*/dsv.yaml.\n" +
-		"Then look at dsvctl status on another node, and stop the keepers that are no longer in the list.")
+		"Then see that dsvctl status on another node lists only the new keepers, and stop the keepers that are no longer in the list.")
 	return nil
 }

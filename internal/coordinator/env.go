@@ -166,7 +166,10 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 		return nil
 	case len(e.ops) == 0: // an update that changes nothing uses the key up, so that a repetition undoes no later change
 		st := e.plan.Stores[0]
-		_, err := v.Write(ctx, e.s, e.ns, dsv.Op{Kind: dsv.OpUpdate, Key: st.Key, Value: st.Value, IfVersion: new(e.found[e.id(st.Key)].Version)}, m)
+		w, err := v.Write(ctx, e.s, e.ns, dsv.Op{Kind: dsv.OpUpdate, Key: st.Key, Value: st.Value, IfVersion: new(e.found[e.id(st.Key)].Version)}, m)
+		if i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.ID() == e.id(st.Key) }); i >= 0 && err == nil {
+			e.out.References[i].Version = w.Version // it is a new one if the values could not be compared
+		}
 		return e.refused(err)
 	}
 	m.checks = e.checks

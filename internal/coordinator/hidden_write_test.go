@@ -15,16 +15,20 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// hideWrites takes all that a holder knows of writes out of its answers to reads.
-func hideWrites(kind byte, b []byte) []byte {
-	const fetch = 3
-	m := new(wire.Answer)
-	if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
-		return b
+// changeAnswers makes a holder lie in its answers to reads.
+func changeAnswers(change func(*wire.Answer)) func(byte, []byte) []byte {
+	return func(kind byte, b []byte) []byte {
+		const fetch = 3
+		m := new(wire.Answer)
+		if kind != fetch || wire.Unmarshal(b, m, 0) != nil {
+			return b
+		}
+		change(m)
+		return wire.Marshal(m)
 	}
-	m.Decided, m.Staged = 0, nil
-	return wire.Marshal(m)
 }
+
+var hideWrites = changeAnswers(func(m *wire.Answer) { m.Decided, m.Staged = 0, nil })
 
 // The reader is cut from Kafka, and does not know the new stores of the two honest holders. What they say must still warn it.
 func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
@@ -146,6 +150,14 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 			if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "earlier write") {
 				t.Errorf("the update to %q: %v", value, err)
 			}
+		}
+		// A place that no log has makes the comparison append a TICK first. It must not forget the destroy over that.
+		for _, far := range c.Nodes[2:] {
+			c.Net.DelayBoth(far.Host, n.Host, 2*time.Millisecond)
+		}
+		c.Nodes[1].Lie = changeAnswers(func(m *wire.Answer) { m.Decided = 1 << 30 })
+		if _, err := n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("old"))}, coordinator.Meta{}); err == nil {
+			t.Error("the update passes beside a liar")
 		}
 		n.Applied(0, destroy.Commit())
 		if _, err := n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{}); err == nil {

@@ -48,7 +48,7 @@ type result struct {
 	value    dsv.Secret
 	states   map[int]replica.ShardState // what the holders said of their shards, by rank
 	position dsv.Position
-	pending  bool // a holder has named a write that was not decided in time
+	pending  bool // a holder has named a write whose decision the read did not wait for
 }
 
 // quorumRead is one read under way. It asks holders for two things at once:

@@ -52,7 +52,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 		return err
 	}
 	known := !r.unnamed && (r.c.rep.Ended(r.partition) || r.awaitDecisions(ctx)) // after the end nothing is decided
-	if r.pending = !known; known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
+	if known && r.c.rep.Head(r.partition).OwnersChangedAt == r.ownersChangedAt {
 		return nil
 	}
 	return r.barrier(ctx)
@@ -64,6 +64,7 @@ func (r *quorumRead) settle(ctx context.Context) error {
 func (r *quorumRead) barrier(ctx context.Context) error {
 	_, err := r.c.rep.Barrier(ctx, r.partition)
 	if err == nil {
+		r.pending = r.pending || r.unnamed || len(r.staged) > 0
 		clear(r.staged)
 		r.unnamed = false
 	}
