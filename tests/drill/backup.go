@@ -37,9 +37,12 @@ func (d *drill) backup() {
 	d.Step("nine processes are up", d.start)
 	backUp := func(ctx context.Context) error {
 		for i, place := range []string{safe("site-a"), safe("site-b"), cmp.Or(*bucket, safe("site-c"))} {
-			out, err := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput()
+			var said bytes.Buffer
+			cmd := d.c.Ctl(ctx, "backup", string(d.c.NodeID(i)), "--incremental", "--out", place, "--cluster", d.c.Layout().PeopleCluster())
+			cmd.Stderr = &said
+			out, err := cmd.Output()
 			if err != nil {
-				return fmt.Errorf("dsvctl backup: %w: %s", err, out)
+				return fmt.Errorf("dsvctl backup: %w: %s%s", err, out, &said)
 			}
 			backups[i] = string(bytes.TrimSpace(out))
 			if out, err := d.c.Ctl(ctx, "backup", "verify", backups[i], "--cluster", d.c.Layout().PeopleCluster()).CombinedOutput(); err != nil {

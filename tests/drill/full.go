@@ -24,7 +24,7 @@ func (d *drill) disk() {
 	}
 	d.Step("n1, n2 and n3 get small disks of their own", func(context.Context) error {
 		for i := range 3 {
-			if err := d.newDisk(filepath.Join(d.options.Data, fmt.Sprintf("n%d", i+1)), 1<<30); err != nil {
+			if err := d.newDisk(filepath.Join(d.options.Data, fmt.Sprintf("n%d", i+1)), 3<<29); err != nil { // status warns below 1 GiB
 				return err
 			}
 		}
