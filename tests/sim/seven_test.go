@@ -1,0 +1,50 @@
+package sim
+
+import (
+	"context"
+	"io"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// Three of seven nodes have a revocation when the log is lost. The other four lack it, or say so.
+func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{options: options{quorum: dsv.Quorum{N: 7, K: 3, W: 5}, partitions: 1, tls: true}}
+		w.build(t, dir, io.Discard)
+		defer w.close()
+		w.put(0, simPath("DB"), "secret")
+		token := auth.NewToken()
+		made, err := auth.Issue(token, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+		w.must(err)
+		w.administer(made)
+		time.Sleep(3 * time.Second)
+		for i := 3; i < 7; i++ {
+			w.net.CutBoth(host(i), brokerHost)
+		}
+		w.administer(auth.Revocation(token.ID))
+		time.Sleep(time.Second)
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		for i := range w.nodes {
+			w.net.Reset(host(i), brokerHost)
+		}
+		w.healLog()
+		w.restartFor(30 * time.Second)
+		if w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}) == nil {
+			t.Fatal("the older state was taken on nobody's word")
+		}
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Trust: []string{"n1"}}))
+		w.restartFor(20 * time.Second)
+		w.put(6, simPath("DB"), "later")
+		if _, err := w.nodes[6].get().Coordinator().Authenticate(context.Background(), token.Text()); err == nil {
+			t.Error("the revoked token counts")
+		}
+	})
+}
