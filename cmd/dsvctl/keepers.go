@@ -52,9 +52,6 @@ func keepersCommand(a *app) *cobra.Command {
 // reshareAll changes the keepers of one member after the other, and goes on after one that
 // fails.
 func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admin auth.Token) error {
-	if len(s.Members) < max(s.N, 1) {
-		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the node that was asked names too few members, so nothing was done: ask another one")
-	}
 	var done, left []dsv.NodeID
 	var first error
 	for _, m := range s.Members {

@@ -96,12 +96,15 @@ func (b *Book) Judge(cluster, id string, statement []byte, nowMicros int64, stor
 			return proof.Verify(g.Key[:], statement, proof.Caller, cluster, []byte(id), store[:])
 		})
 		if i < 0 {
-			return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the caller's proof is not for this node's store: the node that asks may lag behind the log")
+			return nil, ErrOtherStore
 		}
 		g.judged.Store(&judged{string(statement), stores[i]})
 	}
 	return &Caller{ID: "token:" + g.ID, Revision: b.revision, grant: g}, nil
 }
+
+// ErrOtherStore is the error of Judge for a wrong statement.
+var ErrOtherStore = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "the caller's proof is not for this node's store: the node that asks may lag behind the log")
 
 // JudgeAdmin returns nil if an administrator's token is in force and its key has signed. The
 // function signed checks the signature.

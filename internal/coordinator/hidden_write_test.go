@@ -51,10 +51,29 @@ func TestAnAnswerThatDoesNotCountStillWarns(t *testing.T) {
 			n.Start()
 			n.Ready()
 		}
-		time.Sleep(2 * time.Second)
 		c.Nodes[1].Lie = hideWrites
-		if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
-			t.Errorf("a strict read gives %q", f.Value.Reveal())
+		for _, d := range []time.Duration{2 * time.Second, 2 * time.Minute} { // by then they refuse its proofs
+			time.Sleep(d)
+			if f, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); err == nil {
+				t.Errorf("after %v a strict read gives %q", d, f.Value.Reveal())
+			}
+		}
+	})
+}
+
+// Two holders name places of a log that the reader does not follow. The word of the third is not enough then.
+func TestANewerLogWarnsAReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
+		path, reader := core.Path("app", "K"), c.Nodes[3]
+		_, err := c.Nodes[0].Put(path, "old")
+		c.Must(err)
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes[:2] {
+			n.Lie = changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 })
+		}
+		if _, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "made anew") {
+			t.Errorf("a strict read: %v", err)
 		}
 	})
 }

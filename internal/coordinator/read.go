@@ -80,6 +80,7 @@ type quorumRead struct {
 	staged    map[dsv.TxID]struct{}
 	unnamed   bool // a holder has more staged than it named
 	pending   bool // see result
+	behind    bool // a holder has a log or a store that this node does not know
 }
 
 // bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
@@ -201,10 +202,14 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 }
 
 // enough reports whether the replies can confirm a state. Any n-w+2 holders include two that have staged a write, so one
-// may lie. Where that is more than k, as with four or seven nodes, k do if no other answers within a quarter of a second.
+// may lie. Where that is more than k, as with four or seven nodes, k do if no other answers within a quarter of a second,
+// unless one has shown that this node is behind.
 func (r *quorumRead) enough(began time.Time) bool {
 	q := r.c.rep.Quorum()
-	return r.replies >= r.k && (r.replies >= q.N-q.W+2 || r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > time.Second/4)
+	if r.replies < r.k || r.replies >= q.N-q.W+2 {
+		return r.replies >= r.k
+	}
+	return !r.behind && (r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > time.Second/4)
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {

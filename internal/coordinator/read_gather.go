@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
@@ -71,6 +72,7 @@ func (r *quorumRead) take(reply peer.Reply) {
 		r.decided = max(r.decided, answer.Decided, answer.OwnersChangedAt)
 	}
 	if reply.Err != nil || !r.confirmed && (newer || !r.c.rep.CurrentStore(r.partition, reply.Node, answer.Store)) {
+		r.behind = r.behind || reply.Err == nil || dsv.AsError(reply.Err).Detail == auth.ErrOtherStore.Detail
 		if r.failed == nil || isDenial(reply.Err) {
 			r.failed = reply.Err
 		}
