@@ -100,7 +100,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 	for _, rt := range n.Server.Routes() {
 		name := rt.Method + " " + rt.Pattern
 		if rt.Guard == api.Signed {
-			continue // see TestSignedRoutes
+			continue // no token opens these: see tests/integration/original_closed_test.go
 		}
 		if rt.Guard == api.Public {
 			if got := send(h, rt, rt.Pattern, "", nil); got.status/100 != 2 || got.read {
