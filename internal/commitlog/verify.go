@@ -59,7 +59,7 @@ func (l *Log) verify(p dsv.Partition, cur Cursor) (at int64, reason string, err 
 	if cur.Next == Oldest {
 		return cur.Next, "", nil
 	}
-	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
+	ctx, cancel := context.WithTimeout(l.life, 3*requestTimeout) // three requests, and perhaps their connections
 	defer cancel()
 	if cur.Next > 0 && cur.Epoch >= 0 {
 		if reason, err := l.verifyEpoch(ctx, p, cur); reason != "" || err != nil {

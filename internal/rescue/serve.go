@@ -84,21 +84,22 @@ type Source struct {
 
 // Report is what a node has applied.
 type Report struct {
-	Level       uint32       `json:"level"`        // of records that it understands
-	Generation  int          `json:"generation"`   // of the log that it follows
-	Follows     bool         `json:"follows"`      // it reads that log, or may do so again
-	Whole       bool         `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
-	Lacks       int          `json:"lacks"`        // shards that it knows to be missing
-	Restored    bool         `json:"restored"`     // it was made from a backup and waits for a log
-	Ended       []int        `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
-	Places      []meta.Place `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
-	Undecided   []string     `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
-	UndecidedIn []string     `json:"undecided_in"` // the transaction of each
-	Unlisted    int          `json:"unlisted"`     // how many more such changes it has
-	Configs     [][]byte     `json:"configs"`      // each CONFIG that has counted
-	Damaged     []int        `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
-	Unopened    []int        `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
-	Error       string       `json:"error"`        // why there is no answer
+	Level       uint32             `json:"level"`        // of records that it understands
+	Generation  int                `json:"generation"`   // of the log that it follows
+	Follows     bool               `json:"follows"`      // it reads that log, or may do so again
+	Whole       bool               `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
+	Lacks       int                `json:"lacks"`        // shards that it knows to be missing
+	Restored    bool               `json:"restored"`     // it was made from a backup and waits for a log
+	Ended       []int              `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
+	Places      []meta.Place       `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
+	Undecided   []string           `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
+	UndecidedIn []string           `json:"undecided_in"` // the transaction of each
+	Unlisted    int                `json:"unlisted"`     // how many more such changes it has
+	Configs     [][]byte           `json:"configs"`      // each CONFIG that has counted
+	Damaged     []int              `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
+	Outvoted    map[int]meta.Place `json:"outvoted"`     // by index of Places, where these have none: k others have contradicted this state
+	Unopened    []int              `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
+	Error       string             `json:"error"`        // why there is no answer
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
 	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
@@ -269,6 +270,7 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Undecided, r.UndecidedIn, r.Unlisted, err = replica.Undecided(tx); err != nil {
 			return err
 		}
+		r.Outvoted = map[int]meta.Place{}
 		for p := range s.Partitions + 1 {
 			id := PartitionAt(p, s.Partitions)
 			conf, _, err := meta.ReadConfig(tx, id)
@@ -286,7 +288,7 @@ func (s *Source) Report() (r Report, err error) {
 				return err
 			}
 			if s.Outvoted != nil && s.Outvoted(id) {
-				at = meta.Place{} // its state must never be taken
+				r.Outvoted[p], at = at, meta.Place{} // an earlier dsvctl must not take it
 			}
 			r.Places = append(r.Places, at)
 			if s.Damaged != nil && s.Damaged(id) {

@@ -67,7 +67,7 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
 		}
-		if !same[0].outvoted(i) && (len(names) > 0 || err != nil) { // an outvoted node may have acknowledged these, but its state is never taken
+		if len(names) > 0 || err != nil {
 			l.rivals = append(l.rivals, same...)
 		}
 	}

@@ -31,7 +31,7 @@ func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
 		c.Hear(3)
 		r, out := closeCore(c)
 		_, from, _, err := r.states(t.Context(), reportsOf(c), false)
-		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: changes in partition 0 that n1 has") {
+		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: a change of app:K") {
 			t.Errorf("%v, says:\n%s", err, out)
 		}
 	})

@@ -33,8 +33,8 @@ type reported struct {
 	spent time.Duration // of readTime
 }
 
-// outvoted reports whether the node has no state of a partition that may be taken, as when k others have contradicted it.
-func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 }
+// outvoted reports whether k others have contradicted the node's state of a partition, or it tells of none.
+func (n *reported) outvoted(p int) bool { return n.Places[p].Next <= 0 || n.Outvoted[p].Next > 0 }
 
 // readTime is how long one node has in all to send what is compared. Writes may wait meanwhile.
 const readTime = 5 * time.Minute

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,6 +27,11 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	have := r.answered(nodes)
 	if len(have) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
+	}
+	for _, n := range have {
+		for p := range n.Places {
+			n.Places[p] = cmp.Or(n.Outvoted[p], n.Places[p])
+		}
 	}
 	_, now, _ := newestChain(have, r.t.Cluster.ID) // closedChain tells of a fault
 	closed := true
@@ -77,7 +83,7 @@ func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 		return nil
 	}
 	nodes = those(nodes, func(n *reported) bool {
-		return slices.Contains(n.Ended, p) && !n.Follows && !n.Restored && n.Generation == now.Generation
+		return slices.Contains(n.Ended, p) && !n.Follows && !n.Restored && !n.outvoted(p) && n.Generation == now.Generation
 	})
 	for _, same := range slices.Backward(byState(nodes, p)) {
 		if len(same) >= r.t.Quorum.K {
@@ -100,10 +106,17 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	choose := func(c candidate, closed bool) choice {
 		return choice{c, r.compare(ctx, c, have, p), r.countShards(ctx, c, have, now, p), closed}
 	}
-	if same := r.ended(have, now, p); same != nil {
-		return choose(candidate{same, same}, true), nil
+	// After Kafka has lost records, one liar can give the majority to the nodes that never read them. So a state
+	// that k trusted nodes share counts also against the end of the closed log, and if they are outvoted.
+	vouched := func(n *reported) bool {
+		return n.Places[p].Next > 0 && lists.Count(have, func(o *reported) bool { return r.trusts(o) && o.Places[p] == n.Places[p] }) >= r.t.Quorum.K
 	}
-	nodes := those(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) })
+	if same := r.ended(have, now, p); same != nil {
+		if c := choose(candidate{same, same}, true); !slices.ContainsFunc(c.rivals, vouched) {
+			return c, nil
+		}
+	}
+	nodes := those(have, func(n *reported) bool { return !n.Restored && (!n.outvoted(p) || vouched(n)) })
 	all := r.candidates(ctx, nodes, p)
 	best, ok := r.proven(all, nodes, now, p)
 	var c choice
@@ -114,7 +127,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	}
 	trusted := byState(those(nodes, r.trusts), p)
 	if len(trusted) == 0 {
-		return c, r.errUnproven(nodes, p)
+		return c, r.errUnproven(have, p)
 	}
 	of := func(n *reported) choice {
 		return choose(all[slices.IndexFunc(all, func(c candidate) bool { return slices.Contains(c.same, n) })], false)
@@ -128,13 +141,13 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 		}
 	}
 	// --trust drops no changes of k nodes, unless every state does. It brings nothing back that has no shards, or that was given up for a later log.
-	dropsMany := len(wanted.rivals) >= r.t.Quorum.K
 	dropsFewer := func(o candidate) bool { return len(r.compare(ctx, o, have, p).rivals) < r.t.Quorum.K }
+	dropsMany := len(wanted.rivals) >= r.t.Quorum.K && slices.ContainsFunc(all, dropsFewer)
 	givenUp := !slices.ContainsFunc(best.witnesses, func(n *reported) bool { return n.Generation <= furthest.Generation })
 	switch {
 	case ok && (dropsMany || givenUp || len(wanted.shardless) > len(c.shardless)):
 		return c, nil
-	case !ok && (dropsMany && slices.ContainsFunc(all, dropsFewer) || furthest.Generation < now.Generation):
+	case !ok && (dropsMany || furthest.Generation < now.Generation):
 		return c, r.errUnproven(nodes, p)
 	}
 	return wanted, nil

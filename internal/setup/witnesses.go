@@ -25,7 +25,7 @@ type candidate struct {
 func byState(nodes []*reported, p int) (groups [][]*reported) {
 	for len(nodes) > 0 {
 		oldest := slices.MinFunc(nodes, func(a, b *reported) int { return cmp.Compare(a.Places[p].Next, b.Places[p].Next) })
-		same := those(nodes, func(n *reported) bool { return n == oldest || n.Places[p] == oldest.Places[p] && !n.outvoted(p) })
+		same := those(nodes, func(n *reported) bool { return n == oldest || n.Places[p] == oldest.Places[p] && n.Places[p].Next > 0 })
 		groups, nodes = append(groups, same), without(nodes, same)
 	}
 	return groups
