@@ -126,3 +126,31 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 		}
 	})
 }
+
+// The broker also spoils the old JOINs, so that the empty disk takes itself for the first one of its node. It must not
+// count as whole for a moment, nor after a restart: dsvctl keys rotate would delete the old store then.
+func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true, Repair: true})
+		n := c.Nodes[0]
+		w, err := n.Put(core.Path("app", "K"), "v")
+		c.Must(err)
+		time.Sleep(time.Second)
+		for at := range w.Position.Offset {
+			c.Spoil("test.log", at+1)
+		}
+		for i := 1; i < 5; i++ {
+			c.CutLog(i)
+		}
+		for _, end := range []func(){n.Wipe, n.Stop} {
+			end()
+			n.Start()
+			n.Ready()
+			for range 12 {
+				if c.Hear(1); n.Rep.Whole() {
+					t.Fatal("it counts as whole, and has no shard")
+				}
+			}
+		}
+	})
+}

@@ -108,6 +108,7 @@ type comparison struct {
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
+	begun   bool             // toAgree has had its first goal, which has no grace
 }
 
 // compare checks a partition against the positions of other nodes in it.
@@ -130,8 +131,11 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 		c.toMatch.offset = min(c.toMatch.offset, least) // one node may have lied
 		c.toMatch.renew(p.head.Offset, least, grace)
 	}
-	if c.toAgree.by.IsZero() && p.head.OwnersChangedAt > 0 { // this store may be new, and it has read the log later than the others
-		c.toAgree.renew(0, p.head.Offset, 0)
+	if !c.begun { // this store may be new, and have read another log than the others: they must confirm its JOIN first
+		c.toAgree = goal{p.head.Offset, time.Now()}
+		if c.begun = p == r.control || !r.Filling() || r.joined(p.id); !c.begun {
+			c.toAgree.offset++ // which nobody can confirm
+		}
 	}
 	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
 	p.mu.Unlock()
