@@ -131,26 +131,35 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 // count as whole for a moment, nor after a restart: dsvctl keys rotate would delete the old store then.
 func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, core.Options{Disk: true, Repair: true})
-		n := c.Nodes[0]
-		w, err := n.Put(core.Path("app", "K"), "v")
+		c := core.New(t, core.Options{Disk: true, Repair: true, Partitions: 2})
+		n, path := c.Nodes[0], core.Path("app", "K")
+		for i := 0; n.Rep.PartitionOf(path.NS) == 0; i++ { // by that one the others let its store in
+			path = core.Path(fmt.Sprint("app", i), "K")
+		}
+		w, err := n.Put(path, "v")
 		c.Must(err)
 		time.Sleep(time.Second)
 		for at := range w.Position.Offset {
-			c.Spoil("test.log", at+1)
+			c.Spoil("test.log-1", at+1)
 		}
+		n.Wipe()
+		n.Start()
+		n.Ready()
 		for i := 1; i < 5; i++ {
 			c.CutLog(i)
 		}
-		for _, end := range []func(){n.Wipe, n.Stop} {
-			end()
-			n.Start()
-			n.Ready()
+		for range 300 { // so that the heads never meet
+			c.Tick(1)
+		}
+		for range 2 {
 			for range 12 {
 				if c.Hear(1); n.Rep.Whole() {
 					t.Fatal("it counts as whole, and has no shard")
 				}
 			}
+			n.Stop()
+			n.Start()
+			n.Ready()
 		}
 	})
 }
