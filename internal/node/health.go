@@ -86,7 +86,8 @@ func (n *Node) describe(i *wire.Info) {
 	i.DiskFree, i.DiskFloor = n.disk()
 	i.People, _ = n.people.Load().(string)
 	i.Keepers, i.KeeperAlarm = n.keepersText(), len(n.keepers.Alarms()) > 0
-	if o := n.opened.Load(); o != nil {
+	o := n.opened.Load()
+	if i.Whole = i.Whole && o != nil && o.rep.Heard(); o != nil {
 		i.Unreadable = o.repair.Unreadable()
 	}
 	if n.id != nil {

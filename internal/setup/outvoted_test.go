@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -32,6 +34,28 @@ func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
 		r, out := closeCore(c)
 		_, from, _, err := r.states(t.Context(), reportsOf(c), false)
 		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: a change of app:K") {
+			t.Errorf("%v, says:\n%s", err, out)
+		}
+	})
+}
+
+// After a fork of the log, one liar can have all others outvoted. His state must not be the only one that is left.
+func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Disk: true})
+		c.CutLog(4)
+		c.ResetLog(4)
+		_, err := c.Nodes[0].Put(core.Path("app", "K"), "acknowledged")
+		c.Must(err)
+		time.Sleep(time.Second)
+		r, out := closeCore(c)
+		var nodes []*reported
+		for i, n := range c.Nodes {
+			s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Outvoted: func(dsv.Partition) bool { return i < 4 }, Follows: func() bool { return false }}
+			report, err := s.Report()
+			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: report, err: err, source: &s})
+		}
+		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
 			t.Errorf("%v, says:\n%s", err, out)
 		}
 	})

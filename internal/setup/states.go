@@ -109,14 +109,19 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 	// After Kafka has lost records, one liar can give the majority to the nodes that never read them. So a state
 	// that k trusted nodes share counts also against the end of the closed log, and if they are outvoted.
 	vouched := func(n *reported) bool {
-		return n.Places[p].Next > 0 && lists.Count(have, func(o *reported) bool { return r.trusts(o) && o.Places[p] == n.Places[p] }) >= r.t.Quorum.K
+		return n.Places[p].Next > 0 && r.t.Quorum.K <= lists.Count(have, func(o *reported) bool {
+			return r.trusts(o) && (o.Places[p] == n.Places[p] || r.trusts(n) && o.outvoted(p) && n.outvoted(p)) // they may have stopped a TICK apart
+		})
 	}
 	if same := r.ended(have, now, p); same != nil {
 		if c := choose(candidate{same, same}, true); !slices.ContainsFunc(c.rivals, vouched) {
 			return c, nil
 		}
 	}
-	nodes := those(have, func(n *reported) bool { return !n.Restored && (!n.outvoted(p) || vouched(n)) })
+	few := lists.Count(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) }) < r.t.Quorum.K // the liar may be all that is left
+	nodes := those(have, func(n *reported) bool {
+		return !n.Restored && (!n.outvoted(p) || vouched(n) || few && n.Places[p].Next > 0)
+	})
 	all := r.candidates(ctx, nodes, p)
 	best, ok := r.proven(all, nodes, now, p)
 	var c choice
