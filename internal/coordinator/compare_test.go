@@ -163,3 +163,37 @@ func TestASpoiledLogWithoutTheOldJoins(t *testing.T) {
 		}
 	})
 }
+
+// Two of four nodes fill empty disks from the same spoiled log. That they agree makes neither whole. And where they
+// hear only each other, an old store must stay.
+func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
+	for _, apart := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := core.New(t, core.Options{Disk: true, Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
+			n := c.Nodes[0]
+			w, err := n.Put(core.Path("app", "K"), "v")
+			c.Must(err)
+			if c.Hear(2); !n.Rep.Confirmed() {
+				t.Error("a healthy node is not confirmed")
+			}
+			c.Spoil("test.log", w.Position.Offset)
+			for _, fresh := range c.Nodes[:2] {
+				fresh.Wipe()
+				fresh.Start()
+				fresh.Ready()
+			}
+			time.Sleep(10 * time.Second)
+			for good := 2; good < 4; good++ {
+				if c.CutLog(good); apart {
+					c.Cut(0, good)
+				}
+			}
+			for range 300 { // so that the heads never meet
+				c.Tick(0)
+			}
+			if c.Hear(3); !apart && n.Rep.Whole() || n.Rep.Confirmed() {
+				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Whole(), n.Rep.Confirmed())
+			}
+		})
+	}
+}

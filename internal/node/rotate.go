@@ -86,7 +86,7 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 	if n.world.Memory || !exists(n.retiredDir()) {
 		return
 	}
-	for rep.Filling() || !rep.Whole() || !rep.Current() { // the end of filling is written after all shards, and waits for the disk
+	for rep.Filling() || !rep.Whole() || !rep.Current() || !rep.Confirmed() { // the end of filling is written after all shards, and waits for the disk
 		if !sleep.For(ctx, 100*time.Millisecond) {
 			return
 		}

@@ -107,7 +107,9 @@ func (g goal) missed(reached int64) bool {
 // comparison is what a partition knows of the copies of other nodes.
 type comparison struct {
 	last    []*wire.Position // what they said last time; this node may have caught up with that since
-	agreed  int64            // k-1 of them had this node's state at this offset
+	agreed  int64            // k-1 of them had this node's state at this offset, and all but k-1 of those that answered
+	byMost  int64            // the same for all but k-1 of the members
+	first   int64            // toAgree's first goal
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
@@ -116,13 +118,13 @@ type comparison struct {
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
-	k, offsets := r.cfg.Quorum.K, lists.Map(others, (*wire.Position).GetOffset)
+	k, members, offsets := r.cfg.Quorum.K, len(r.Members()), lists.Map(others, (*wire.Position).GetOffset)
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k) || p.vote(others, k)
+	wrong := p.vote(c.last, k, members) || p.vote(others, k, members)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -135,8 +137,8 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 		c.toMatch.renew(p.head.Offset, least, grace)
 	}
 	if !c.begun { // this store may be new, and have read another log than the others: they must confirm its JOIN first
-		c.toAgree = goal{p.head.Offset, time.Now()}
-		if c.begun = p == r.control || !r.Filling() || r.joined(p.id); !c.begun {
+		c.toAgree, c.first = goal{p.head.Offset, time.Now()}, p.head.Offset
+		if c.begun = p == r.control || r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node)); !c.begun {
 			c.toAgree.offset++ // which nobody can confirm
 		}
 	}
@@ -151,7 +153,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 
 // vote notes how far others share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k int) (wrong bool) {
+func (p *part) vote(others []*wire.Position, k, members int) (wrong bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
@@ -164,7 +166,8 @@ func (p *part) vote(others []*wire.Position, k int) (wrong bool) {
 			same = append(same, at)
 		}
 	}
-	p.others.agreed = max(p.others.agreed, nthLargest(same, k-1))
+	p.others.agreed = max(p.others.agreed, nthLargest(same, max(k-1, len(others)-k+1))) // new stores can share a false log
+	p.others.byMost = max(p.others.byMost, nthLargest(same, max(k-1, members-k)))
 	return differ >= k && differ > len(same)
 }
 
@@ -197,6 +200,16 @@ func (p *part) doubtful() bool {
 	defer p.mu.Unlock()
 	return p.others.toApply.missed(p.head.Offset) || p.others.toMatch.missed(p.head.Offset) ||
 		p.diverged.Load() == nil && p.others.toAgree.missed(p.others.agreed)
+}
+
+// Confirmed reports whether so many members have confirmed this store's state that any k others include one of them.
+// So no k nodes have versions that it has never heard of.
+func (r *Replica) Confirmed() bool {
+	return !slices.ContainsFunc(r.all(), func(p *part) bool {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		return !p.others.begun || p.others.byMost < p.others.first
+	})
 }
 
 // Current reports whether other nodes show that this one has the cluster's present state. That also holds
