@@ -197,3 +197,20 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 		})
 	}
 }
+
+// Two of four nodes are cut from Kafka, and still answer. The other two were confirmed before, and stay whole.
+func TestNodesThatLagLeaveTheOthersWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Repair: true, Nodes: 4, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}})
+		c.Hear(3)
+		c.CutLog(2)
+		c.CutLog(3)
+		for range 30 {
+			c.Tick(0)
+			c.Hear(1)
+		}
+		if !c.Nodes[0].Rep.Whole() || c.Nodes[3].Rep.Whole() {
+			t.Errorf("whole: the first node %v, one that lags %v", c.Nodes[0].Rep.Whole(), c.Nodes[3].Rep.Whole())
+		}
+	})
+}

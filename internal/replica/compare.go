@@ -107,7 +107,7 @@ func (g goal) missed(reached int64) bool {
 // comparison is what a partition knows of the copies of other nodes.
 type comparison struct {
 	last    []*wire.Position // what they said last time; this node may have caught up with that since
-	agreed  int64            // k-1 of them had this node's state at this offset, and all but k-1 of those that answered
+	agreed  int64            // k-1 of them had this node's state at this offset; until it is confirmed, all but k-1 of those that answered
 	byMost  int64            // the same for all but k-1 of the members
 	first   int64            // toAgree's first goal
 	toApply goal             // an offset that k of them have applied
@@ -115,6 +115,8 @@ type comparison struct {
 	toAgree goal             // an offset that this node has applied
 	begun   bool             // toAgree has had its first goal, which has no grace
 }
+
+func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
@@ -166,8 +168,11 @@ func (p *part) vote(others []*wire.Position, k, members int) (wrong bool) {
 			same = append(same, at)
 		}
 	}
-	p.others.agreed = max(p.others.agreed, nthLargest(same, max(k-1, len(others)-k+1))) // new stores can share a false log
-	p.others.byMost = max(p.others.byMost, nthLargest(same, max(k-1, members-k)))
+	c, need := &p.others, k-1
+	if c.byMost = max(c.byMost, nthLargest(same, max(need, members-k))); !c.confirmed() { // new stores can share a false log
+		need = max(need, len(others)-k+1)
+	}
+	c.agreed = max(c.agreed, nthLargest(same, need))
 	return differ >= k && differ > len(same)
 }
 
@@ -208,7 +213,7 @@ func (r *Replica) Confirmed() bool {
 	return !slices.ContainsFunc(r.all(), func(p *part) bool {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return !p.others.begun || p.others.byMost < p.others.first
+		return !p.others.confirmed()
 	})
 }
 

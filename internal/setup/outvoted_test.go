@@ -58,5 +58,9 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
 			t.Errorf("%v, says:\n%s", err, out)
 		}
+		r.trust = []string{"n5"} // the others may be outvoted rightly
+		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n5" {
+			t.Errorf("with --trust n5: %v, says:\n%s", err, out)
+		}
 	})
 }

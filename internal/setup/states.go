@@ -118,7 +118,8 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 			return c, nil
 		}
 	}
-	few := lists.Count(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) }) < r.t.Quorum.K // the liar may be all that is left
+	left := those(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) })
+	few := len(left) < r.t.Quorum.K && !slices.ContainsFunc(left, r.trusts) // the liar may be all that is left
 	nodes := those(have, func(n *reported) bool {
 		return !n.Restored && (!n.outvoted(p) || vouched(n) || few && n.Places[p].Next > 0)
 	})
