@@ -250,8 +250,21 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 	if err := m.put(key, nil, out); err != nil {
 		return err
 	}
-	m.eff.Decided, err = decisionOf(t, key, out, states)
-	return err
+	d := &Decision{Prepare: t.Prepare, Config: t.config, Ops: make([]DecidedOp, len(t.Keys))}
+	if d.Status, err = statusOf(key, out); err != nil {
+		return err
+	}
+	for i, op := range p.GetOps() {
+		o := &d.Ops[i]
+		o.Path, o.Kind = t.Path(i), op.GetKind()
+		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
+		if d.Status.State == TxCommitted {
+			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
+			o.AllGone = op.GetAll()
+		}
+	}
+	m.eff.Decided = d
+	return nil
 }
 
 // keepAnswer stores the transaction under its idempotency key. A row that is already
@@ -263,22 +276,4 @@ func (m *machine) keepAnswer(id dsv.TxID, out *metapb.TxRow) error {
 		return err
 	}
 	return m.putRaw(key, old, id.Bytes())
-}
-
-func decisionOf(t *transaction, key []byte, out *metapb.TxRow, states []*opState) (*Decision, error) {
-	d := &Decision{Prepare: t.Prepare, Config: t.config, Ops: make([]DecidedOp, len(t.Keys))}
-	var err error
-	if d.Status, err = statusOf(key, out); err != nil {
-		return nil, err
-	}
-	for i, op := range t.Msg.GetOps() {
-		o := &d.Ops[i]
-		o.Path, o.Kind = t.Path(i), op.GetKind()
-		o.ShareSet = dsv.ShareSet{Tx: t.Tx, Op: uint16(i)}
-		if d.Status.State == TxCommitted {
-			o.Version, o.Gone, o.GoneAfter = out.GetResults()[i].GetVersion(), states[i].gone, states[i].goneAfter
-			o.AllGone = op.GetAll()
-		}
-	}
-	return d, nil
 }

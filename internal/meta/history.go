@@ -51,11 +51,6 @@ func (v Version) Live() bool {
 // Covers reports whether an instant lies in the interval.
 func (iv Interval) Covers(t int64) bool { return iv.From <= t && (iv.To == 0 || t < iv.To) }
 
-// Covers reports whether the version was current at an instant.
-func (v Version) Covers(t int64) bool {
-	return slices.ContainsFunc(v.Intervals, func(iv Interval) bool { return iv.Covers(t) })
-}
-
 // LookupSecret returns a secret; false if it never existed.
 func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (Secret, bool, error) {
 	row := new(metapb.SecretRow)
@@ -171,7 +166,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 			hi = mid - 1
 		}
 	}
-	if !found.Covers(t) {
+	if !slices.ContainsFunc(found.Intervals, func(iv Interval) bool { return iv.Covers(t) }) {
 		return Version{}, false, nil
 	}
 	return found, true, nil

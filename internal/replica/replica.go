@@ -116,7 +116,7 @@ func New(cfg Config) (*Replica, error) {
 		member: ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
 		latch:  newLatches(),
-		wait:   newWaiters(),
+		wait:   &waiters{tx: map[dsv.TxID][]chan Event{}},
 		failed: make(chan struct{}),
 		done:   make(chan struct{}),
 		audits: make(chan struct{}),

@@ -29,8 +29,6 @@ type waiters struct {
 	tx map[dsv.TxID][]chan Event // nil once the replica has stopped
 }
 
-func newWaiters() *waiters { return &waiters{tx: map[dsv.TxID][]chan Event{}} }
-
 // eventBuffer has room for all events of one transaction: void COMMITs and the decision.
 const eventBuffer = 8
 

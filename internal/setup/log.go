@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
@@ -45,7 +46,7 @@ func InitLog(ctx context.Context, o LogOptions) (dsv.Secret, error) {
 		if founder != "" {
 			return firstTokens{}, false, conflict("the log", "already has its first token, "+founder)
 		}
-		f := newTokens()
+		f := firstTokens{auth.NewToken(), auth.NewToken()}
 		text = f.everyday.Text()
 		return f, true, nil
 	}}

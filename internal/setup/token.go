@@ -17,8 +17,6 @@ import (
 // firstTokens are the tokens that a cluster begins with: one signs changes, the other is for every day.
 type firstTokens struct{ admin, everyday auth.Token }
 
-func newTokens() firstTokens { return firstTokens{auth.NewToken(), auth.NewToken()} }
-
 func (f firstTokens) wipe() {
 	f.admin.Secret.Wipe()
 	f.everyday.Secret.Wipe()

@@ -37,7 +37,12 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 	if slices.ContainsFunc(digests, func(d []byte) bool { return len(d) != sha256.Size }) {
 		return dsv.Secret{}, dsv.Invalid("digests", "are not of 32 bytes each")
 	}
-	good := sift(q, b.Set, digests, shards)
+	var good []Shard
+	for rank, digest := range digests {
+		if s, err := check(q, shards[rank], b.Set, rank, digest); err == nil {
+			good = append(good, s)
+		}
+	}
 	if len(good) < q.K {
 		return dsv.Secret{}, fmt.Errorf("%w: %d good shards, %d needed", ErrTooFew, len(good), q.K)
 	}
@@ -84,17 +89,6 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 		}
 	}
 	return slices.Concat(fragments[:q.K]...)[:padded+tagSize], nil
-}
-
-// sift returns the good shards by ascending rank, and leaves out the
-// others.
-func sift(q dsv.Quorum, set dsv.ShareSet, digests [][]byte, shards map[int][]byte) (good []Shard) {
-	for rank, digest := range digests {
-		if s, err := check(q, shards[rank], set, rank, digest); err == nil {
-			good = append(good, s)
-		}
-	}
-	return good
 }
 
 // open decrypts text, in place, with the key that the shards give.
