@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -64,7 +65,7 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 	if err != nil || len(lacks) == 0 {
 		return false, err
 	}
-	t := taking{ctx: ctx, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
+	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
 	if err := replica.View(ctx, st, func(tx store.Txn) (err error) { _, t.known, err = configs(tx); return err }); err != nil {
 		return false, err
 	}
@@ -105,6 +106,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	}
 	agree := map[string]map[string]bool{} // members, by what they confirm
 	next := map[dsv.Partition][]byte{}    // sum of the next piece of the state that is read
+	kept := map[dsv.Partition]int{}       // how many of this store's versions it has
 	err = Read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < ends[p] {
@@ -120,12 +122,17 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 				agree[what] = map[string]bool{}
 			}
 			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
-				t.want[p], next[p], lacks[p] = r.GetSum(), r.GetSum(), r.GetPlace() // a late CONFIRM of an older MARK must not replace it
+				t.want[p], next[p], lacks[p], kept[p] = r.GetSum(), r.GetSum(), r.GetPlace(), 0 // a late CONFIRM of an older MARK must not replace it
 			}
 			agree[what][r.GetNode()] = true
 		}
 		if rest, ok := meta.NextPiece(m.GetState(), next[p]); ok {
 			idle.Reset(searchFor)
+			if t.known.Generation == cfg.Generation { // a new log may have given versions up
+				if err := replica.View(ctx, t.st, func(tx store.Txn) error { return keepsVersions(tx, p, m.GetState(), kept) }); err != nil {
+					return false, err
+				}
+			}
 			if next[p] = rest; len(rest) == 0 {
 				t.ends[p] = rec.Offset
 				delete(lacks, p)
@@ -143,4 +150,22 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 		}
 	}
 	return err
+}
+
+// keepsVersions counts the versions of a store that a piece has, and refuses the last piece of a state that lacks some.
+// No record removes the row of a version. But k empty disks confirm whatever log the brokers show them.
+func keepsVersions(tx store.Txn, p dsv.Partition, piece *metapb.State, kept map[dsv.Partition]int) error {
+	versions := append(meta.Prefix(p), 'v')
+	for _, row := range piece.GetRows() {
+		if _, err := tx.Get(row.GetKey()); err == nil && bytes.HasPrefix(row.GetKey(), versions) {
+			kept[p]++
+		}
+	}
+	if len(piece.GetRest()) > 0 {
+		return nil
+	}
+	if own, err := tx.Count(versions); err != nil || own <= kept[p] {
+		return err
+	}
+	return fmt.Errorf("%w: the one that the log has of partition %d lacks versions which this node has: run dsvctl log rebuild --close", ErrNoState, p)
 }

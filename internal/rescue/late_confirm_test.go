@@ -3,16 +3,20 @@ package rescue_test
 import (
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -77,4 +81,44 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 			t.Errorf("the new member cannot begin: %v", err)
 		}
 	})
+}
+
+// Under the keys of k members, empty disks have confirmed the state of a false log. A node that has versions must not take it.
+func TestACheckpointThatLacksVersionsIsRefused(t *testing.T) {
+	for _, lacks := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := core.New(t, core.Options{})
+			n := c.Nodes[0]
+			var pieces []*metapb.State
+			var sum []byte
+			copyState := func() {
+				n.View(func(tx store.Txn) error {
+					sums, err := replica.StateSums(tx, 0, replica.GoOn)
+					c.Must(err)
+					pieces, sum = nil, sums[0]
+					return replica.EachOfState(tx, 0, sums, func(piece *metapb.State) error { pieces = append(pieces, proto.CloneOf(piece)); return nil })
+				})
+			}
+			copyState()
+			write(c, "K", "v", c.Nodes...)
+			if time.Sleep(time.Second); !lacks {
+				copyState()
+			}
+			for _, n := range c.Nodes {
+				n.Stop()
+			}
+			c.Tick(0)
+			place := c.Tick(0)
+			for _, member := range c.Nodes[:3] {
+				c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: member.Confirm(0, place, sum)}})
+			}
+			for _, piece := range pieces {
+				c.Append(0, &metapb.Record{Body: &metapb.Record_State{State: piece}})
+			}
+			c.Must(c.OpenLog("tool", dsv.NewIncarnation()).Trim(ctx, 0, place))
+			if _, err := rescue.Behind(ctx, n.Store, logConfig(c)); lacks != errors.Is(err, rescue.ErrNoState) || !lacks && err != nil {
+				t.Errorf("the state lacks a version: %v; %v", lacks, err)
+			}
+		})
+	}
 }

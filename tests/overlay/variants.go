@@ -83,13 +83,13 @@ var Variants = []Variant{
 		{"internal/replica/stage.go", "if durable {", "if false {"}}},
 	// A reader needs one answer less for each member that gossip takes for dead.
 	{Name: "gossip-decides", Seed: 7, Edits: []Edit{
-		{"internal/coordinator/read.go", "r.replies >= r.k:", `r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }):`}}},
+		{"internal/coordinator/read.go", "r.enough(began):", `(r.enough(began) || r.replies >= r.k-lists.Count(r.c.cfg.Probe.Members(), func(m dsv.MemberStatus) bool { return m.State == "dead" }) && r.replies < r.k):`}}},
 
 	// Shards.
 
 	// Combine takes shards of any share set. No reader gives it such, so this one keeps those of the version before.
 	{Name: "combine-ignores-share-set", Seed: 1, Edits: []Edit{
-		{"internal/shard/combine.go", "check(q, shards[rank], set, rank, digests[rank])", "Parse(shards[rank])"},
+		{"internal/shard/combine.go", "check(q, shards[rank], b.Set, rank, digest); err == nil", "Parse(shards[rank]); err == nil && digest != nil"},
 		{"internal/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
