@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -155,12 +156,11 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 // keepsVersions counts the versions of a store that a piece has, and refuses the last piece of a state that lacks some.
 // No record removes the row of a version. But k empty disks confirm whatever log the brokers show them.
 func keepsVersions(tx store.Txn, p dsv.Partition, piece *metapb.State, kept map[dsv.Partition]int) error {
-	versions := append(meta.Prefix(p), 'v')
-	for _, row := range piece.GetRows() {
-		if _, err := tx.Get(row.GetKey()); err == nil && bytes.HasPrefix(row.GetKey(), versions) {
-			kept[p]++
-		}
-	}
+	versions := meta.VersionsPrefix(p)
+	has := func(key []byte) bool { _, err := tx.Get(key); return err == nil }
+	kept[p] += lists.Count(piece.GetRows(), func(row *metapb.Row) bool {
+		return bytes.HasPrefix(row.GetKey(), versions) && has(row.GetKey())
+	})
 	if len(piece.GetRest()) > 0 {
 		return nil
 	}
