@@ -129,11 +129,10 @@ func (c *Client) Threshold() int {
 }
 
 // Alarms tell of the keepers that held a foreign share since the start.
-func (c *Client) Alarms() (list []string) {
+func (c *Client) Alarms() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list = lists.Map(c.links, func(l *link) string { return l.alarm })
-	return slices.DeleteFunc(list, func(alarm string) bool { return alarm == "" })
+	return lists.Pick(c.links, func(l *link) (string, bool) { return l.alarm, l.alarm != "" })
 }
 
 func (c *Client) raise(l *link, alarm string) {
