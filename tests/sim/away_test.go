@@ -21,9 +21,13 @@ import (
 func withTLS(t *testing.T, f func(*world)) { withPartitions(t, 1, f) }
 
 func withPartitions(t *testing.T, partitions int, f func(*world)) {
+	withQuorum(t, dsv.Quorum{N: 5, K: 3, W: 4}, partitions, f)
+}
+
+func withQuorum(t *testing.T, q dsv.Quorum, partitions int, f func(*world)) {
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
-		w := &world{options: options{quorum: dsv.Quorum{N: 5, K: 3, W: 4}, partitions: partitions, tls: true}}
+		w := &world{options: options{quorum: q, partitions: partitions, tls: true}}
 		w.build(t, dir, io.Discard)
 		defer w.close()
 		time.Sleep(5 * time.Second)

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -112,11 +111,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 // The log is lost during a write, and made anew from a node that is five minutes behind. By the clock of the new log,
 // that write would stay undecided for as long.
 func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{options: options{quorum: dsv.Quorum{N: 4, K: 2, W: 3}, partitions: 1, tls: true}}
-		w.build(t, dir, io.Discard)
-		defer w.close()
+	withQuorum(t, dsv.Quorum{N: 4, K: 2, W: 3}, 1, func(w *world) {
 		path := simPath("DB")
 		write := func() error {
 			c, s, _ := w.session(0)

@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,11 +21,7 @@ import (
 func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 	for _, q := range []dsv.Quorum{{N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {
 		t.Run(fmt.Sprint(q.N), func(t *testing.T) {
-			dir := t.TempDir()
-			synctest.Test(t, func(t *testing.T) {
-				w := &world{options: options{quorum: q, partitions: 1, tls: true}}
-				w.build(t, dir, io.Discard)
-				defer w.close()
+			withQuorum(t, q, 1, func(w *world) {
 				ctx, path, token := context.Background(), simPath("DB"), auth.NewToken()
 				w.put(0, path, "old")
 				made, err := auth.Issue(token, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
@@ -34,7 +29,7 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 				w.administer(made)
 				time.Sleep(3 * time.Second)
 				synctest.Wait()
-				broker, before := filepath.Join(dir, "broker0"), filepath.Join(dir, "before")
+				broker, before := filepath.Join(w.dir, "broker0"), filepath.Join(w.dir, "before")
 				w.must(os.CopyFS(before, os.DirFS(broker)))
 				for i := q.K; i < q.N; i++ {
 					w.net.CutBoth(host(i), brokerHost)
@@ -79,7 +74,7 @@ func TestWhatKOutvotedNodesHaveIsKept(t *testing.T) {
 				c, s, _ := w.session(q.N - 1)
 				f, err := c.Get(ctx, s, path, dsv.ReadOptions{})
 				if _, refused := c.Authenticate(ctx, token.Text()); string(f.Value.Reveal()) != "new" || refused == nil {
-					t.Errorf("the secret is %q, %v; the revoked token: %v\n%s", f.Value.Reveal(), err, refused, said)
+					w.t.Errorf("the secret is %q, %v; the revoked token: %v\n%s", f.Value.Reveal(), err, refused, said)
 				}
 			})
 		})

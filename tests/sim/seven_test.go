@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -14,11 +13,7 @@ import (
 
 // Three of seven nodes have a revocation when the log is lost. The other four lack it, or say so.
 func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
-	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
-		w := &world{options: options{quorum: dsv.Quorum{N: 7, K: 3, W: 5}, partitions: 1, tls: true}}
-		w.build(t, dir, io.Discard)
-		defer w.close()
+	withQuorum(t, dsv.Quorum{N: 7, K: 3, W: 5}, 1, func(w *world) {
 		w.put(0, simPath("DB"), "secret")
 		token := auth.NewToken()
 		made, err := auth.Issue(token, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
@@ -38,13 +33,13 @@ func TestFourOldStatesDoNotOutvoteThreeNewOnes(t *testing.T) {
 		w.healLog()
 		w.restartFor(30 * time.Second)
 		if w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}) == nil {
-			t.Fatal("the older state was taken on nobody's word")
+			w.t.Fatal("the older state was taken on nobody's word")
 		}
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Trust: []string{"n1"}}))
 		w.restartFor(20 * time.Second)
 		w.put(6, simPath("DB"), "later")
 		if _, err := w.nodes[6].get().Coordinator().Authenticate(context.Background(), token.Text()); err == nil {
-			t.Error("the revoked token counts")
+			w.t.Error("the revoked token counts")
 		}
 	})
 }
