@@ -72,19 +72,27 @@ func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Vers
 }
 
 func (s Secret) version(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
-	key, row := versionKey(p, path, n), new(metapb.VersionRow)
-	old, err := get(tx, key, row)
-	if err != nil || old == nil {
+	key := versionKey(p, path, n)
+	value, err := store.Value(tx, key)
+	if err != nil || value == nil {
 		return Version{}, false, err
 	}
-	v, err := s.versionOf(tx, p, path, n, key, row)
+	v, err := s.versionOfRow(tx, p, store.Row{Key: key, Value: value})
 	return v, err == nil, err
 }
 
-func (s Secret) versionOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, key []byte, row *metapb.VersionRow) (Version, error) {
+func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
+	path, n, ok := versionOfKey(it.Key)
+	if !ok {
+		return Version{}, corrupt(it.Key, "not a version")
+	}
+	row := new(metapb.VersionRow)
+	if err := unmarshal(it, row); err != nil {
+		return Version{}, err
+	}
 	set, err := dsv.ShareSetFromBytes(row.GetShareSet())
 	if err != nil {
-		return Version{}, corrupt(key, err)
+		return Version{}, corrupt(it.Key, err)
 	}
 	v := Version{
 		Path: path, Number: n, ShareSet: set, RequestedAt: AppendTime(row.GetRequestedAtUs()), Author: row.GetAuthor(),
@@ -193,18 +201,6 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 		}
 	}
 	return versions, err
-}
-
-func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
-	path, n, ok := versionOfKey(it.Key)
-	if !ok {
-		return Version{}, corrupt(it.Key, "not a version")
-	}
-	row := new(metapb.VersionRow)
-	if err := unmarshal(it, row); err != nil {
-		return Version{}, err
-	}
-	return s.versionOf(tx, p, path, n, it.Key, row)
 }
 
 // ShareSets returns the share sets of a secret's versions whose numbers exceed after, limit at most.
