@@ -220,7 +220,7 @@ func (s *scanner) assignment(st *statement) string {
 func (s *scanner) bare(st *statement) {
 	from := s.pos
 	for !s.atEnd() && s.peek() != '\r' {
-		if s.peek() == '#' && s.pos > from && s.commentBlank(s.text[s.pos-1]) {
+		if s.peek() == '#' && s.pos > from && (s.text[s.pos-1] == ' ' || s.tabComment && s.text[s.pos-1] == '\t') {
 			break
 		}
 		s.pos++
@@ -228,8 +228,6 @@ func (s *scanner) bare(st *statement) {
 	st.outer = span{from, from + len(bytes.TrimRight(s.text[from:s.pos], " \t"))}
 	st.value = st.outer
 }
-
-func (s *scanner) commentBlank(c byte) bool { return c == ' ' || s.tabComment && c == '\t' }
 
 func (s *scanner) quoted(st *statement) string {
 	st.outer.from = s.pos
