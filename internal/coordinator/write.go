@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/shard"
@@ -65,10 +66,9 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	if m.RequestedAt.IsZero() {
 		m.RequestedAt = time.Now()
 	}
-	list := make([]txn.Op, len(ops))
-	for i, o := range ops {
-		list[i] = txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
-	}
+	list := lists.Map(ops, func(o dsv.Op) txn.Op {
+		return txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
+	})
 	if len(m.checks) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level < 2 {
 		m.checks = nil
 	}

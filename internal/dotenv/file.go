@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Limits of a file.
@@ -244,12 +245,10 @@ func (f *File) References() []Ref {
 
 // Assignments lists the lines that name something, in the order of the text.
 func (f *File) Assignments() []Assignment {
-	out := make([]Assignment, len(f.items))
-	for i, it := range f.items {
-		out[i] = Assignment{Name: it.name, Line: it.line, Alone: it.alone, Plain: it.plain(),
+	return lists.Map(f.items, func(it *item) Assignment {
+		return Assignment{Name: it.name, Line: it.line, Alone: it.alone, Plain: it.plain(),
 			Own: len(it.refs) == 1 && len(it.parts) <= 1 && it.refs[0].Key.String() == it.name}
-	}
-	return out
+	})
 }
 
 // CheckLimits refuses a file with more references than MaxEnc or MaxSecret,

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
@@ -62,11 +63,10 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 }
 
 // Prove signs binding with the key of this store, and with those of earlier ones.
-func (r *Replica) Prove(binding []byte) (proofs []*wire.StoreProof) {
-	for _, s := range append([]proof.Store{r.keys}, r.former...) {
-		proofs = append(proofs, &wire.StoreProof{StoreId: s.ID[:], Signature: proof.Sign(s.Sign, proof.Hello, r.cfg.ClusterID, binding)})
-	}
-	return proofs
+func (r *Replica) Prove(binding []byte) []*wire.StoreProof {
+	return lists.Map(append([]proof.Store{r.keys}, r.former...), func(s proof.Store) *wire.StoreProof {
+		return &wire.StoreProof{StoreId: s.ID[:], Signature: proof.Sign(s.Sign, proof.Hello, r.cfg.ClusterID, binding)}
+	})
 }
 
 // Admit returns an error unless all proofs of a node are genuine, and one of them is for a store
