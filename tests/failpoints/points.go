@@ -57,7 +57,7 @@ var others = []point{
 	{"before-sync", both, written, "store/txn.go", "return t.s.sync(at)", "if fail.Stages(t.wrote) && HIT { return t.s.fail(fail.Err) }; @"},
 	{"before-signature", both, written, "replica/stage.go", "if err != nil || !durable {", "if durable && HIT { err = fail.Err }; @"},
 	{"after-signature", both, written, "replica/stage.go", "return r.signer.acknowledge(q.Digest), nil", "ack := r.signer.acknowledge(q.Digest); if HIT { return nil, fail.Err }; return ack, nil"},
-	{"before-unstage", both, refused, "replica/stage.go", "unlock := r.latch.lock(t)", "if HIT { return nil }; @"},
+	{"before-unstage", both, refused, "replica/stage.go", "defer r.latch.lock(t)()", "if HIT { return nil }; @"},
 	{"before-apply", both, written, "replica/apply.go", "if err := commit(); err != nil {", "if len(out.events) > 0 && HIT { return nil, store.ErrExpired }; @"},
 	{"after-apply", both, written, "replica/apply.go", "r.publish(out)", "if len(out.events) > 0 && HIT { return fail.Err }; @"},
 	{"before-sweep", holder, orphaned, "replica/decide.go", "out.unstaged = late", "if HIT { return fail.Err }; @"},

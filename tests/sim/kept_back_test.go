@@ -3,8 +3,11 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -25,21 +28,36 @@ type withholder struct {
 	left atomic.Bool
 }
 
+// firstRecord is the value of the first record of a Produce.
+func firstRecord(r kmsg.Request) []byte {
+	var batch kmsg.RecordBatch
+	var rec kmsg.Record
+	_ = batch.ReadFrom(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records)
+	_ = rec.ReadFrom(batch.Records)
+	return bytes.Clone(rec.Value)
+}
+
+// bring appends the COMMIT that was kept.
+func (k *withholder) bring(w *world) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.Dialer(w.net.DialFrom("admin")), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	w.must(err)
+	defer cl.Close()
+	w.must(cl.ProduceSync(context.Background(), &kgo.Record{Topic: "sim.log", Value: *k.kept.Load()}).FirstErr())
+	time.Sleep(time.Second)
+}
+
 // keepBack has the broker acknowledge and drop the next COMMIT, and all TICKs: so the log's clock stands.
 func (w *world) keepBack() *withholder {
 	k := new(withholder)
 	w.broker.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		w.broker.Fake().KeepControl()
 		topic := r.(*kmsg.ProduceRequest).Topics[0]
-		var batch kmsg.RecordBatch
-		var rec kmsg.Record
-		_ = batch.ReadFrom(topic.Partitions[0].Records)
-		_ = rec.ReadFrom(batch.Records)
-		switch n := len(rec.Value); {
+		value := firstRecord(r)
+		switch n := len(value); {
 		case k.left.Load():
 			return nil, nil, false
 		case n > 300 && k.kept.Load() == nil:
-			k.kept.Store(new(bytes.Clone(rec.Value)))
+			k.kept.Store(&value)
 		case n > 52:
 			return nil, nil, false
 		}
@@ -80,16 +98,9 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				w.put(1, simPath("OTHER"), "y")
 
 				k.left.Store(true)
-				cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.Dialer(w.net.DialFrom("admin")), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
-				w.must(err)
-				defer cl.Close()
-				bring := func() {
-					w.must(cl.ProduceSync(ctx, &kgo.Record{Topic: "sim.log", Value: *k.kept.Load()}).FirstErr())
-					time.Sleep(time.Second)
-				}
 				switch end {
 				case "appended":
-					bring()
+					k.bring(w)
 				case "expired":
 					time.Sleep(15 * time.Second)
 				case "rebuilt":
@@ -97,11 +108,65 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 					w.restartFor(20 * time.Second)
 				}
 				w.put(1, path, "later")
-				bring()
+				k.bring(w)
 				c, s, _ := w.session(2)
 				got, err := c.Get(ctx, s, path, dsv.ReadOptions{})
 				if string(got.Value.Reveal()) != "later" || warns() {
 					w.t.Errorf("reads %q, %v; warnings: %q", got.Value.Reveal(), err, w.status(2).Warnings)
+				}
+			})
+		})
+	}
+}
+
+// The brokers show a destroy only to the node that answers it, and append it for the others seconds later. No value
+// that was acknowledged in between may go with it.
+func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
+	for _, answer := range []string{"done", "not found"} {
+		t.Run(answer, func(t *testing.T) {
+			withPartitions(t, 1, func(w *world) {
+				ctx, path := context.Background(), simPath("DB")
+				write := func(i int, op dsv.Op) error {
+					c, s, _ := w.session(i)
+					_, err := c.Write(ctx, s, path.NS, op, coordinator.Meta{})
+					return err
+				}
+				if w.put(0, simPath("OTHER"), "x"); answer == "done" {
+					w.put(0, path, "first")
+				}
+				time.Sleep(time.Second)
+				broker, before := filepath.Join(w.dir, "broker0"), filepath.Join(w.dir, "before")
+				w.must(os.CopyFS(before, os.DirFS(broker)))
+				k := new(withholder)
+				w.broker.Fake().ControlKey(int16(kmsg.Produce), func(r kmsg.Request) (kmsg.Response, error, bool) {
+					if v := firstRecord(r); len(v) > 300 {
+						k.kept.Store(&v)
+					}
+					return nil, nil, false
+				})
+				for i := 1; i < 5; i++ {
+					w.net.CutBoth(host(i), brokerHost)
+				}
+				if err := write(0, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); (err == nil) != (answer == "done") || k.kept.Load() == nil {
+					w.t.Fatalf("the destroy: %v", err)
+				}
+				w.cutLog()
+				w.must(errors.Join(w.broker.Close(), os.RemoveAll(broker), os.Rename(before, broker)))
+				w.startBroker()
+				for i := 1; i < 5; i++ {
+					w.net.Reset(host(i), brokerHost)
+					w.net.HealBoth(host(i), brokerHost)
+				}
+				time.Sleep(2 * time.Second)
+				if err := write(1, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("too early"))}); !strings.Contains(fmt.Sprint(err), "earlier write") {
+					w.t.Fatalf("the next write: %v", err)
+				}
+				k.bring(w)
+				w.put(1, path, "later")
+				k.bring(w)
+				c, s, _ := w.session(2)
+				if got, err := c.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "later" {
+					w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
 				}
 			})
 		})
