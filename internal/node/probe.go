@@ -28,8 +28,7 @@ func (c Config) Probe(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	url := "https://" + here(c.API.Listen) + "/readyz?verbose"
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+here(c.API.Listen)+"/readyz?verbose", nil)
 	if err != nil {
 		return err
 	}

@@ -244,8 +244,7 @@ func (r *Runner) resume(old Topology) error {
 }
 
 func (r *Runner) writeTopology() error {
-	head := "# The topology of this cluster. Written by dsvctl init, which reads it when it is run again.\n"
-	return r.writeYAML(r.lay.Topology(), head, r.t)
+	return r.writeYAML(r.lay.Topology(), "# The topology of this cluster. Written by dsvctl init, which reads it when it is run again.\n", r.t)
 }
 
 // readStored returns the topology of a directory, nil if that is new. It refuses a
