@@ -149,15 +149,8 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 // that is done.
 func (p *Peers) AskRemake(ctx context.Context, to dsv.NodeID, l replica.Lost) error {
 	if to == p.self {
-		return p.remake(ctx, l)
+		return p.Remake(ctx, l)
 	}
 	_, err := p.pool.Call(ctx, to, kindRemake, wire.Marshal(encodeLost(l)))
 	return err
-}
-
-func (p *Peers) remake(ctx context.Context, l replica.Lost) error {
-	if p.Remake == nil {
-		return errSealed
-	}
-	return p.Remake(ctx, l)
 }

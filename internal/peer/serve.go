@@ -61,7 +61,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err != nil {
 			return nil, err
 		}
-		return nil, p.remake(ctx, l)
+		return nil, p.Remake(ctx, l)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}
