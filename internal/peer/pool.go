@@ -172,10 +172,6 @@ func (p *Pool) Close() {
 
 func (p *Pool) stop() {
 	p.mu.Lock()
-	if p.ctx.Err() != nil {
-		p.mu.Unlock()
-		return
-	}
 	p.cancel()
 	p.mu.Unlock()
 	if p.cfg.Listener != nil {
