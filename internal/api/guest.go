@@ -40,23 +40,14 @@ type guest struct {
 	served atomic.Bool // its last request was that of a known caller
 }
 
-// door is a listener whose connections are guests.
-type door struct {
-	net.Listener
-	crowd *crowd.Crowd
-}
-
-func (d door) Accept() (net.Conn, error) {
-	conn, err := d.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
+// admit makes a guest of a new connection.
+func (s *Server) admit(conn net.Conn) net.Conn {
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		raw, _ := tcp.SyscallConn() // it fails for a nil connection only
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
 	}
-	d.crowd.Admit(conn, maxGuests)
-	return &guest{Metered: crowd.Meter(conn, maxUnused), crowd: d.crowd}, nil
+	s.guests.Admit(conn, maxGuests)
+	return &guest{Metered: crowd.Meter(conn, maxUnused), crowd: &s.guests}
 }
 
 // enter notes that a request of a known caller has begun, and leave that it has ended.
@@ -87,7 +78,7 @@ func (g *guest) Close() error {
 
 type guestKey struct{}
 
-// guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that door has accepted.
+// guestUnder returns the guest that a connection of Serve runs on. Each is TLS over one that admit has returned.
 func guestUnder(conn net.Conn) *guest { return conn.(*tls.Conn).NetConn().(*guest) }
 
 // goOn allows a connection more bytes whenever a request begins or ends. A stranger's request costs one unit, and one more for

@@ -122,7 +122,7 @@ func (s *Server) SetCoordinator(c Coordinator) { s.coord.Store(&c) }
 // Serve answers on l until Shutdown, then returns nil. It owns l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
-	if err := s.http.ServeTLS(door{l, &s.guests}, "", ""); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.ServeTLS(crowd.Listener{Listener: l, Wrap: s.admit}, "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

@@ -103,3 +103,17 @@ func (m *Metered) Write(b []byte) (int, error) {
 	m.Moved.Add(int64(len(b)))
 	return m.Conn.Write(b)
 }
+
+// Listener passes each connection that it accepts through Wrap.
+type Listener struct {
+	net.Listener
+	Wrap func(net.Conn) net.Conn
+}
+
+func (l Listener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return l.Wrap(conn), nil
+}

@@ -121,7 +121,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer stop()
 	l := s.cfg.Listener
 	if s.cfg.TLS != nil {
-		l = tls.NewListener(listener{l}, s.cfg.TLS)
+		l = tls.NewListener(crowd.Listener{Listener: l, Wrap: limit}, s.cfg.TLS)
 	}
 	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("keeper: serve: %w", err)
@@ -129,16 +129,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return <-ended
 }
 
-// listener gives each stranger its limit.
-type listener struct{ net.Listener }
-
-func (l listener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	if err != nil {
-		return nil, err
-	}
-	return crowd.Meter(conn, crowd.Handshake+maxRequest), nil
-}
+// limit gives a stranger its limit.
+func limit(conn net.Conn) net.Conn { return crowd.Meter(conn, crowd.Handshake+maxRequest) }
 
 // watch follows the life of every connection. Its first request shows that the
 // handshake has ended.
