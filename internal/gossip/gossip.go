@@ -130,7 +130,6 @@ func (g *Gossip) memberlistConfig(ctx context.Context) (*memberlist.Config, erro
 	if mc.BindAddr, mc.BindPort, err = hostPort(g.cfg.Bind); err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	mc.AdvertisePort = mc.BindPort
 	if g.cfg.Advertise != "" {
 		if mc.AdvertiseAddr, mc.AdvertisePort, err = hostPort(g.cfg.Advertise); err != nil {
 			return nil, fmt.Errorf("advertise: %w", err)

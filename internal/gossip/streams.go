@@ -41,10 +41,7 @@ func (g *Gossip) listen(mc *memberlist.Config) error {
 		return err
 	}
 	t := &transport{NetTransport: n, key: crypt.GCM(mc.SecretKey), streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
-	if mc.Transport = t; mc.BindPort == 0 {
-		mc.BindPort = n.GetAutoBindPort()
-		mc.AdvertisePort = mc.BindPort
-	}
+	mc.Transport = t
 	g.wg.Go(t.admit)
 	return nil
 }
