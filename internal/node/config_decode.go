@@ -210,20 +210,21 @@ var units = []struct {
 	size Size
 }{{"GiB", 1 << 30}, {"MiB", 1 << 20}, {"KiB", 1 << 10}, {"B", 1}}
 
-// ParseSize reads the form that String writes, and plain numbers.
-func ParseSize(s string) (Size, error) {
-	text, unit := s, Size(1)
+// UnmarshalYAML reads the form that String writes, and plain numbers.
+func (s *Size) UnmarshalYAML(node *yaml.Node) error {
+	text, unit := node.Value, Size(1)
 	for _, u := range units {
-		if t, ok := strings.CutSuffix(s, u.name); ok {
+		if t, ok := strings.CutSuffix(text, u.name); ok {
 			text, unit = strings.TrimSpace(t), u.size
 			break
 		}
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 || n > int64(1<<62)/int64(unit) {
-		return 0, dsv.Invalid("size", "is not a number of bytes, KiB, MiB or GiB")
+		return dsv.Invalid("size", "is not a number of bytes, KiB, MiB or GiB")
 	}
-	return Size(n) * unit, nil
+	*s = Size(n) * unit
+	return nil
 }
 
 // String is the shortest exact form: "256MiB".
@@ -234,12 +235,6 @@ func (s Size) String() string {
 		}
 	}
 	return strconv.FormatInt(int64(s), 10)
-}
-
-// UnmarshalYAML reads a size.
-func (s *Size) UnmarshalYAML(n *yaml.Node) (err error) {
-	*s, err = ParseSize(n.Value)
-	return err
 }
 
 // MarshalYAML writes String.

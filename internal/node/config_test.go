@@ -343,18 +343,23 @@ func TestLoadConfigLooksAtFiles(t *testing.T) {
 	}
 }
 
+func parseSize(text string) (s Size, err error) {
+	err = s.UnmarshalYAML(&yaml.Node{Value: text})
+	return s, err
+}
+
 func TestSizes(t *testing.T) {
 	for text, want := range map[string]Size{"0": 0, "7": 7, "7B": 7, "3KiB": 3 << 10, "1 MiB": 1 << 20, "2GiB": 2 << 30, "1536KiB": 1536 << 10} {
-		got, err := ParseSize(text)
+		got, err := parseSize(text)
 		if err != nil || got != want {
 			t.Errorf("%q: %d, %v", text, got, err)
 		}
-		if again, err := ParseSize(got.String()); err != nil || again != got {
+		if again, err := parseSize(got.String()); err != nil || again != got {
 			t.Errorf("%q: %s reads as %d, %v", text, got, again, err)
 		}
 	}
 	for _, text := range []string{"", "MiB", "-1", "1.5MiB", "1MB", "1e3", "0x10", "9223372036854775808"} {
-		if got, err := ParseSize(text); err == nil {
+		if got, err := parseSize(text); err == nil {
 			t.Errorf("%q reads as %d", text, got)
 		}
 	}
