@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 
@@ -25,21 +26,14 @@ type opened struct {
 	coord  *coordinator.Coordinator
 }
 
-// Coordinator returns the part that serves requests, nil before Ready; for tests.
-func (n *Node) Coordinator() *coordinator.Coordinator {
-	if o := n.opened.Load(); o != nil {
-		return o.coord
-	}
-	return nil
-}
+// parts returns what is opened. All its fields are nil before the store is open.
+func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 
-// Replica returns this node's copy of the data, nil before the store is open; for tests.
-func (n *Node) Replica() *replica.Replica {
-	if o := n.opened.Load(); o != nil {
-		return o.rep
-	}
-	return nil
-}
+// Coordinator returns the part that serves requests, nil before Ready; for tests.
+func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
+
+// Replica returns this node's copy of the data, nil before the store is open.
+func (n *Node) Replica() *replica.Replica { return n.parts().rep }
 
 func (o *opened) close(log *slog.Logger) (err error) {
 	if o.repair != nil {
