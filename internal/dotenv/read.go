@@ -16,10 +16,7 @@ func (g grammar) entries(text []byte) ([]entry, []dsv.Fault) {
 	statements, faults := g.scan(text)
 	out := make([]entry, len(statements))
 	for i, st := range statements {
-		out[i] = entry{name: st.name, line: st.line, alone: st.alone}
-		if !st.alone {
-			out[i].reading = g.read(st.value.of(text), st.quote)
-		}
+		out[i] = entry{name: st.name, line: st.line, alone: st.alone, reading: g.read(st.value.of(text), st.quote)}
 	}
 	return out, faults
 }

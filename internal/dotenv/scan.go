@@ -23,7 +23,7 @@ type grammar struct {
 	dollarPair   bool   // $$ outside single quotes is one $
 	noTicks      bool   // back-ticks are never active
 	keepsCR      bool   // CR LF in quotes is not read as LF
-	escapes      string // the bytes that a back-slash escapes in double quotes: see unescaped
+	escapes      string // the bytes that a back-slash escapes in double quotes: see controls
 }
 
 const (

@@ -33,7 +33,7 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 			}
 		case quote == '"' && c == '\\':
 			if strings.IndexByte(g.escapes, next) >= 0 {
-				c = unescaped(next)
+				c = cmp.Or(controls[next], next)
 				i++
 			}
 		case c == '\\' && next == '$' && g.bareDollar:
@@ -49,10 +49,8 @@ func (g grammar) decode(raw []byte, quote byte) (value []byte, candidates []int)
 	return value, candidates
 }
 
+// controls are the bytes that stand for a control character after a back-slash. Others stand for themselves.
 var controls = map[byte]byte{'a': '\a', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t', 'v': '\v'}
-
-// unescaped returns what a back-slash and c stand for: a control character, or else c itself.
-func unescaped(c byte) byte { return cmp.Or(controls[c], c) }
 
 func (g grammar) read(raw []byte, quote byte) reading {
 	value, candidates := g.decode(raw, quote)

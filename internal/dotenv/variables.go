@@ -90,10 +90,7 @@ func (f *File) Needs(names []string) []string {
 // certain: a $ may be part of a password, but not ${NAME}, nor $NAME where the file has a NAME
 // and no letter or digit stands before it.
 func (f *File) variables(it *item) [][][]byte {
-	if it.alone || it.literal {
-		return nil
-	}
-	own := it.own(f)
+	own := it.own(f) // empty for a name alone, and for a literal
 	if !own.expands() {
 		return nil
 	}
