@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // Defaults of Config.
@@ -217,10 +218,7 @@ func faultsOf(faults []dsv.Fault) error {
 	case 1:
 		return dsv.Invalid(faults[0].Name, faults[0].Detail)
 	}
-	all := make([]string, len(faults))
-	for i, f := range faults {
-		all[i] = f.Name + " " + f.Detail
-	}
+	all := lists.Map(faults, func(f dsv.Fault) string { return f.Name + " " + f.Detail })
 	e := dsv.Invalid("client", "has several faults: "+strings.Join(all, "; "))
 	e.Faults = faults
 	return e

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // WriteOptions of a write; nil is the zero value.
@@ -141,10 +142,7 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	if err != nil {
 		return dsv.BatchResult{}, err
 	}
-	r := dsv.BatchResult{Written: written.Results, Position: a.position}
-	for _, f := range found.Results {
-		r.Found = append(r.Found, f.found())
-	}
+	r := dsv.BatchResult{Written: written.Results, Found: lists.Map(found.Results, foundWire.found), Position: a.position}
 	if len(r.Written)+len(r.Found) != len(ops) {
 		return dsv.BatchResult{}, q.malformed(errors.New("it has another length"))
 	}
