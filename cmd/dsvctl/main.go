@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() { os.Exit(run()) }
 
 // run is main with its exit code as a value.
-func run(args []string) int {
+func run() int {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	for _, s := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
@@ -28,9 +28,7 @@ func run(args []string) int {
 		}
 	}
 	a := &app{stdin: os.Stdin, stdout: os.Stdout, stderr: os.Stderr, getenv: os.Getenv}
-	root := newRoot(a)
-	root.SetArgs(args)
-	return a.report(ctx, root.ExecuteContext(ctx))
+	return a.report(ctx, newRoot(a).ExecuteContext(ctx))
 }
 
 // version returns the version of the build, or "devel" if it has none.

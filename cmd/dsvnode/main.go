@@ -23,17 +23,15 @@ const (
 	exitUsage  = 2 // flags or configuration; or keepers that a new node cannot reach
 )
 
-func main() { os.Exit(run(os.Args[1:])) }
+func main() { os.Exit(run()) }
 
-func run(args []string) int {
+func run() int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := keeper.Harden(); err != nil {
 		fmt.Fprintln(os.Stderr, "dsvnode: memory is not protected from core files:", err)
 	}
-	root := newRoot(catchHangups())
-	root.SetArgs(args)
-	err := root.ExecuteContext(ctx)
+	err := newRoot(catchHangups()).ExecuteContext(ctx)
 	if err == nil {
 		return exitOK
 	}
