@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,13 +120,9 @@ func correct(ctx context.Context, adm *kadm.Client, topic string, ws []wanted) e
 		return kadm.AlterConfig{Op: kadm.SetConfig, Name: w.name, Value: &w.value}
 	})
 	resps, err := adm.AlterTopicConfigs(ctx, alter, topic)
-	if err != nil {
-		return fmt.Errorf("commitlog: correct topic %s: %w", topic, err)
-	}
-	for _, r := range resps {
-		if r.Err != nil {
-			return fmt.Errorf("commitlog: correct topic %s: %w %s", topic, r.Err, r.ErrMessage)
-		}
+	resp, _ := resps.On(topic, nil) // if there is none, Init finds the settings still wrong
+	if err := cmp.Or(err, resp.Err); err != nil {
+		return fmt.Errorf("commitlog: correct topic %s: %w %s", topic, err, resp.ErrMessage)
 	}
 	return nil
 }
