@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,12 +13,7 @@ import (
 
 // members are those of the newest CONFIG that this node has applied. Before one is known they are
 // those of the configuration file, which has addresses to begin with.
-func (n *Node) members() []Member {
-	if now := n.inForce.Load(); now != nil {
-		return *now
-	}
-	return n.cfg.Members
-}
+func (n *Node) members() []Member { return *cmp.Or(n.inForce.Load(), &n.cfg.Members) }
 
 // roster has the two sources of the members' addresses.
 type roster struct {
