@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -113,6 +114,7 @@ type comparison struct {
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
+	toSweep meta.Head        // once byMost has reached it, its E becomes the partition's confirmedE
 	begun   bool             // toAgree has had its first goal, which has no grace
 }
 
@@ -145,6 +147,10 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 		}
 	}
 	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
+	if c.byMost >= c.toSweep.Offset {
+		p.confirmedE.Store(c.toSweep.E)
+		c.toSweep = p.head
+	}
 	p.mu.Unlock()
 	// If k nodes have lost records, nobody can write there, and this node does not read the newest state.
 	if lost >= k && p.diverged.CompareAndSwap(nil, &lostElsewhere) || wrong && p.diverged.CompareAndSwap(nil, &outvoted) {

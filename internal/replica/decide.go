@@ -83,11 +83,11 @@ func (r *Replica) putHole(tx store.Txn, h Hole, out *applied) error {
 const sweepAtOnce = 64
 
 // sweep removes staged transactions that can commit no more. If the outcome is too old to be
-// kept, a version may have the shards, so they stay.
+// kept, a version may have the shards, so they stay. It waits for the word of other members: k of them
+// may have applied a COMMIT that the brokers have lost, or keep from this node.
 func (r *Replica) sweep(ctx context.Context, p *part) error {
 	for {
-		e := p.headNow().E
-		late := p.index.older(e-meta.MaxSkew, sweepAtOnce)
+		late := p.index.older(p.confirmedE.Load()-meta.MaxSkew, sweepAtOnce)
 		if len(late) == 0 {
 			return nil
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -105,6 +106,7 @@ func TestABrokenConnectionRestoresNothingOlder(t *testing.T) {
 }
 
 // goOn has some nodes read a log again that was cut short meanwhile, until they have dropped what they had staged.
+// For that two others confirm their states, as a liar can beside an honest node.
 func (a *apart) goOn(nodes ...int) {
 	time.Sleep(10 * time.Second)
 	for _, i := range nodes {
@@ -112,4 +114,10 @@ func (a *apart) goOn(nodes ...int) {
 		a.HealLog(i)
 	}
 	time.Sleep(time.Minute)
+	for _, i := range nodes {
+		for rep := a.Nodes[i].Rep; rep.Stats().Staged > 0 && rep.Diverged(0) == ""; time.Sleep(time.Second) {
+			same := &wire.Info{Positions: rep.Positions()}
+			rep.HeardOf([]*wire.Info{same, same})
+		}
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv/internal/wire"
@@ -32,6 +33,36 @@ func (c *Cluster) Hear(seconds int) {
 			n.Rep.HeardOf(said)
 		}
 	}
+}
+
+// keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
+// word of others. Other tests decide themselves when nodes hear of each other. It sends no requests, since tests count them.
+func (n *Node) keepHearing() (end func()) {
+	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
+	n.running.Store(rep)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for staged := 0; ; {
+			select {
+			case <-stop:
+				return
+			case <-time.After(time.Second):
+			}
+			if staged++; staged <= 5 && rep.Stats().Staged == 0 {
+				staged = 0
+			}
+			var said []*wire.Info
+			for _, o := range n.c.Nodes {
+				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
+					said = append(said, &wire.Info{Positions: other.Positions()})
+				}
+			}
+			if staged >= 5 {
+				rep.HeardOf(said)
+			}
+		}
+	})
+	return func() { n.running.Store(nil); close(stop); wg.Wait() }
 }
 
 // Spoil changes one bit of a record on the broker's disk, and mends the checksum.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -40,6 +41,9 @@ type Node struct {
 	Repair *repair.Repairer
 	Coord  *coordinator.Coordinator
 	inc    dsv.Incarnation
+
+	running    atomic.Pointer[replica.Replica] // Rep, for other goroutines
+	endHearing func()
 
 	// Lie changes what the node answers to others, if it is set.
 	Lie func(kind byte, answer []byte) []byte
@@ -123,6 +127,7 @@ func (n *Node) Open(rc replica.Config) error {
 	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
 	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Timeout: c.opt.Timeout, Logger: c.log})
 	n.Pool.Start(context.Background())
+	n.endHearing = n.keepHearing()
 	if err := n.Rep.Start(n.Peers.Info); err != nil {
 		return err
 	}
@@ -195,6 +200,7 @@ func (n *Node) Stop() {
 }
 
 func (n *Node) closeAbove() {
+	n.endHearing()
 	n.Repair.Close()
 	n.Runner.Close()
 	n.Rep.Close()

@@ -25,15 +25,19 @@ func (w *world) island() {
 
 // depose leaves node first and the nodes after it with a leader that was deposed and does not know it: it tells the end
 // of the log as it was, and takes no records. That lasts until end is called.
-func (w *world) depose(first int) (end func()) {
+func (w *world) depose(first int) (end func()) { return w.fork(w.nodes[first:], false) }
+
+// fork gives some nodes a broker of their own, which begins with a copy of the log. With room it takes their records.
+// That lasts until end is called.
+func (w *world) fork(some []*slot, room bool) (end func()) {
 	synctest.Wait()
 	w.must(os.CopyFS(filepath.Join(w.dir, "deposed"), os.DirFS(filepath.Join(w.dir, "broker0"))))
 	b, err := commitlog.StartBroker(commitlog.BrokerConfig{DataDir: filepath.Join(w.dir, "deposed"), Listen: deposedHost + ":9092", Advertise: w.broker.Addrs()[0],
-		NetListen: w.net.Listen, Room: func() bool { return false }})
+		NetListen: w.net.Listen, Room: func() bool { return room }})
 	w.must(err)
-	w.deposed.Store(&w.nodes[first].id)
-	for i := first; i < len(w.nodes); i++ {
-		w.net.Reset(host(i), brokerHost)
+	w.deposed.Store(&some)
+	for _, s := range some {
+		w.net.Reset(s.logHost, brokerHost)
 	}
 	return func() { w.deposed.Store(nil); _ = b.Close() }
 }

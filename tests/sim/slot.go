@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -90,7 +91,7 @@ func (w *world) boot(s *slot, newLog bool) {
 		if to, _, _ := net.SplitHostPort(addr); to == brokerHost {
 			from = s.logHost
 		}
-		if first := w.deposed.Load(); first != nil && s.id >= *first && addr == brokerHost+":9092" {
+		if some := w.deposed.Load(); some != nil && slices.Contains(*some, s) && addr == brokerHost+":9092" {
 			addr = deposedHost + ":9092"
 		}
 		c, err := w.net.DialFrom(from)(ctx, network, addr)

@@ -42,9 +42,9 @@ type world struct {
 	topo    setup.Topology
 	net     *memnet.Net
 	broker  *commitlog.Broker
-	moves   int                        // how often the log has gone to another broker
-	full    atomic.Bool                // the broker answers and takes no records
-	deposed atomic.Pointer[dsv.NodeID] // this node and those after it get to deposedHost when they dial the broker
+	moves   int                     // how often the log has gone to another broker
+	full    atomic.Bool             // the broker answers and takes no records
+	deposed atomic.Pointer[[]*slot] // these get to deposedHost when they dial the broker
 	log     *slog.Logger
 	token   dsv.Secret
 	nodes   []*slot
