@@ -109,7 +109,8 @@ func facts(r *metapb.Row) (path dsv.Path, destroyedTo uint64, all []string) {
 	}
 	note(row == v, "written", v.GetShareSet())
 	note(true, "from", v.GetInterval().GetFromUs())
-	note(v.GetInterval().GetToUs() != 0, "to", v.GetInterval().GetToUs())
+	note(v.GetInterval().GetToUs() != 0, "to", []any{v.GetInterval().GetToUs(), v.GetInterval().GetDeletedBy()})
 	note(v.GetDestroyed(), "destroyed", nil)
+	note(v.GetDestructionOfAll() != nil, "was the last that a destroy of all took", nil)
 	return path, 0, all
 }

@@ -30,9 +30,6 @@ const (
 // Prefix is the common prefix of all rows of a partition.
 func Prefix(p dsv.Partition) []byte { return []byte{'m', byte(p >> 8), byte(p)} }
 
-// VersionsPrefix begins the keys of all versions in a partition.
-func VersionsPrefix(p dsv.Partition) []byte { return rowKey(p, kindVersion, 0) }
-
 // rowKey returns a key with its first part, and capacity for extra more bytes.
 func rowKey(p dsv.Partition, kind byte, extra int) []byte {
 	return append(make([]byte, 0, prefixLen+extra), 'm', byte(p>>8), byte(p), kind)

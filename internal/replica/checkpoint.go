@@ -52,7 +52,7 @@ func (r *Replica) trimLoop(ctx context.Context) {
 			if err == nil {
 				err = r.trim(ctx, p, row, old)
 			}
-			if err == nil && !marked && r.markDue(p, row, old) {
+			if err == nil && !marked && r.witness(p.id) && r.markDue(p, row, old) {
 				marked = true
 				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, lastMark(row), r.member)}}, nil)
 			}
@@ -154,11 +154,17 @@ func (r *Replica) Cut() bool {
 	})
 }
 
+// witness reports whether this node takes part in the checkpoints of a partition: it is an owner, and has its shards. The brokers
+// could show a new disk any past. And writes go on without a node that owns nothing, so they could keep any number of those behind.
+func (r *Replica) witness(p dsv.Partition) bool {
+	return r.joined(p) && !r.Filling() && slices.Contains(r.ConfigOf(p).Owners[p], r.cfg.Node)
+}
+
 // marked begins the checkpoint of a MARK that was just applied. Only the apply loop calls it, so no later
 // record of the partition is applied yet.
 func (r *Replica) marked(ctx context.Context, rec entry) error {
 	p := r.part(rec.Partition)
-	if !p.complete.Load() || !p.marked.CompareAndSwap(false, true) {
+	if !p.complete.Load() || !r.witness(p.id) || !p.marked.CompareAndSwap(false, true) {
 		return nil // it reads old records, or still sums up an earlier state
 	}
 	tx, err := r.begin(ctx, store.ReadOnly)

@@ -114,7 +114,8 @@ type comparison struct {
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
-	toSweep meta.Head        // once byMost has reached it, its E becomes the partition's confirmedE
+	byMany  int64            // and for n-k of them, which are there whenever writes go on
+	toSweep meta.Head        // once byMany has reached it, its E becomes the partition's confirmedE
 	begun   bool             // toAgree has had its first goal, which has no grace
 }
 
@@ -122,13 +123,13 @@ func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
-	k, members, offsets := r.cfg.Quorum.K, len(r.Members()), lists.Map(others, (*wire.Position).GetOffset)
+	k, n, members, offsets := r.cfg.Quorum.K, r.cfg.Quorum.N, len(r.Members()), lists.Map(others, (*wire.Position).GetOffset)
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k, members) || p.vote(others, k, members)
+	wrong := p.vote(c.last, k, n, members) || p.vote(others, k, n, members)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -147,7 +148,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 		}
 	}
 	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
-	if c.byMost >= c.toSweep.Offset {
+	if c.byMany >= c.toSweep.Offset {
 		p.confirmedE.Store(c.toSweep.E)
 		c.toSweep = p.head
 	}
@@ -161,7 +162,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 
 // vote notes how far others share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k, members int) (wrong bool) {
+func (p *part) vote(others []*wire.Position, k, n, members int) (wrong bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
@@ -175,6 +176,7 @@ func (p *part) vote(others []*wire.Position, k, members int) (wrong bool) {
 		}
 	}
 	c, need := &p.others, k-1
+	c.byMany = max(c.byMany, nthLargest(same, max(need, n-k)))
 	if c.byMost = max(c.byMost, nthLargest(same, max(need, members-k))); !c.confirmed() { // new stores can share a false log
 		need = max(need, len(others)-k+1)
 	}

@@ -104,7 +104,9 @@ const maxRecordsWait = 500 * time.Millisecond
 func (r *Replica) awaitRecords(ctx context.Context, p *part, behind func() bool) {
 	for end := time.Now().Add(maxRecordsWait); behind(); {
 		wait, cancel := context.WithDeadline(ctx, end)
+		r.signer.giveUp() // other stages must not wait for this one
 		err := r.await(wait, p, p.headNow().Offset+1)
+		r.signer.begin()
 		cancel()
 		if err != nil {
 			return

@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -105,9 +103,10 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 			return err
 		}
 	}
-	agree := map[string]map[string]bool{} // members, by what they confirm
-	next := map[dsv.Partition][]byte{}    // sum of the next piece of the state that is read
-	kept := map[dsv.Partition]int{}       // how many of this store's versions it has
+	agree := map[string]map[string]bool{}                                // members, by what they confirm
+	next := map[dsv.Partition][]byte{}                                   // sum of the next piece of the state that is read
+	changes := map[dsv.Partition]*meta.Diff{}                            // those that it has
+	compare := t.known.Epoch > 0 && t.known.Generation == cfg.Generation // a new store has none, and a new log may have given some up
 	err = Read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
 		if rec.Offset < ends[p] {
@@ -123,22 +122,28 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 				agree[what] = map[string]bool{}
 			}
 			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
-				t.want[p], next[p], lacks[p], kept[p] = r.GetSum(), r.GetSum(), r.GetPlace(), 0 // a late CONFIRM of an older MARK must not replace it
+				t.want[p], next[p], lacks[p], changes[p] = r.GetSum(), r.GetSum(), r.GetPlace(), new(meta.Diff) // a late CONFIRM of an older MARK must not replace it
 			}
 			agree[what][r.GetNode()] = true
 		}
-		if rest, ok := meta.NextPiece(m.GetState(), next[p]); ok {
-			idle.Reset(searchFor)
-			if t.known.Generation == cfg.Generation { // a new log may have given versions up
-				if err := replica.View(ctx, t.st, func(tx store.Txn) error { return keepsVersions(tx, p, m.GetState(), kept) }); err != nil {
-					return false, err
-				}
-			}
-			if next[p] = rest; len(rest) == 0 {
-				t.ends[p] = rec.Offset
-				delete(lacks, p)
+		rest, ok := meta.NextPiece(m.GetState(), next[p])
+		if !ok {
+			return false, nil
+		}
+		idle.Reset(searchFor)
+		if compare {
+			changes[p].Base(m.GetState())
+		}
+		if next[p] = rest; len(rest) > 0 {
+			return false, nil
+		}
+		if compare {
+			if err := replica.View(ctx, t.st, func(tx store.Txn) error { return keepsChanges(tx, p, changes[p]) }); err != nil {
+				return false, err
 			}
 		}
+		t.ends[p], changes[p] = rec.Offset, nil
+		delete(lacks, p)
 		return len(lacks) == 0, nil
 	})
 	if ctx.Err() != nil && t.ctx.Err() == nil {
@@ -153,19 +158,13 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 	return err
 }
 
-// keepsVersions counts the versions of a store that a piece has, and refuses the last piece of a state that lacks some.
-// No record removes the row of a version. But k empty disks confirm whatever log the brokers show them.
-func keepsVersions(tx store.Txn, p dsv.Partition, piece *metapb.State, kept map[dsv.Partition]int) error {
-	versions := meta.VersionsPrefix(p)
-	has := func(key []byte) bool { _, err := tx.Get(key); return err == nil }
-	kept[p] += lists.Count(piece.GetRows(), func(row *metapb.Row) bool {
-		return bytes.HasPrefix(row.GetKey(), versions) && has(row.GetKey())
-	})
-	if len(piece.GetRest()) > 0 {
+// keepsChanges refuses a state that lacks a change which the store has. No record takes one back. But k owners
+// confirm whatever the brokers have shown them, and these can leave records out or put them in another order.
+func keepsChanges(tx store.Txn, p dsv.Partition, state *meta.Diff) error {
+	return meta.Scan(tx, meta.Prefix(p), func(r store.Row) error {
+		if state.Lacks(&metapb.State{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}) != nil {
+			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: run dsvctl log rebuild --close", ErrNoState, p)
+		}
 		return nil
-	}
-	if own, err := tx.Count(versions); err != nil || own <= kept[p] {
-		return err
-	}
-	return fmt.Errorf("%w: the one that the log has of partition %d lacks versions which this node has: run dsvctl log rebuild --close", ErrNoState, p)
+	})
 }

@@ -59,9 +59,8 @@ type forked struct {
 
 // outcomes are the values that a secret may have; "" is none.
 type outcomes struct {
-	kept  []string   // if nothing is lost: the last that was acknowledged, and those of unknown outcome
-	named []string   // if dsvctl names it: also those since the fork
-	by    dsv.NodeID // the node that acknowledged the last change
+	kept  []string // if nothing is lost: the last that was acknowledged, and those of unknown outcome
+	named []string // if dsvctl names it: also those since the fork
 }
 
 func (f *forked) say(a ...any) { f.story = append(f.story, fmt.Sprint(a...)) }
@@ -134,7 +133,7 @@ func (f *forked) write(i int, value string) {
 	_, err := c.Write(context.Background(), s, p.NS, op, coordinator.Meta{})
 	f.say(op.Kind, " ", key, " at n", i+1, ": ", dsv.CodeOf(err))
 	if err == nil {
-		o.kept, o.by = nil, f.nodes[i].id
+		o.kept = nil
 	}
 	if err == nil || dsv.KindOf(err) == dsv.KindUnknownOutcome {
 		o.kept, o.named = append(o.kept, value), append(o.named, value)
@@ -183,17 +182,14 @@ func (f *forked) mend() {
 
 func (f *forked) checkEnd() {
 	f.restartFor(time.Minute)
-	f.said.mu.Lock()
-	said, told := f.said.b.String(), f.told.String()
-	f.said.mu.Unlock()
+	told := f.told.String()
 	lastRun := told[strings.LastIndex(told[:strings.LastIndex(told, "=>")], "=>")+1:]
 	for _, key := range f.keys {
 		p, allowed := simPath(key), f.secrets[key].kept
 		named := slices.ContainsFunc(strings.Split(lastRun, "\n"), func(line string) bool {
 			return strings.HasPrefix(line, "may be lost") && strings.Contains(line, p.String())
 		})
-		// A node whose log has gone may take a checkpoint of the other one. Nothing is left then of what only it had.
-		if named || strings.Contains(said, fmt.Sprintf(`from the log" node=%s generation=0`, f.secrets[key].by)) {
+		if named {
 			allowed = f.secrets[key].named
 		}
 		for i := range f.nodes {

@@ -208,3 +208,45 @@ func TestANewLogLeavesNoSecretFrozen(t *testing.T) {
 		w.must(write())
 	})
 }
+
+// An owner and two spare members are off. A write whose COMMIT is lost must expire all the same.
+func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
+	withTLS(t, func(w *world) {
+		for i := 5; i < 7; i++ {
+			w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: w.newSlot(i).described()}))
+		}
+		p := simPath("DB")
+		w.put(0, p, "v")
+		w.stopNode(3)
+		time.Sleep(5 * time.Second)
+		k := w.keepBack()
+		c, s, _ := w.session(0)
+		if _, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{}); err == nil {
+			w.t.Fatal("the destroy was not kept back")
+		}
+		k.left.Store(true)
+		time.Sleep(30 * time.Second)
+		w.put(0, p, "later")
+	})
+}
+
+// A write that waits for a destroy must not delay the acknowledgements of others.
+func TestAWaitingWriteDelaysNoOther(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, p := context.Background(), simPath("DB")
+		w.put(0, p, "v")
+		w.put(1, simPath("OTHER"), "v")
+		w.keepBack()
+		c, s, _ := w.session(0)
+		_, _ = c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDestroy, Key: p.Key, All: true}, coordinator.Meta{})
+		go func() {
+			_, _ = c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{})
+		}()
+		time.Sleep(10 * time.Millisecond)
+		began := time.Now()
+		if w.put(1, simPath("NEXT"), "v"); time.Since(began) > 10*time.Millisecond {
+			w.t.Errorf("a write of another secret takes %v", time.Since(began))
+		}
+		time.Sleep(5 * time.Second)
+	})
+}
