@@ -64,9 +64,12 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		n4.Ready()
 		h.Start()
 		h.Ready()
+		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and his pieces
 		c.Must(h.Rep.Append(0, markOf(c, h, m0), nil))
-		for len(checkpointRow(n1).GetWant()) == 0 {
-			time.Sleep(time.Millisecond)
+		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetWant()) == 0; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatal("the state is not confirmed")
+			}
 		}
 		// His last act; from here on he follows the protocol.
 		c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: h.Confirm(0, m0, sum)}})

@@ -45,11 +45,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 						return w.net.DialFrom("admin")(ctx, network, deposedHost+":9092")
 					}))
 				w.must(err)
-				w.must(cl.ProduceSync(ctx, commits[1]).FirstErr())
-				for range 150 { // all but one are void
-					w.must(cl.ProduceSync(ctx, new(*commits[0])).FirstErr())
-				}
-				cl.Close()
+				w.must(cl.ProduceSync(ctx, commits[1], new(*commits[0])).FirstErr())
 
 				for i, s := range w.nodes[:3] {
 					w.stopNode(i)
@@ -58,6 +54,10 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 					w.start(i)
 					time.Sleep(3 * time.Second)
 				}
+				for range 150 { // void copies, enough for a checkpoint
+					w.must(cl.ProduceSync(ctx, new(*commits[0])).FirstErr())
+				}
+				cl.Close()
 				time.Sleep(time.Minute)
 				// Behind the destroy no shard is missing, so only then may the new disks confirm a state.
 				if trimmed := w.nodes[0].replica().Stats().Partitions[0].Begin > 0; trimmed != (name == "destroy") {
