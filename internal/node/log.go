@@ -59,6 +59,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	}
 	n.noLog.Store(true)
 	defer n.noLog.Store(false)
+	n.seal("looking where the log begins; after a change of members it can take minutes until they have confirmed a state there")
 	for told := ""; ; {
 		err = n.withRoom(ctx, func() (err error) { g, err = rescue.Follow(ctx, st, n.logClient, n.log); return err })
 		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {

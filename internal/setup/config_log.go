@@ -77,7 +77,7 @@ func (r *Runner) openLog(ctx context.Context, command string, key ed25519.Privat
 	if err != nil {
 		return nil, err
 	}
-	r.say("log   asking %s", strings.Join(r.t.Log.Brokers, ", "))
+	r.say("log   asking %s: nothing happens until Kafka answers", strings.Join(r.t.Log.Brokers, ", "))
 	l := &configLog{r: r, w: w, command: command}
 	if err = l.read(ctx); err == nil && key != nil {
 		err = r.maySign(ctx, l.found.config, key)
