@@ -114,7 +114,7 @@ type comparison struct {
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
-	byMany  int64            // and for n-k of them, which are there whenever writes go on
+	byMany  int64            // and for all but k-1 of the owners
 	toSweep meta.Head        // once byMany has reached it, its E becomes the partition's confirmedE
 	begun   bool             // toAgree has had its first goal, which has no grace
 }
@@ -163,7 +163,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 // vote notes how far others share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
 func (p *part) vote(others []*wire.Position, k, n, members int) (wrong bool) {
-	var same []int64
+	var same, owners []int64
 	differ := 0
 	for _, o := range others {
 		if o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces {
@@ -173,10 +173,13 @@ func (p *part) vote(others []*wire.Position, k, n, members int) (wrong bool) {
 			differ++
 		} else if at >= 0 {
 			same = append(same, at)
+			if !o.GetSpare() {
+				owners = append(owners, at)
+			}
 		}
 	}
 	c, need := &p.others, k-1
-	c.byMany = max(c.byMany, nthLargest(same, max(need, n-k)))
+	c.byMany = max(c.byMany, nthLargest(owners, max(need, n-k)))
 	if c.byMost = max(c.byMost, nthLargest(same, max(need, members-k))); !c.confirmed() { // new stores can share a false log
 		need = max(need, len(others)-k+1)
 	}
@@ -273,7 +276,7 @@ func (r *Replica) Positions() (out []*wire.Position) {
 		if p.diverged.Load() != nil { // a partition that has stopped has no vote
 			head.Digest, digest = [32]byte{}, [32]byte{}
 		}
-		out = append(out, &wire.Position{Partition: uint32(p.id), Offset: head.Offset, HeadDigest: head.Digest[:], DigestOffset: at, Digest: digest[:], Lost: r.Damaged(p.id)})
+		out = append(out, &wire.Position{Partition: uint32(p.id), Offset: head.Offset, HeadDigest: head.Digest[:], DigestOffset: at, Digest: digest[:], Lost: r.Damaged(p.id), Spare: !r.owns(p.id)})
 	}
 	return out
 }

@@ -19,7 +19,7 @@ type part struct {
 	barNonce          atomic.Uint64               // of the barrier under way; 0 once its TICK is read
 	replaced          atomic.Bool                 // another store took the place of this one
 	ownersConfirmedAt atomic.Int64                // all changes of owners up to this place are known
-	confirmedE        atomic.Int64                // the clock E of a state that n-k other members have had too, and k-1 at least
+	confirmedE        atomic.Int64                // the clock E of a state that all but k-1 owners have had too
 	marked            atomic.Bool                 // a checkpoint is being made here
 	complete          atomic.Bool                 // applied up to the end that the log had at the start
 	diverged          atomic.Pointer[string]

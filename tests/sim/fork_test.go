@@ -225,10 +225,15 @@ func (f *forked) checkEnd() {
 // two would be left.
 func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 	withTLS(t, func(w *world) {
+		spare := w.newSlot(5) // it reads their log too
+		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))
+		w.nodes = append(w.nodes, spare)
+		w.start(5)
+		w.ready(5)
 		p := simPath("K1")
 		w.put(0, p, "old")
 		w.stopNode(4)
-		end := w.fork(w.nodes[1:3], true)
+		end := w.fork([]*slot{w.nodes[1], w.nodes[2], spare}, true)
 		w.put(0, p, "new")
 		for range 50 { // so that the two are never where the others are, and cannot be outvoted
 			_, err := w.nodes[0].replica().Barrier(context.Background(), 0)
@@ -238,7 +243,7 @@ func TestHoldersOnAFalseLogKeepTheirShards(t *testing.T) {
 		w.restartFor(time.Minute)
 		end()
 		w.restartFor(20 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true}))
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true, Trust: []string{"n1", "n4", "n5"}}))
 		w.restartFor(time.Minute)
 		c, s, _ := w.session(1)
 		if got, err := c.Get(context.Background(), s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
