@@ -23,21 +23,21 @@ func TestRefusalEndsEarlierTries(t *testing.T) {
 		a, b := c.Nodes[0], c.Nodes[1]
 		put(t, a, "warm", "x")
 		put(t, b, "warm2", "x")
-		again := request{Path: path("K"), Meta: coordinator.Meta{IdempotencyKey: "one"}}
+		destroy := request{Path: path("K"), All: true, Meta: coordinator.Meta{IdempotencyKey: "one"}}
 		c.DelayLog(0, 5*time.Second)
-		_, err := send(a, dsv.OpDelete, a.Session(), again)
+		_, err := send(a, dsv.OpDestroy, a.Session(), destroy)
 		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			t.Fatalf("the first try: %v", err)
 		}
 		for range 2 { // before and after the secret is made
-			if _, err = send(b, dsv.OpDelete, b.Session(), again); dsv.KindOf(err) != dsv.KindNotFound {
+			if _, err = send(b, dsv.OpDestroy, b.Session(), destroy); dsv.KindOf(err) != dsv.KindNotFound {
 				t.Errorf("a later try: %v", err)
 			}
 			put(t, b, "K", "new")
 		}
 		time.Sleep(3 * time.Second)
 		c.DelayLog(0, 0)
-		if _, err := get(b, dsv.ReadOptions{}); err != nil {
+		if _, err := get(b, dsv.ReadOptions{Version: 1}); err != nil {
 			t.Errorf("the acknowledged create is gone: %v", err)
 		}
 		time.Sleep(20 * time.Second)

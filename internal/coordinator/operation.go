@@ -47,6 +47,8 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	out := dsv.Outcome{Operation: asked.String(), State: st.State.String(), Code: st.Code, Position: pos, Results: results(dsv.Namespace{}, st, t, pos)}
 	if st.State == meta.TxNone {
 		out.State = dsv.Pending
+	} else if st.Code == meta.CodeOvertaken { // no effect, and no answer either
+		out.State, out.Code = dsv.Expired, ""
 	}
 	return out, nil
 }

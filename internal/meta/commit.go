@@ -18,6 +18,10 @@ import (
 // of the same request. TxStatus.DuplicateOf names the transaction that answers it.
 const CodeDuplicate dsv.Code = "duplicate"
 
+// CodeOvertaken rejects a DESTROY that would take a version which its coordinator did not know of. Else brokers could
+// put any DESTROY behind later writes. It is no answer: the coordinator tries again, and no idempotency key keeps it.
+const CodeOvertaken dsv.Code = "overtaken"
+
 // preimageSize is the length of Commit.Preimage in bytes.
 const preimageSize = 32
 
@@ -241,7 +245,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 	p, key := t.Msg, txKey(t.Tx)
 	out.DecidedOffset = m.in.Offset
 	out.Namespace, out.Caller = p.GetNamespace(), p.GetCaller()
-	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 { // a refusal too: an earlier try may still be on its way
+	if p.GetIdempotencyKey() != "" && len(out.GetDuplicateOf()) == 0 && out.GetCode() != string(CodeOvertaken) { // a refusal too: an earlier try may still be on its way
 		out.IdempotencyKey, out.Shapes = p.GetIdempotencyKey(), shapesOf(p.GetOps())
 		if err := m.keepAnswer(t.Tx, out); err != nil {
 			return err

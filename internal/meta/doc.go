@@ -35,7 +35,7 @@
 //   - gives a field to ConfigDocument where CONFIG has to say more, never to Config.
 //
 // Level 2 brought the checks of a PREPARE, the authors (of 32 bytes at most) of deletes, undeletes and destroys, the names of
-// revoked tokens, and the rule that only the operator makes administrators.
+// revoked tokens, and the rule that only the operator makes administrators. Level 3 brought CodeOvertaken.
 //
 // A node stops in front of a CONFIG that the operator has signed and whose level is above its own (ErrTooOld), and
 // goes on from there once a later version runs. Only the operator can stop a node in this way.
@@ -45,7 +45,7 @@
 // docs/PROTOCOL.md tells when it is void; then it leaves no row. Otherwise it is final: the
 // transaction commits or is rejected. These are checked in turn:
 //
-//  1. Its idempotency key has no kept outcome, which a refusal by 2 is too. If it has, the code is CodeDuplicate,
+//  1. Its idempotency key has no kept outcome, which a refusal is too, but for CodeOvertaken. If it has, the code is CodeDuplicate,
 //     or idempotency_key_reused if the requests differ in keys, kinds, if_version
 //     or destroyed versions.
 //  2. The precondition and if_version of each operation hold.

@@ -117,8 +117,9 @@ func (m *machine) mayDestroy(s *opState, exists bool) (dsv.Code, error) {
 	if !exists {
 		return dsv.CodeNotFound, nil
 	}
+	last := s.secret.row.GetLastVersion() // that it takes
 	for _, n := range s.op.GetVersions() {
-		if n < 1 || n > s.secret.row.GetLastVersion() {
+		if last = n; n < 1 || n > s.secret.row.GetLastVersion() {
 			return dsv.CodeNotFound, nil
 		}
 		v, err := m.version(s.path, n)
@@ -128,6 +129,9 @@ func (m *machine) mayDestroy(s *opState, exists bool) (dsv.Code, error) {
 		if !s.destroyed(v) {
 			s.toDestroy = append(s.toDestroy, v)
 		}
+	}
+	if s.op.KnownVersion != nil && last > s.op.GetKnownVersion() {
+		return CodeOvertaken, nil
 	}
 	return "", nil
 }

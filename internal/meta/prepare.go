@@ -74,6 +74,9 @@ func (p *Prepare) Void(c Config) string {
 		if HasShards(op.GetKind()) && len(op.GetDigests()) != c.Q.N {
 			return VoidDigests
 		}
+		if op.KnownVersion != nil && (c.Level < 3 || op.GetKind() != metapb.OpKind_DESTROY) {
+			return VoidMalformed
+		}
 	}
 	return ""
 }

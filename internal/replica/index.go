@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
 // stagedIndex finds the staged transactions of one partition by key and by age. A scan
@@ -24,13 +22,13 @@ type stagedIndex struct {
 }
 
 type stagedEntry struct {
-	paths   []change
+	paths   []dsv.Path
 	since   time.Time
 	writing bool // its rows are being written
 }
 
 // begin adds a transaction whose rows are about to be written.
-func (x *stagedIndex) begin(t dsv.TxID, paths []change, since time.Time) {
+func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if _, ok := x.txs[t]; ok { // from a write that failed
@@ -38,7 +36,7 @@ func (x *stagedIndex) begin(t dsv.TxID, paths []change, since time.Time) {
 	}
 	x.txs[t] = &stagedEntry{paths: paths, since: since, writing: true}
 	for _, p := range paths {
-		x.byPath[p.Path] = append(x.byPath[p.Path], t)
+		x.byPath[p] = append(x.byPath[p], t)
 	}
 }
 
@@ -66,9 +64,9 @@ func (x *stagedIndex) remove(t dsv.TxID) {
 
 func (x *stagedIndex) removeLocked(t dsv.TxID) {
 	for _, p := range x.txs[t].paths {
-		x.byPath[p.Path] = slices.DeleteFunc(x.byPath[p.Path], func(other dsv.TxID) bool { return other == t })
-		if len(x.byPath[p.Path]) == 0 {
-			delete(x.byPath, p.Path)
+		x.byPath[p] = slices.DeleteFunc(x.byPath[p], func(other dsv.TxID) bool { return other == t })
+		if len(x.byPath[p]) == 0 {
+			delete(x.byPath, p)
 		}
 	}
 	delete(x.txs, t)
@@ -120,14 +118,11 @@ func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
 // ends a transaction. So brokers could stop that clock, keep a COMMIT back, and append it after later writes.
 func (e *stagedEntry) overdue() bool { return len(e.paths) > 0 && time.Since(e.since) > time.Minute }
 
-// blocked reports whether a change has to wait for another of its secret: for one that is overdue, and a new value for any destroy.
-// A destroy that the brokers append behind that value would take it along, however soon they do so.
-func (x *stagedIndex) blocked(c change) bool {
+// blocked reports whether a change of a key is overdue.
+func (x *stagedIndex) blocked(p dsv.Path) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return slices.ContainsFunc(x.byPath[c.Path], func(t dsv.TxID) bool {
-		return x.txs[t].overdue() || meta.HasShards(c.kind) && slices.Contains(x.txs[t].paths, change{c.Path, metapb.OpKind_DESTROY})
-	})
+	return slices.ContainsFunc(x.byPath[p], func(t dsv.TxID) bool { return x.txs[t].overdue() })
 }
 
 // Overdue returns a transaction for which Stage refuses others with ErrOverdue, if there is one.

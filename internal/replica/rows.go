@@ -107,21 +107,15 @@ func decodeStaged(b []byte) (*staged, error) {
 	return s, nil
 }
 
-// change is what a staged transaction would do to one secret.
-type change struct {
-	dsv.Path
-	kind metapb.OpKind
-}
-
 // changedBy returns the secrets that a staged transaction would change.
-func changedBy(s *staged) (paths []change, err error) {
+func changedBy(s *staged) (paths []dsv.Path, err error) {
 	for _, o := range s.Ops {
 		path, err := dsv.ParsePath(s.Namespace, o.Key)
 		if err != nil {
 			return nil, errRow
 		}
-		if kind := metapb.OpKind(o.Kind); kind != metapb.OpKind_KEEP {
-			paths = append(paths, change{path, kind})
+		if metapb.OpKind(o.Kind) != metapb.OpKind_KEEP {
+			paths = append(paths, path)
 		}
 	}
 	return paths, nil

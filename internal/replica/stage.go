@@ -87,26 +87,20 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 	if err != nil {
 		return false, err
 	}
-	paths, err := changedBy(st)
-	if err != nil {
-		return false, err
-	}
-	r.awaitRecords(ctx, p, func() bool { return slices.ContainsFunc(paths, p.index.blocked) })
-	defer r.latch.lock(q.Tx)()
-	return r.stageLatched(ctx, q, p, rank, st, paths, rows)
+	unlock := r.latch.lock(q.Tx)
+	defer unlock()
+	return r.stageLatched(ctx, q, p, rank, st, rows)
 }
 
 // maxRecordsWait is how long a stage waits for records at most.
 const maxRecordsWait = 500 * time.Millisecond
 
-// awaitRecords waits for records while this node is behind: a request can arrive before those are applied here
-// that the coordinator took T0 and the epoch from, or that decided an earlier write.
+// awaitRecords waits for the records that the coordinator took T0 and the epoch from, while
+// this node is behind. After a quiet time the request can arrive before they are applied here.
 func (r *Replica) awaitRecords(ctx context.Context, p *part, behind func() bool) {
 	for end := time.Now().Add(maxRecordsWait); behind(); {
 		wait, cancel := context.WithDeadline(ctx, end)
-		r.signer.giveUp() // other stages must not wait for this one
 		err := r.await(wait, p, p.headNow().Offset+1)
-		r.signer.begin()
 		cancel()
 		if err != nil {
 			return
@@ -145,7 +139,7 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 	return st, append(rows, store.Row{Key: stagedKey(q.Tx), Value: wire.Marshal(st)}), nil
 }
 
-func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, paths []change, rows []store.Row) (durable bool, err error) {
+func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, rows []store.Row) (durable bool, err error) {
 	var status meta.TxStatus
 	var again *staged
 	err = r.View(func(tx store.Txn) (err error) {
@@ -168,7 +162,12 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 		return err == nil, err
 	case q.Tx.T0 > p.estimate()+meta.MaxSkew:
 		return false, ErrTooEarly
-	case slices.ContainsFunc(paths, p.index.blocked):
+	}
+	paths, err := changedBy(st)
+	if err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(paths, p.index.blocked) {
 		return false, ErrOverdue
 	}
 	if !r.stats.stagedBytes.Take(string(q.From), int64(st.Bytes), r.cfg.StagedBytes-int64(st.Bytes)) {

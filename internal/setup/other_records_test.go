@@ -45,7 +45,7 @@ func isCommit(r commitlog.Record) bool { m := meta.Decode(r.Body); return m.GetC
 
 // Two nodes lag. In the records of n5, a write that was refused stands at the end, where it succeeds.
 func TestARefusedWriteStaysRefused(t *testing.T) {
-	for _, how := range []string{"control", "delete", "undelete"} {
+	for _, how := range []string{"control", "destroy", "undelete"} {
 		synctest.Test(t, func(t *testing.T) {
 			a, k := newApart(t), core.Path("app", "K")
 			n := a.Nodes[2]
@@ -54,7 +54,7 @@ func TestARefusedWriteStaysRefused(t *testing.T) {
 				_, err := n.Coord.Write(t.Context(), n.Session(), k.NS, op, coordinator.Meta{})
 				return err
 			}
-			first, second := dsv.Op{Kind: dsv.OpDelete}, dsv.Op{Kind: dsv.OpCreate, Value: dsv.SecretOf([]byte("v"))}
+			first, second := dsv.Op{Kind: dsv.OpDestroy, All: true}, dsv.Op{Kind: dsv.OpCreate, Value: dsv.SecretOf([]byte("v"))}
 			if how == "undelete" {
 				a.Must(write(dsv.Op{Kind: dsv.OpCreate, Value: dsv.SecretOf([]byte("leaked"))}))
 				first, second = dsv.Op{Kind: dsv.OpUndelete}, dsv.Op{Kind: dsv.OpDelete}

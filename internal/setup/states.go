@@ -76,7 +76,7 @@ func (r *Runner) errNoRestore() error {
 }
 
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It
-// returns nil if they are fewer than k. It also returns nil if k owners have records that the log has lost,
+// returns nil if fewer than k of them are owners. It also returns nil if k owners have records that the log has lost,
 // because only then can others know more.
 func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 	if owners(damagedIn(nodes, p), now, p) >= r.t.Quorum.K {
@@ -86,7 +86,7 @@ func (r *Runner) ended(nodes []*reported, now meta.Config, p int) []*reported {
 		return slices.Contains(n.Ended, p) && !n.Follows && !n.Restored && !n.outvoted(p) && n.Generation == now.Generation
 	})
 	for _, same := range slices.Backward(byState(nodes, p)) {
-		if len(same) >= r.t.Quorum.K {
+		if owners(same, now, p) >= r.t.Quorum.K { // the brokers could keep any number of others on a false log
 			return same
 		}
 	}

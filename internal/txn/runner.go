@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // Runner runs transactions for one node.
@@ -45,6 +46,9 @@ var errAgain = errors.New("txn: the txid was refused")
 func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 	for try := 0; ; try++ {
 		res, err := r.attempt(ctx, req)
+		for res.Status.Code == meta.CodeOvertaken { // this node knows of the later version now
+			res, err = r.attempt(ctx, req)
+		}
 		if !errors.Is(err, errAgain) {
 			return res, err
 		}
@@ -107,7 +111,7 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 	_, _ = rand.Read(a.preimage)
 	a.tx = dsv.TxIDOf(p, r.rep.EstimateE(p), r.rep.Node(), a.preimage)
 	defer func() { crypt.Wipe(slices.Concat(a.shards...)) }()
-	if err := a.seal(conf.Epoch); err != nil {
+	if err := a.seal(conf); err != nil {
 		return Result{}, err
 	}
 	return a.run(ctx)
@@ -115,16 +119,27 @@ func (r *Runner) attempt(ctx context.Context, req *Request) (Result, error) {
 
 // seal encrypts every value, splits it into shards, and makes PREPARE, which stays the same for all
 // holders and for the log.
-func (a *attempt) seal(epoch uint64) error {
+func (a *attempt) seal(conf *meta.Config) error {
 	p := &metapb.Prepare{
 		Txid: a.tx.Bytes(), Coordinator: string(a.r.rep.Node()), Namespace: a.req.NS.String(), RequestedAtUs: a.req.RequestedAt.UnixMicro(),
-		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: epoch, Checks: a.req.Checks,
+		Caller: a.req.Caller, RequestId: a.req.RequestID, IdempotencyKey: a.req.IdempotencyKey, Epoch: conf.Epoch, Checks: a.req.Checks,
 	}
 	a.shards = make([][][]byte, len(a.req.Ops))
 	for i, o := range a.req.Ops {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
+		path := dsv.Path{NS: a.req.NS, Key: o.Key}
+		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= 3 {
+			err := a.r.rep.View(func(tx store.Txn) error {
+				s, _, err := meta.LookupSecret(tx, a.tx.Partition, path)
+				op.KnownVersion = &s.LastVersion
+				return err
+			})
+			if err != nil {
+				return err
+			}
+		}
 		if meta.HasShards(o.Kind) {
-			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: dsv.Path{NS: a.req.NS, Key: o.Key}, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
+			b := shard.Binding{ClusterID: a.r.rep.ClusterID(), Path: path, Set: dsv.ShareSet{Tx: a.tx, Op: uint16(i)}}
 			s, err := shard.Seal(a.r.rep.Quorum(), b, o.Value)
 			if err != nil {
 				return err

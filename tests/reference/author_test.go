@@ -54,7 +54,7 @@ func newAuthor(seed uint64) *author {
 	ns, _ := dsv.ParseNamespace(namespaces[0])
 	a.m = New(meta.PartitionOf(ns, 3))
 	a.add(&metapb.Record{Body: &metapb.Record_Tick{Tick: new(metapb.Tick)}})
-	first := meta.Config{Cluster: "test", Partitions: 3, Level: uint32(1 + seed%2), Operators: [][]byte{a.newKey(), a.newKey()},
+	first := meta.Config{Cluster: "test", Partitions: 3, Level: uint32(1 + seed%3), Operators: [][]byte{a.newKey(), a.newKey()},
 		Q: pick(a, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 3, N: 5, W: 4})}
 	for i := range first.Q.N + 1 {
 		first.Members, first.MemberKeys = append(first.Members, dsv.NodeID(fmt.Sprint("n", i))), append(first.MemberKeys, a.newKey())
@@ -168,6 +168,9 @@ func (a *author) operation(namespace, key string) *metapb.Op {
 		op.All = true
 	case op.Kind == destroy:
 		op.Versions = slices.Compact(slices.Sorted(slices.Values([]uint64{some(), some()})))
+	}
+	if op.Kind == destroy && a.odds(2) || a.odds(100) {
+		op.KnownVersion = new(some())
 	}
 	return op
 }

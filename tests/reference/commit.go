@@ -50,12 +50,19 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 		}
 		return o
 	}
+	before, had := m.answers[q]
 	if q.key != "" {
 		m.answers[q], o.IdempotencyKey, o.Shapes = id, q.key, shapes(p)
 	}
 	for i, op := range p.Ops {
 		if code := m.secret(p.Namespace, op.Key).refuses(op); code != "" {
 			o.Code, o.FailedOp = string(code), uint32(i+1)
+			if code == "overtaken" { // it is no answer
+				o.IdempotencyKey, o.Shapes = "", nil
+				if delete(m.answers, q); had {
+					m.answers[q] = before
+				}
+			}
 			return o
 		}
 	}
@@ -90,9 +97,9 @@ func (m *Machine) wellFormed(p *metapb.Prepare) bool {
 			ok = ok && len(op.Digests) == 0
 		}
 		if op.Kind == destroy {
-			ok = ok && op.All == (len(op.Versions) == 0) && rises(op.Versions)
+			ok = ok && op.All == (len(op.Versions) == 0) && rises(op.Versions) && (op.KnownVersion == nil || m.config.Level >= 3)
 		} else {
-			ok = ok && !op.All && len(op.Versions) == 0
+			ok = ok && !op.All && len(op.Versions) == 0 && op.KnownVersion == nil
 		}
 		if op.Kind == keep {
 			ok = ok && (op.Asked == update || op.Asked == put)

@@ -2,7 +2,7 @@
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
 // Only compare.go imports internal/meta: start with Compare.
 //
-// It does not know the control topic, a log that is trimmed or made anew, or levels above 2.
+// It does not know the control topic, a log that is trimmed or made anew, or levels above 3.
 package reference
 
 import (

@@ -48,7 +48,7 @@ func (a *author) reconfigure() {
 	})
 	switch n := a.IntN(10); {
 	case n == 0 && len(a.log) > 400:
-		c.Level = 2
+		c.Level = 3
 	case n == 1:
 		c.Operators = [][]byte{c.Operators[1], a.newKey()}
 	case n == 2:

@@ -54,7 +54,7 @@ func TestRandomLogs(t *testing.T) {
 		}
 	}
 	mustHaveSeen(t, seen, "JOIN", "CONFIG", create, update, put, remove, undelete, destroy, keep,
-		dsv.CodeExists, dsv.CodeNotFound, dsv.CodeVersionMismatch, dsv.CodeDestroyed, dsv.CodeIdempotencyReuse, meta.CodeDuplicate,
+		dsv.CodeExists, dsv.CodeNotFound, dsv.CodeVersionMismatch, dsv.CodeDestroyed, dsv.CodeIdempotencyReuse, meta.CodeDuplicate, meta.CodeOvertaken,
 		meta.VoidUnreadable, meta.VoidVersion, meta.VoidKind, meta.VoidUnconfigured, meta.VoidEpoch, meta.VoidConfigured, meta.VoidRank,
 		meta.VoidMalformed, meta.VoidPartition, meta.VoidPreimage, meta.VoidLate, meta.VoidSeen, meta.VoidAcks, meta.VoidMember,
 		meta.VoidNumber, meta.VoidSignature, meta.VoidDoubleKey, meta.VoidOps, meta.VoidDigests)

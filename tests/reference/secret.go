@@ -52,6 +52,8 @@ func (s *secret) refuses(op *metapb.Op) dsv.Code {
 	case !live && (k == update || k == remove), s.last() == 0 && (k == undelete || k == destroy),
 		slices.ContainsFunc(op.Versions, func(n uint64) bool { return n == 0 || n > s.last() }):
 		return dsv.CodeNotFound
+	case op.KnownVersion != nil && (op.All && s.last() > *op.KnownVersion || !op.All && slices.Max(op.Versions) > *op.KnownVersion):
+		return "overtaken"
 	case k == undelete && s.destroyed(s.last()):
 		return dsv.CodeDestroyed
 	case k == undelete && len(s.newest().intervals) == 1000:

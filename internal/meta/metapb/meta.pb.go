@@ -750,8 +750,9 @@ type Op struct {
 	Versions      []uint64               `protobuf:"varint,5,rep,packed,name=versions,proto3" json:"versions,omitempty"`                   // DESTROY: these, ascending
 	Digests       [][]byte               `protobuf:"bytes,6,rep,name=digests,proto3" json:"digests,omitempty"`                             // SHA-256 of each shard, rank order; n of them, or none for a marker
 	PaddedSize    uint32                 `protobuf:"varint,7,opt,name=padded_size,json=paddedSize,proto3" json:"padded_size,omitempty"`
-	Asked         OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`        // KEEP: what the caller asked for, UPDATE or PUT
-	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"` // KEEP: the version that has the value
+	Asked         OpKind                 `protobuf:"varint,8,opt,name=asked,proto3,enum=dsv.meta.v1.OpKind" json:"asked,omitempty"`                  // KEEP: what the caller asked for, UPDATE or PUT
+	KeptVersion   uint64                 `protobuf:"varint,9,opt,name=kept_version,json=keptVersion,proto3" json:"kept_version,omitempty"`           // KEEP: the version that has the value
+	KnownVersion  *uint64                `protobuf:"varint,10,opt,name=known_version,json=knownVersion,proto3,oneof" json:"known_version,omitempty"` // DESTROY, from level 3 on: the last version that its coordinator knew of
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -845,6 +846,13 @@ func (x *Op) GetAsked() OpKind {
 func (x *Op) GetKeptVersion() uint64 {
 	if x != nil {
 		return x.KeptVersion
+	}
+	return 0
+}
+
+func (x *Op) GetKnownVersion() uint64 {
+	if x != nil && x.KnownVersion != nil {
+		return *x.KnownVersion
 	}
 	return 0
 }
@@ -2821,7 +2829,7 @@ const file_meta_proto_rawDesc = "" +
 	" \x03(\v2\x12.dsv.meta.v1.CheckR\x06checks\"3\n" +
 	"\x05Check\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x18\n" +
-	"\aversion\x18\x02 \x01(\x04R\aversion\"\xa9\x02\n" +
+	"\aversion\x18\x02 \x01(\x04R\aversion\"\xe5\x02\n" +
 	"\x02Op\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12'\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x04kind\x12\"\n" +
@@ -2833,8 +2841,11 @@ const file_meta_proto_rawDesc = "" +
 	"\vpadded_size\x18\a \x01(\rR\n" +
 	"paddedSize\x12)\n" +
 	"\x05asked\x18\b \x01(\x0e2\x13.dsv.meta.v1.OpKindR\x05asked\x12!\n" +
-	"\fkept_version\x18\t \x01(\x04R\vkeptVersionB\r\n" +
-	"\v_if_version\"\x94\x01\n" +
+	"\fkept_version\x18\t \x01(\x04R\vkeptVersion\x12(\n" +
+	"\rknown_version\x18\n" +
+	" \x01(\x04H\x01R\fknownVersion\x88\x01\x01B\r\n" +
+	"\v_if_versionB\x10\n" +
+	"\x0e_known_version\"\x94\x01\n" +
 	"\x03Ack\x12\x16\n" +
 	"\x06holder\x18\x01 \x01(\rR\x06holder\x12\x19\n" +
 	"\bstore_id\x18\x02 \x01(\fR\astoreId\x12\x14\n" +
