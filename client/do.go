@@ -161,6 +161,9 @@ func unreachable(q *call, endpoint string, sent bool, cause error) *dsv.Error {
 }
 
 func readAll(resp *http.Response) ([]byte, error) {
+	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which no context ends
+		return nil, errors.New("client: it wants to switch protocols")
+	}
 	most := maxAnswer + 1
 	if n := resp.ContentLength; n >= 0 && n <= maxAnswer {
 		most = int(n)

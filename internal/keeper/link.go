@@ -118,6 +118,9 @@ var trustsText = regexp.MustCompile(`^\d{1,3} authorit(y|ies), [0-9a-f]{8}$`)
 
 func readAnswer(resp *http.Response) (answer, error) {
 	defer resp.Body.Close()
+	if resp.StatusCode == http.StatusSwitchingProtocols { // the body is the connection itself, which no context ends
+		return answer{}, errors.New("it wants to switch protocols")
+	}
 	body := make([]byte, MaxShare+1)
 	n, err := io.ReadFull(resp.Body, body)
 	if err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrUnexpectedEOF) {
