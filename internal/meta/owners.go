@@ -33,6 +33,11 @@ func (c Config) Rank(p dsv.Partition, m dsv.NodeID) int {
 	return r
 }
 
+// Owns reports whether p is a partition, and m one of its owners. An heir is none yet.
+func (c Config) Owns(p int, m dsv.NodeID) bool {
+	return p < len(c.Owners) && slices.Contains(c.Owners[p], m)
+}
+
 // Heirs returns who is to take over the ranks of a partition from their owners, by rank; "" where
 // nobody is.
 func (c Config) Heirs(p dsv.Partition) []dsv.NodeID {

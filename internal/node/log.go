@@ -262,13 +262,16 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	members := n.members()
+	members, conf := n.members(), rep.Config()
 	said := make([]*wire.Info, len(members))
 	lists.AtOnce(members, func(i int, m Member) { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			return
 		}
 		if info, err := n.peers.Info(ctx, m.ID); err == nil {
+			for p, at := range info.GetPositions() {
+				at.Spare = !conf.Owns(p, m.ID)
+			}
 			n.heard.Store(m.ID, info)
 			said[i] = info
 		}

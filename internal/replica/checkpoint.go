@@ -156,7 +156,9 @@ func (r *Replica) Cut() bool {
 
 // witness reports whether this node takes part in the checkpoints of a partition: it is an owner, and has its shards. The brokers
 // could show a new disk any past. And writes go on without a node that owns nothing, so they could keep any number of those behind.
-func (r *Replica) witness(p dsv.Partition) bool { return r.owns(p) && r.joined(p) && !r.Filling() }
+func (r *Replica) witness(p dsv.Partition) bool {
+	return r.Config().Owns(int(p), r.cfg.Node) && r.joined(p) && !r.Filling()
+}
 
 // marked begins the checkpoint of a MARK that was just applied. Only the apply loop calls it, so no later
 // record of the partition is applied yet.

@@ -276,7 +276,7 @@ func (r *Replica) Positions() (out []*wire.Position) {
 		if p.diverged.Load() != nil { // a partition that has stopped has no vote
 			head.Digest, digest = [32]byte{}, [32]byte{}
 		}
-		out = append(out, &wire.Position{Partition: uint32(p.id), Offset: head.Offset, HeadDigest: head.Digest[:], DigestOffset: at, Digest: digest[:], Lost: r.Damaged(p.id), Spare: !r.owns(p.id)})
+		out = append(out, &wire.Position{Partition: uint32(p.id), Offset: head.Offset, HeadDigest: head.Digest[:], DigestOffset: at, Digest: digest[:], Lost: r.Damaged(p.id)})
 	}
 	return out
 }

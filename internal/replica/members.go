@@ -166,12 +166,6 @@ func (r *Replica) ConfigOf(p dsv.Partition) *meta.Config {
 
 var noConfig meta.Config
 
-// owns reports whether this node is an owner of a partition. An heir is none yet, and the control topic has none.
-func (r *Replica) owns(p dsv.Partition) bool {
-	owners := r.ConfigOf(p).Owners
-	return int(p) < len(owners) && slices.Contains(owners[p], r.cfg.Node)
-}
-
 // Holders returns the n members that hold shards of a namespace, in rank order. Before
 // the partition's CONFIG is applied it returns a not_ready error. The caller must not
 // change the slice.

@@ -280,7 +280,7 @@ func (r *Runner) undecided(nodes []*reported, p int, committed map[string]bool) 
 
 // owners counts the nodes that own a partition. All count for the control topic.
 func owners(nodes []*reported, now meta.Config, p int) int {
-	return len(those(nodes, func(n *reported) bool { return p >= len(now.Owners) || slices.Contains(now.Owners[p], n.ID) }))
+	return len(those(nodes, func(n *reported) bool { return p >= len(now.Owners) || now.Owns(p, n.ID) }))
 }
 
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k owners have shards of.

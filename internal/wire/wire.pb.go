@@ -1037,7 +1037,7 @@ type Position struct {
 	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                           // SHA-256
 	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                              // the log has lost records that the node has applied
 	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"` // the digest at offset
-	Spare         bool                   `protobuf:"varint,7,opt,name=spare,proto3" json:"spare,omitempty"`                            // the node does not own the partition
+	Spare         bool                   `protobuf:"varint,7,opt,name=spare,proto3" json:"spare,omitempty"`                            // the node does not own the partition; the node that has asked sets this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

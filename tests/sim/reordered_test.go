@@ -2,9 +2,12 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"os"
+	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -40,11 +43,7 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				time.Sleep(time.Second)
 				w.put(4, p, "precious")
 				time.Sleep(time.Second)
-				cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()),
-					kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
-						return w.net.DialFrom("admin")(ctx, network, deposedHost+":9092")
-					}))
-				w.must(err)
+				cl := w.forkProducer()
 				w.must(cl.ProduceSync(ctx, commits[1], new(*commits[0])).FirstErr())
 
 				for i, s := range w.nodes[:3] {
@@ -59,9 +58,8 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 				}
 				cl.Close()
 				time.Sleep(time.Minute)
-				// Behind the destroy no shard is missing, so only then may the new disks confirm a state.
-				if trimmed := w.nodes[0].replica().Stats().Partitions[0].Begin > 0; trimmed != (name == "destroy") {
-					w.t.Errorf("the other log is trimmed: %v", trimmed)
+				if w.nodes[0].replica().Stats().Partitions[0].Begin > 0 {
+					w.t.Error("disks that lack their shards have confirmed a state")
 				}
 				w.deposed.Store(nil)
 				for i, s := range w.nodes[:3] {
@@ -87,4 +85,104 @@ func TestACheckpointOfAReorderedLog(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A write is refused, and then the secret is made. The brokers keep a copy of the log in which the refused write stands last,
+// and show that to nodes that begin with an empty disk. The operator makes the log anew, and does what the command says.
+func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
+	for name, c := range map[string]struct {
+		refused dsv.Op
+		spares  int // k of them read the copy to its end; without them one new disk does, and the topics are deleted
+	}{"delete, spare members": {dsv.Op{Kind: dsv.OpDelete}, 2}, "destroy, a trusted disk": {dsv.Op{Kind: dsv.OpDestroy, All: true}, 0}} {
+		t.Run(name, func(t *testing.T) {
+			withQuorum(t, dsv.Quorum{N: 4, K: 2, W: 3}, 1, func(w *world) {
+				ctx, p := context.Background(), simPath("DB")
+				w.put(0, simPath("OTHER"), "x")
+				time.Sleep(time.Second)
+				end := w.fork(nil, true)
+				stop := w.mirrorWithFirstCommitLast()
+				leave := sync.OnceFunc(func() { stop(); end() })
+				defer leave()
+				time.Sleep(2 * time.Second)
+				co, s, _ := w.session(0)
+				c.refused.Key = p.Key
+				if _, err := co.Write(ctx, s, p.NS, c.refused, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+					w.t.Fatal(err)
+				}
+				w.put(0, p, "precious")
+				time.Sleep(time.Minute)
+				if c.spares == 0 {
+					w.deposed.Store(new(w.nodes[3:]))
+					w.crash(3, true)
+					w.start(3)
+				}
+				var spares []*slot
+				for i := range c.spares {
+					spares = append(spares, w.newSlot(4+i))
+					w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: spares[i].described()}))
+				}
+				for _, s := range spares {
+					w.deposed.Store(&spares)
+					w.nodes = append(w.nodes, s)
+					w.boot(s, false)
+				}
+				w.restartFor(30 * time.Second)
+				how := setup.Rebuilding{Close: true}
+				if c.spares == 0 {
+					leave()
+					w.must(w.broker.Fake().DeleteTopic("sim.log"))
+					w.must(w.broker.Fake().DeleteTopic("sim.control"))
+					w.restartFor(time.Minute)
+					how = setup.Rebuilding{Trust: []string{"n1", "n2", "n3", "n4"}, Newest: true}
+				}
+				said := &hook{on: "new topics have", f: leave}
+				err := w.rebuildLog(said, how)
+				if c.spares > 0 && strings.Contains(fmt.Sprint(err), "--newest") {
+					err = w.rebuildLog(said, setup.Rebuilding{Newest: true})
+				}
+				w.must(err)
+				w.restartFor(30 * time.Second)
+				co, s, _ = w.session(0)
+				if got, err := co.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
+					w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
+				}
+			})
+		})
+	}
+}
+
+// mirrorWithFirstCommitLast copies new records to the broker of fork, but puts the first COMMIT behind the second. Void
+// copies of it put that log ahead of the true one.
+func (w *world) mirrorWithFirstCommitLast() (stop func()) {
+	from, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.Dialer(w.net.DialFrom("admin")), kgo.ConsumeTopics("sim.log", "sim.control"), kgo.ConsumeResetOffset(kgo.NewOffset().AtEnd()))
+	w.must(err)
+	to := w.forkProducer()
+	ctx, cancel := context.WithCancel(context.Background())
+	go func() {
+		for commits := [][]byte{}; ctx.Err() == nil; {
+			from.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+				out := []*kgo.Record{{Topic: r.Topic, Value: r.Value}}
+				if r.Topic == "sim.log" && len(r.Value) > 300 && len(commits) < 2 {
+					if commits = append(commits, r.Value); len(commits) == 1 {
+						return
+					}
+					for range 70 {
+						out = append(out, &kgo.Record{Topic: r.Topic, Value: commits[0]})
+					}
+				}
+				_ = to.ProduceSync(ctx, out...)
+			})
+		}
+	}()
+	return func() { cancel(); from.Close(); to.Close() }
+}
+
+// forkProducer writes to the broker of fork.
+func (w *world) forkProducer() *kgo.Client {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.Dialer(func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return w.net.DialFrom("admin")(ctx, network, deposedHost+":9092")
+		}))
+	w.must(err)
+	return cl
 }
