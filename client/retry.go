@@ -26,9 +26,7 @@ const (
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	if c.auth != nil {
-		q.header["Authorization"] = c.auth
-	}
+	q.header["Authorization"] = c.auth // nil sends no such header
 	q.header["User-Agent"] = c.agent
 	failed := failures{unkept: q.op == "env"}
 	for rest := firstRest; ; rest = min(2*rest, longRest) {

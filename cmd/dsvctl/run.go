@@ -72,10 +72,8 @@ cannot be run.`,
 		if err != nil && !slices.Contains(allow, "PATH") {
 			return a.notRun(list[0], err)
 		}
-		if cmd.Flags().Changed("only") {
-			if only, err = trimNames("--only", only); err != nil {
-				return err
-			}
+		if only, err = trimNames("--only", only); err != nil {
+			return err
 		}
 		e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only)
 		if err != nil {
