@@ -34,11 +34,9 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		return p.serveStage(ctx, rep, from, req)
 	case kindRevoke:
 		m := new(wire.Revoke)
-		if wire.Unmarshal(req, m, 0) != nil {
-			return nil, errMessage
-		}
-		t, err := dsv.TxIDFromBytes(m.Txid)
-		if err != nil {
+		err1 := wire.Unmarshal(req, m, 0)
+		t, err2 := dsv.TxIDFromBytes(m.Txid)
+		if err1 != nil || err2 != nil {
 			return nil, errMessage
 		}
 		return nil, rep.Revoke(ctx, from, t)
