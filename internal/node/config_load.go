@@ -113,7 +113,7 @@ func (c *Config) checkOnDisk(f *Faults) {
 	checkSecret(f, "keys.log", c.Keys.Log, identity.ReadKeyFile)
 	checkSecret(f, "keys.gossip", c.Keys.Gossip, identity.ReadKeyFile)
 	checkSecret(f, "keys.member", c.Keys.Member, identity.ReadKeyFile)
-	if _, err := readPeople(c.Keys.People); err != nil {
+	if _, err := readPeople(c.Keys.People); err != nil && c.Keys.People != "" { // the file is optional
 		f.Add("keys.people", "%s", err)
 	}
 	c.Log.Kafka.CheckFiles(f)

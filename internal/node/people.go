@@ -35,11 +35,8 @@ func (n *Node) apiTLS() *tls.Config {
 	return api
 }
 
-// readPeople returns the people in a file of public keys, the zero Group without a file.
+// readPeople returns the people in a file of public keys.
 func readPeople(path string) (people.Group, error) {
-	if path == "" {
-		return people.Group{}, nil
-	}
 	g, err := people.ReadGroup(path)
 	return g, cmp.Or(err, g.Check())
 }
