@@ -81,11 +81,10 @@ func ReadCommit(c *metapb.Commit, n int, signed func(Root) bool) *Commit {
 	if out.void != "" {
 		return out
 	}
-	for _, a := range c.GetAcks() {
-		if root, ok := RootOf(a, out.Digest); int(a.GetHolder()) < n && ok && signed(root) {
-			out.acks = append(out.acks, a)
-		}
-	}
+	out.acks = lists.Pick(c.GetAcks(), func(a *metapb.Ack) (*metapb.Ack, bool) {
+		root, ok := RootOf(a, out.Digest)
+		return a, int(a.GetHolder()) < n && ok && signed(root)
+	})
 	return out
 }
 
