@@ -258,8 +258,8 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 	case err != nil || len(configs) == 0:
 		return nil, now, err
 	case continues(configs, known):
-	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now): // nothing here checks that a change of members is still safe
-		return nil, now, conflict(r.lay.known(), "has a new log, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
+	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now), newest.Level != now.Level: // nothing here checks that such a change is still safe
+		return nil, now, conflict(r.lay.known(), "has a new log, a higher level, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
 			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file, which gives it up, and repeat those commands when the new log is there")
 	case !newest.HasOperator(key):
 		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+", run this again, and replace them once more")
