@@ -45,6 +45,7 @@ var (
 	ErrNotCoordinator = dsv.E(dsv.KindDenied, dsv.CodeDenied, "the transaction belongs to another coordinator")
 	ErrOtherBytes     = dsv.E(dsv.KindConflict, "staged", "another transaction is stored under this id")
 	ErrOverdue        = &dsv.Error{Kind: dsv.KindUnavailable, Code: "overdue", Detail: "the log has not decided an earlier write to this secret: try again, or ask dsvctl status at a node that holds it", RetryAfter: time.Second}
+	ErrUnknownVersion = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "it has not read of a version that is to be destroyed; try again"}
 	ErrStagedFull     = &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: "this node has too many undecided writes; try again", RetryAfter: time.Second}
 )
 
@@ -79,17 +80,36 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 	if !r.joined(p.id) {
 		return false, ErrNotJoined
 	}
-	r.awaitRecords(ctx, p, func() bool { return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch })
+	r.awaitRecords(ctx, p, func() bool {
+		return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch || r.lacksVersion(q)
+	})
 	if q.Msg.GetEpoch() != r.ConfigOf(p.id).Epoch {
 		return false, ErrEpoch
+	} else if r.lacksVersion(q) {
+		return false, ErrUnknownVersion
 	}
 	st, rows, err := r.stageRows(q, rank)
 	if err != nil {
 		return false, err
 	}
-	unlock := r.latch.lock(q.Tx)
-	defer unlock()
+	defer r.latch.lock(q.Tx)()
 	return r.stageLatched(ctx, q, p, rank, st, rows)
+}
+
+// lacksVersion reports whether a destroy knows of a version that this node has not applied. Its coordinator may
+// read a false log, and in the true one a later write would get that number.
+func (r *Replica) lacksVersion(q StageRequest) (lacks bool) {
+	for i, o := range q.Msg.GetOps() {
+		lacks = lacks || o.KnownVersion != nil && o.GetKnownVersion() > r.LastVersion(q.Path(i))
+	}
+	return lacks
+}
+
+// LastVersion returns the number of a secret's last version here, 0 if it has none or that cannot be read.
+func (r *Replica) LastVersion(path dsv.Path) uint64 {
+	p, s := r.PartitionOf(path.NS), meta.Secret{}
+	_ = r.View(func(tx store.Txn) (err error) { s, _, err = meta.LookupSecret(tx, p, path); return err })
+	return s.LastVersion
 }
 
 // maxRecordsWait is how long a stage waits for records at most.

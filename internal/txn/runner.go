@@ -19,7 +19,6 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/store"
 )
 
 // Runner runs transactions for one node.
@@ -129,13 +128,8 @@ func (a *attempt) seal(conf *meta.Config) error {
 		op := &metapb.Op{Key: o.Key.String(), Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions, KeptVersion: o.Version, Asked: o.Asked}
 		path := dsv.Path{NS: a.req.NS, Key: o.Key}
 		if o.Kind == metapb.OpKind_DESTROY && conf.Level >= 3 {
-			err := a.r.rep.View(func(tx store.Txn) error {
-				s, _, err := meta.LookupSecret(tx, a.tx.Partition, path)
-				op.KnownVersion = &s.LastVersion
-				return err
-			})
-			if err != nil {
-				return err
+			if op.KnownVersion = new(a.r.rep.LastVersion(path)); !o.All { // holders need not have later ones than it takes
+				op.KnownVersion = new(min(*op.KnownVersion, slices.Max(o.Versions)))
 			}
 		}
 		if meta.HasShards(o.Kind) {

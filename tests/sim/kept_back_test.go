@@ -225,3 +225,20 @@ func TestSpareMembersThatAreOffFreezeNoSecret(t *testing.T) {
 		w.put(0, p, "later")
 	})
 }
+
+// A node has a version that only its false log has, and destroys it. In the true log that number would go to the next write.
+func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
+	withTLS(t, func(w *world) {
+		p := simPath("DB")
+		w.put(0, p, "first")
+		time.Sleep(time.Second)
+		defer w.fork(w.nodes[:1], true)()
+		w.put(0, p, "only there")
+		for _, op := range []dsv.Op{{Kind: dsv.OpDestroy, Key: p.Key, All: true}, {Kind: dsv.OpDestroy, Key: p.Key, Versions: []uint64{2}}} {
+			c, s, _ := w.session(0)
+			if _, err := c.Write(context.Background(), s, p.NS, op, coordinator.Meta{}); !strings.Contains(fmt.Sprint(err), "has not read of a version") {
+				w.t.Errorf("the holders sign it: %v", err)
+			}
+		}
+	})
+}
