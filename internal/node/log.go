@@ -270,7 +270,7 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 		}
 		if info, err := n.peers.Info(ctx, m.ID); err == nil {
 			for p, at := range info.GetPositions() {
-				at.Spare = !conf.Owns(p, m.ID)
+				at.Spare = p < n.cfg.Log.Partitions && !conf.Owns(p, m.ID) // the last is the control topic
 			}
 			n.heard.Store(m.ID, info)
 			said[i] = info

@@ -109,13 +109,12 @@ func (g goal) missed(reached int64) bool {
 type comparison struct {
 	last    []*wire.Position // what they said last time; this node may have caught up with that since
 	agreed  int64            // k-1 of them had this node's state at this offset; until it is confirmed, all but k-1 of those that answered
-	byMost  int64            // the same for all but k-1 of the members
+	byMost  int64            // the same for all but k-1 of the owners; in the control topic, of the members
 	first   int64            // toAgree's first goal
 	toApply goal             // an offset that k of them have applied
 	toMatch goal             // an offset that k-1 of them have not passed; it counts where few answer
 	toAgree goal             // an offset that this node has applied
-	byMany  int64            // and for all but k-1 of the owners
-	toSweep meta.Head        // once byMany has reached it, its E becomes the partition's confirmedE
+	toSweep meta.Head        // once byMost has reached it, its E becomes the partition's confirmedE
 	begun   bool             // toAgree has had its first goal, which has no grace
 }
 
@@ -123,13 +122,16 @@ func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
 // compare checks a partition against the positions of other nodes in it.
 func (r *Replica) compare(p *part, others []*wire.Position) {
-	k, n, members, offsets := r.cfg.Quorum.K, r.cfg.Quorum.N, len(r.Members()), lists.Map(others, (*wire.Position).GetOffset)
+	k, voters, offsets := r.cfg.Quorum.K, r.cfg.Quorum.N, lists.Map(others, (*wire.Position).GetOffset)
+	if p == r.control {
+		voters = len(r.Members())
+	}
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k, n, members) || p.vote(others, k, n, members)
+	wrong := p.vote(c.last, k, voters) || p.vote(others, k, voters)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -148,7 +150,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 		}
 	}
 	c.toAgree.renew(c.agreed, p.head.Offset, 2*maxBehind)
-	if c.byMany >= c.toSweep.Offset {
+	if c.byMost >= c.toSweep.Offset {
 		p.confirmedE.Store(c.toSweep.E)
 		c.toSweep = p.head
 	}
@@ -160,10 +162,11 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 	}
 }
 
-// vote notes how far others share this node's state. It reports whether k or more have another one, and
+// vote notes how far other owners share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k, n, members int) (wrong bool) {
-	var same, owners []int64
+func (p *part) vote(others []*wire.Position, k, voters int) (wrong bool) {
+	others = slices.DeleteFunc(slices.Clone(others), (*wire.Position).GetSpare) // the brokers could keep any number of those on a false log
+	var same []int64
 	differ := 0
 	for _, o := range others {
 		if o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces {
@@ -173,14 +176,10 @@ func (p *part) vote(others []*wire.Position, k, n, members int) (wrong bool) {
 			differ++
 		} else if at >= 0 {
 			same = append(same, at)
-			if !o.GetSpare() {
-				owners = append(owners, at)
-			}
 		}
 	}
 	c, need := &p.others, k-1
-	c.byMany = max(c.byMany, nthLargest(owners, max(need, n-k)))
-	if c.byMost = max(c.byMost, nthLargest(same, max(need, members-k))); !c.confirmed() { // new stores can share a false log
+	if c.byMost = max(c.byMost, nthLargest(same, max(need, voters-k))); !c.confirmed() { // new stores can share a false log
 		need = max(need, len(others)-k+1)
 	}
 	c.agreed = max(c.agreed, nthLargest(same, need))
@@ -218,7 +217,7 @@ func (p *part) doubtful() bool {
 		p.diverged.Load() == nil && p.others.toAgree.missed(p.others.agreed)
 }
 
-// Confirmed reports whether so many members have confirmed this store's state that any k others include one of them.
+// Confirmed reports whether so many owners have confirmed this store's state that any k others include one of them.
 // So no k nodes have versions that it has never heard of.
 func (r *Replica) Confirmed() bool {
 	return !slices.ContainsFunc(r.all(), func(p *part) bool {

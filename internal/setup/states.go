@@ -119,7 +119,7 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 		}
 	}
 	left := those(have, func(n *reported) bool { return !n.Restored && !n.outvoted(p) })
-	few := len(left) < r.t.Quorum.K && !slices.ContainsFunc(left, r.trusts) // the liar may be all that is left
+	few := owners(left, now, p) < r.t.Quorum.K && !slices.ContainsFunc(left, r.trusts) // the liar may be all that is left
 	nodes := those(have, func(n *reported) bool {
 		return !n.Restored && (!n.outvoted(p) || vouched(n) || few && n.Places[p].Next > 0)
 	})
@@ -187,16 +187,17 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		} else if others := without(have, c.same); len(others) > 0 {
 			r.say("%s  has not read %s to the end of the closed log, or tells something else of it: what it has does not count", ids(others), name)
 		}
-		if len(c.witnesses) < q.K {
+		few := owners(c.witnesses, now, p) < q.K
+		if few {
 			unproven = append(unproven, fmt.Sprintf("%s rests on the word of %s alone", name, ids(c.witnesses)))
 		}
-		if len(c.witnesses) < q.K && !slices.ContainsFunc(c.same, r.trusts) {
-			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes to prove it", ids(c.witnesses), name, q.K))
+		if few && !slices.ContainsFunc(c.same, r.trusts) {
+			doubts = append(doubts, fmt.Sprintf("only %s vouches for the state of %s, and it takes %d nodes that own it to prove it", ids(c.witnesses), name, q.K))
 		}
 		for _, path := range c.shardless {
 			lost("a version of %s: too few of the nodes that answer have its shards", path)
 		}
-		if few := p < r.t.Log.Partitions && owners(c.witnesses, now, p) < q.K; len(c.shardless) > 0 || few && damaged {
+		if len(c.shardless) > 0 || p < r.t.Log.Partitions && few && damaged {
 			lost("values in %s that Kafka has lost: other nodes may have dropped their shards", name)
 			doubts = append(doubts, fmt.Sprintf("%s has versions in %s whose shards others may have dropped: nobody can read these, and they hide older ones", ids(c.same), name))
 		}
@@ -278,9 +279,13 @@ func (r *Runner) undecided(nodes []*reported, p int, committed map[string]bool) 
 	return sortedSet(paths)
 }
 
-// owners counts the nodes that own a partition. All count for the control topic.
+// owns reports whether a node owns a partition. All own the control topic.
+func (n *reported) owns(now meta.Config, p int) bool {
+	return p >= len(now.Owners) || now.Owns(p, n.ID)
+}
+
 func owners(nodes []*reported, now meta.Config, p int) int {
-	return len(those(nodes, func(n *reported) bool { return p >= len(now.Owners) || now.Owns(p, n.ID) }))
+	return lists.Count(nodes, func(n *reported) bool { return n.owns(now, p) })
 }
 
 // commonStates returns, for nodes that were made from backups, the newest state whose secrets k owners have shards of.

@@ -89,8 +89,8 @@ func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Plac
 	return at, err
 }
 
-// proven returns the candidate that needs nobody's word. It has k witnesses, and k owners among them if any has: owners have
-// the shards. Its last records may come from a liar, who can leave out true ones or change their order. So no other node
+// proven returns the candidate that needs nobody's word. Only owners count, since they have the shards and
+// writes need them. It has k witnesses. Its last records may come from a liar, who can leave out true ones or change their order. So no other node
 // may have got as far on another way. With fewer than k witnesses, all nodes must be among them. A state that k nodes share
 // needs no more, unless k others share a later one, as they can among seven.
 func (r *Runner) proven(all []candidate, nodes []*reported, now meta.Config, p int) (c candidate, ok bool) {
@@ -99,9 +99,12 @@ func (r *Runner) proven(all []candidate, nodes []*reported, now meta.Config, p i
 	}
 	k := r.t.Quorum.K
 	c = all[max(0, slices.IndexFunc(all, func(c candidate) bool { return owners(c.witnesses, now, p) >= k }))]
-	passed := slices.ContainsFunc(all, func(o candidate) bool { return len(o.same) >= k && o.same[0].Places[p].Next > c.same[0].Places[p].Next })
-	return c, len(c.same) >= k && !passed || !slices.ContainsFunc(without(nodes, c.witnesses), func(n *reported) bool {
-		return len(c.witnesses) < k || n.Places[p].Next >= c.witnesses[k-1].Places[p].Next
+	passed := slices.ContainsFunc(all, func(o candidate) bool {
+		return owners(o.same, now, p) >= k && o.same[0].Places[p].Next > c.same[0].Places[p].Next
+	})
+	own := those(c.witnesses, func(n *reported) bool { return n.owns(now, p) })
+	return c, owners(c.same, now, p) >= k && !passed || !slices.ContainsFunc(without(nodes, c.witnesses), func(n *reported) bool {
+		return len(own) < k || n.Places[p].Next >= own[k-1].Places[p].Next
 	})
 }
 

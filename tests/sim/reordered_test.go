@@ -151,6 +151,44 @@ func TestARefusedWriteThatIsMovedBehindTheNext(t *testing.T) {
 	}
 }
 
+// The same with a refused delete, which two owners and a spare member read. They are k, but must neither outvote the
+// other owners nor decide the new log.
+func TestASpareMemberGivesNoMajority(t *testing.T) {
+	withTLS(t, func(w *world) {
+		ctx, p, spare := context.Background(), simPath("DB"), w.newSlot(5)
+		w.must(w.changeMembers(ctx, io.Discard, setup.MemberChange{New: spare.described()}))
+		w.nodes = append(w.nodes, spare)
+		w.start(5)
+		w.ready(5)
+		w.put(0, simPath("OTHER"), "x")
+		time.Sleep(5 * time.Second)
+		end := w.fork(w.nodes[3:], true)
+		stop := w.mirrorWithFirstCommitLast()
+		leave := sync.OnceFunc(end)
+		defer leave()
+		time.Sleep(2 * time.Second)
+		c, s, _ := w.session(0)
+		if _, err := c.Write(ctx, s, p.NS, dsv.Op{Kind: dsv.OpDelete, Key: p.Key}, coordinator.Meta{}); dsv.KindOf(err) != dsv.KindNotFound {
+			w.t.Fatal(err)
+		}
+		w.put(0, p, "precious")
+		time.Sleep(20 * time.Millisecond)
+		stop()
+		for range 80 { // only who is ahead can compare
+			_, _ = w.nodes[0].replica().Barrier(ctx, 0)
+		}
+		if w.restartFor(15 * time.Second); w.nodes[0].replica().Outvoted(0) {
+			w.t.Error("n1 is outvoted")
+		}
+		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))
+		w.restartFor(30 * time.Second)
+		c, s, _ = w.session(0)
+		if got, err := c.Get(ctx, s, p, dsv.ReadOptions{}); string(got.Value.Reveal()) != "precious" {
+			w.t.Errorf("reads %q, %v", got.Value.Reveal(), err)
+		}
+	})
+}
+
 // mirrorWithFirstCommitLast copies new records to the broker of fork, but puts the first COMMIT behind the second. Void
 // copies of it put that log ahead of the true one.
 func (w *world) mirrorWithFirstCommitLast() (stop func()) {
