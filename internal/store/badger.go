@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -247,9 +249,6 @@ func (s *snapshots) show(at uint64, db *badger.DB) {
 	if at%64 != 0 { // looking for the oldest takes a while
 		return
 	}
-	oldest := at
-	for open := range s.open {
-		oldest = min(oldest, open)
-	}
+	oldest := slices.Min(slices.AppendSeq([]uint64{at}, maps.Keys(s.open)))
 	db.SetDiscardTs(oldest)
 }
