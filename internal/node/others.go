@@ -29,8 +29,7 @@ func ownFiles() identity.Files {
 	if os.Getenv(identity.SocketVar) != "" {
 		return workloadAPI
 	}
-	here := identity.Files{CA: "ca.crt", Cert: "tls.crt", Key: "tls.key"}
-	if exists(here.Cert) {
+	if here := (identity.Files{CA: "ca.crt", Cert: "tls.crt", Key: "tls.key"}); exists(here.Cert) {
 		return here
 	}
 	return etcFiles

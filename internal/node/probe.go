@@ -48,8 +48,7 @@ func (c Config) Probe(ctx context.Context) error {
 // Probe reports whether the keeper of this configuration, on this machine,
 // takes connections. It answers nobody but nodes, so more cannot be asked.
 func (c KeeperConfig) Probe(ctx context.Context) error {
-	dialer := net.Dialer{Timeout: probeTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", here(c.Listen))
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", here(c.Listen))
 	if err != nil {
 		return fmt.Errorf("probe: %w", err)
 	}

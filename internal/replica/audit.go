@@ -78,9 +78,8 @@ func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time
 		began := time.Now()
 		var lost []Lost
 		var gone []dsv.ShareSet
-		err := r.View(func(tx store.Txn) error {
+		err := r.View(func(tx store.Txn) (err error) {
 			var page []meta.Version
-			var err error
 			if page, next, err = meta.Versions(tx, p, next, auditAtOnce); err != nil {
 				return err
 			}

@@ -202,8 +202,7 @@ func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark ent
 	if err != nil {
 		return err
 	}
-	err = r.sync(ctx) // what others are told of must be on the disk
-	if err == nil {
+	if err = r.sync(ctx); err == nil { // what others are told of must be on the disk
 		confirm := meta.NewConfirm(r.cfg.ClusterID, p.id, r.cfg.Node, mark.Offset, sums[0], r.member)
 		err = r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}})
 	}

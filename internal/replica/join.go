@@ -80,8 +80,7 @@ func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	_, _ = rand.Read(fresh)
 	var inForce, others []byte
 	for seed := range slices.Chunk(old, proof.SeedSize) {
-		s := proof.NewStore(seed)
-		if current[s.ID] {
+		if current[proof.NewStore(seed).ID] {
 			inForce = append(inForce, seed...)
 		} else {
 			others = append(others, seed...)
