@@ -218,6 +218,9 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 		"revoked last may count again": {said(9, 5), said(9, 4), said(9, 4), said(9, 4)},
 		"they will be lost":            {said(9, 4, 0), said(8, 4), said(8, 4), said(8, 4)},
 	} {
+		for i, n := range nodes {
+			n.ID = dsv.NodeID(fmt.Sprint("n", i+1))
+		}
 		var out strings.Builder
 		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 		_, _, _, err := r.states(t.Context(), nodes, false)
