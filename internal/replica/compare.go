@@ -125,9 +125,11 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 	k, voters, offsets := r.cfg.Quorum.K, r.cfg.Quorum.N, lists.Map(others, (*wire.Position).GetOffset)
 	if p == r.control {
 		voters = len(r.Members())
+	} else if !r.Config().Owns(int(p.id), r.cfg.Node) { // voters includes this node
+		voters++
 	}
 	lost := lists.Count(others, func(at *wire.Position) bool {
-		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
+		return at.GetLost() && !at.GetSpare() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
@@ -165,24 +167,25 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 // vote notes how far other owners share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
 func (p *part) vote(others []*wire.Position, k, voters int) (wrong bool) {
-	others = slices.DeleteFunc(slices.Clone(others), (*wire.Position).GetSpare) // the brokers could keep any number of those on a false log
-	var same []int64
+	owners := len(others) - lists.Count(others, (*wire.Position).GetSpare) // the brokers could keep any number of others on a false log
+	var same, spare []int64
 	differ := 0
 	for _, o := range others {
-		if o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces {
-			continue // it follows another log
-		}
-		if at, differs := p.match(o); differs {
+		switch at, differs := p.match(o); {
+		case at < 0, o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces: // nothing to compare, or it follows another log
+		case !o.GetSpare() && differs:
 			differ++
-		} else if at >= 0 {
+		case !o.GetSpare():
 			same = append(same, at)
+		case !differs && owners < k-1: // too few owners are left, and an heir may have the k-th shard
+			spare = append(spare, at)
 		}
 	}
 	c, need := &p.others, k-1
 	if c.byMost = max(c.byMost, nthLargest(same, max(need, voters-k))); !c.confirmed() { // new stores can share a false log
-		need = max(need, len(others)-k+1)
+		need = max(need, owners-k+1)
 	}
-	c.agreed = max(c.agreed, nthLargest(same, need))
+	c.agreed = max(c.agreed, nthLargest(append(spare, same...), need))
 	return differ >= k && differ > len(same)
 }
 

@@ -82,6 +82,7 @@ func TestAnHeirThatIsNeededStays(t *testing.T) {
 		for i := 1; i <= 3; i++ {
 			w.crash(i, false)
 		}
+		time.Sleep(30 * time.Second) // by then the two owners need the word of the heir
 		for _, gone := range []bool{false, true} {
 			if err := change(setup.MemberChange{Old: "n6", Gone: gone}); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
 				w.t.Errorf("gone %v: %v", gone, err)
