@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,7 +37,7 @@ func (c *Cluster) Hear(seconds int) {
 }
 
 // keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
-// word of others. Other tests decide themselves when nodes hear of each other. It sends no requests, since tests count them.
+// word of others. It leaves out who would stop a partition: tests decide themselves when nodes hear of that. It sends no requests, since tests count them.
 func (n *Node) keepHearing() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
@@ -54,7 +55,9 @@ func (n *Node) keepHearing() (end func()) {
 			var said []*wire.Info
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
-					said = append(said, &wire.Info{Positions: other.Positions()})
+					if at := other.Positions(); !slices.ContainsFunc(at, func(at *wire.Position) bool { return at.GetLost() || rep.Differs(at) }) {
+						said = append(said, &wire.Info{Positions: at})
+					}
 				}
 			}
 			if staged >= 5 {
