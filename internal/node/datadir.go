@@ -38,10 +38,7 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badg
 	opt := store.Options{Dir: n.storeDir(), EncryptionKey: root.Derive("store"), Logger: n.log,
 		FreeFloor: int64(n.cfg.Limits.FreeFloorBytes), Ballast: int64(n.cfg.Limits.BallastBytes)}
 	defer opt.EncryptionKey.Wipe()
-	err = n.withRoom(ctx, func() (err error) {
-		st, err = store.OpenBadger(opt)
-		return err
-	})
+	err = n.withRoom(ctx, func() (err error) { st, err = store.OpenBadger(opt); return err })
 	return st, err
 }
 

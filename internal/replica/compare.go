@@ -133,7 +133,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k, voters) || p.vote(others, k, voters)
+	wrong := p.vote(c.last, k, r.cfg.Quorum.W, voters) || p.vote(others, k, r.cfg.Quorum.W, voters)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -166,7 +166,7 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 
 // vote notes how far other owners share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k, voters int) (wrong bool) {
+func (p *part) vote(others []*wire.Position, k, w, voters int) (wrong bool) {
 	owners := len(others) - lists.Count(others, (*wire.Position).GetSpare) // the brokers could keep any number of others on a false log
 	var same, spare []int64
 	differ := 0
@@ -177,7 +177,7 @@ func (p *part) vote(others []*wire.Position, k, voters int) (wrong bool) {
 			differ++
 		case !o.GetSpare():
 			same = append(same, at)
-		case !differs && owners < k-1: // too few owners are left, and an heir may have the k-th shard
+		case !differs && owners < k-1 && p.others.confirmed(): // too few owners are left, and an heir may have the k-th shard
 			spare = append(spare, at)
 		}
 	}
@@ -185,6 +185,7 @@ func (p *part) vote(others []*wire.Position, k, voters int) (wrong bool) {
 	if c.byMost = max(c.byMost, nthLargest(same, max(need, voters-k))); !c.confirmed() { // new stores can share a false log
 		need = max(need, owners-k+1)
 	}
+	spare = lists.Map(spare, func(at int64) int64 { return min(at, nthLargest(same, max(1, voters-w))) }) // the other owners must be too few to write
 	c.agreed = max(c.agreed, nthLargest(append(spare, same...), need))
 	return differ >= k && differ > len(same)
 }
@@ -243,13 +244,17 @@ func (r *Replica) Current() bool {
 
 // Fresh reports whether this node has, within ten seconds, all that is in the log now. A leader that was deposed tells an old
 // end, but takes no Barrier. So one must pass in each partition, or with spare only where something is staged: w holders have
-// staged each write. Then a quiet log stays as it is. All partitions are tested at once: there may be a thousand, and Kafka may be far.
+// staged each write. A false log takes a Barrier too, so without spare others must confirm it. With spare a quiet log stays as it is. All partitions are tested at once: there may be a thousand, and Kafka may be far.
 func (r *Replica) Fresh(spare bool) bool {
 	ctx, cancel := context.WithTimeout(r.tasks.Ctx, 10*time.Second)
 	defer cancel()
 	test := func(p *part) bool {
 		if p != r.control && (!spare || !p.index.empty()) {
 			_, err := r.Barrier(ctx, p.id)
+			agreed := func() int64 { p.mu.Lock(); defer p.mu.Unlock(); return p.others.agreed }
+			for at := r.Applied(p.id); err == nil && !spare && agreed() < at; err = ctx.Err() {
+				time.Sleep(50 * time.Millisecond)
+			}
 			return err == nil
 		}
 		end, err := r.cfg.Log.EndOffset(ctx, p.id)

@@ -132,10 +132,7 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 	}
 	err := r.auditPartition(ctx, p.id, 0)
 	if err == nil {
-		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-			_, err := tx.Delete(walkKey(p.id))
-			return err
-		})
+		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(walkKey(p.id)); return err })
 	}
 	if err == nil {
 		p.walk.Store(false)

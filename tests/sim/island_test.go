@@ -67,6 +67,12 @@ func TestNodesThatAreCutOffTogetherDoNotCountAsWhole(t *testing.T) {
 }
 
 func TestNodesThatAreCutOffTogetherAllowNoGone(t *testing.T) {
+	for _, log := range []string{"none", "false and quiet", "false"} {
+		t.Run(log, func(t *testing.T) { goneBesideAnIsland(t, log) })
+	}
+}
+
+func goneBesideAnIsland(t *testing.T, log string) {
 	withTLS(t, func(w *world) {
 		for i := 5; i < 8; i++ {
 			s := w.newSlot(i)
@@ -75,11 +81,18 @@ func TestNodesThatAreCutOffTogetherAllowNoGone(t *testing.T) {
 			w.boot(s, false)
 		}
 		time.Sleep(30 * time.Second)
+		if log != "none" {
+			defer w.fork(w.nodes[4:7], true)()
+		}
 		w.island()
-		for i := 4; i < 7; i++ {
+		for i := 4; i < 7 && log == "none"; i++ {
 			w.net.CutBoth(host(i), brokerHost)
 		}
 		w.put(0, simPath("K1"), "v")
+		if time.Sleep(2 * time.Second); log == "false" {
+			_, err := w.nodes[4].replica().Barrier(context.Background(), 0)
+			w.must(err)
+		}
 		time.Sleep(30 * time.Second)
 		w.crash(2, true)
 		w.stopNode(1)
