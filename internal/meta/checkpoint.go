@@ -123,7 +123,7 @@ func (m *machine) confirm(c Config, r *metapb.Confirm) error {
 		return m.void(VoidSignature)
 	case len(row.GetWant()) > 0 || row.GetWholeEnd() > row.GetMark():
 		return nil // it comes late
-	case !slices.Contains(c.Owners[m.p], dsv.NodeID(r.GetNode())):
+	case !c.Owns(int(m.p), dsv.NodeID(r.GetNode())):
 		return nil // not an owner: it counts only for a node that starts from this state
 	}
 	row.Confirmed = append(row.Confirmed, &metapb.Confirmation{Node: r.GetNode(), Sum: r.GetSum()})

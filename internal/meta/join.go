@@ -113,7 +113,7 @@ func (m *machine) endStores(before, now Config) error {
 		forged := now.Generation > before.Generation && len(s.GetStoreId()) > 0 && !now.signedStore(m.p, s)
 		if !stays && slices.Contains(before.Members, node) || renewed(node) || forged {
 			s.StoreId, s.MaskKey, s.MemberSignature, s.Since = nil, nil, nil, m.in.Offset
-			return restored || !stays && !slices.Contains(before.Owners[m.p], node)
+			return restored || !stays && !before.Owns(int(m.p), node)
 		}
 		return restored && !stays
 	})
