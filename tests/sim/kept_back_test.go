@@ -28,6 +28,13 @@ type withholder struct {
 	left atomic.Bool
 }
 
+// write makes one change through node i.
+func (w *world) write(i int, ns dsv.Namespace, op dsv.Op) error {
+	c, s, _ := w.session(i)
+	_, err := c.Write(context.Background(), s, ns, op, coordinator.Meta{})
+	return err
+}
+
 // firstRecord is the value of the first record of a Produce.
 func firstRecord(r kmsg.Request) []byte {
 	var batch kmsg.RecordBatch
@@ -75,11 +82,6 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 		t.Run(end, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
 				ctx, path := context.Background(), simPath("DB")
-				write := func(i int, op dsv.Op) error {
-					c, s, _ := w.session(i)
-					_, err := c.Write(ctx, s, path.NS, op, coordinator.Meta{})
-					return err
-				}
 				warns := func() bool {
 					return slices.ContainsFunc(w.status(2).Warnings, func(s string) bool { return strings.Contains(s, "waited over a minute") })
 				}
@@ -87,11 +89,11 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				w.put(1, simPath("OTHER"), "x")
 				time.Sleep(time.Second)
 				k := w.keepBack()
-				if err := write(0, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); err == nil {
+				if err := w.write(0, path.NS, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); err == nil {
 					w.t.Fatal("the destroy was not kept back")
 				}
 				time.Sleep(5 * time.Minute)
-				err := write(1, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("too early"))})
+				err := w.write(1, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte("too early"))})
 				if !strings.Contains(fmt.Sprint(err), "earlier write") || !warns() {
 					w.t.Fatalf("the next write: %v; warnings: %q", err, w.status(2).Warnings)
 				}
@@ -126,11 +128,6 @@ func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
 		t.Run(answer, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
 				ctx, path := context.Background(), simPath("DB")
-				write := func(i int, op dsv.Op) error {
-					c, s, _ := w.session(i)
-					_, err := c.Write(ctx, s, path.NS, op, coordinator.Meta{})
-					return err
-				}
 				if w.put(0, simPath("OTHER"), "x"); answer == "done" {
 					w.put(0, path, "first")
 				}
@@ -147,7 +144,7 @@ func TestAnAnsweredDestroyTakesNoLaterValue(t *testing.T) {
 				for i := 1; i < 5; i++ {
 					w.net.CutBoth(host(i), brokerHost)
 				}
-				if err := write(0, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); (err == nil) != (answer == "done") || k.kept.Load() == nil {
+				if err := w.write(0, path.NS, dsv.Op{Kind: dsv.OpDestroy, Key: path.Key, All: true}); (err == nil) != (answer == "done") || k.kept.Load() == nil {
 					w.t.Fatalf("the destroy: %v", err)
 				}
 				w.cutLog()
