@@ -18,7 +18,9 @@ members
 members -DN=4 -DK=3 -DW=3 -DLIAR=3
 liar
 outcome
-checks'
+checks
+forks
+forks -DSPARES=1'
 large='secret -DWRITES=2 -DJOINS=1 -DALL_COMMIT=1
 secret -DN=4 -DK=2 -DW=3 -DJOINS=2 -DALL_COMMIT=1
 secret -DN=5 -DK=3 -DW=4 -DALL_COMMIT=1
@@ -35,7 +37,10 @@ members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=4
 members -DN=5 -DK=3 -DW=4 -DJOINS=1 -DNAMED=1 -DLIAR=5
 liar -DN=5 -DK=3 -DW=4
 outcome -DRECORDS=6
-checks -DOTHERS=6'
+checks -DOTHERS=6
+forks -DN=4 -DK=2 -DW=3
+forks -DN=5 -DK=3 -DW=4 -DSPARES=1 -DDISKS=3
+forks -DN=5 -DK=2 -DW=4'
 
 # search MODEL DEFINITIONS... prints a line, and the steps to a fault that should not be there.
 search() {
