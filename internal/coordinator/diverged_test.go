@@ -167,7 +167,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		index := func() error { _, err := head(late, dsv.ReadOptions{Consistency: dsv.Index}); return err }
 		said := &wire.Info{Settings: late.Rep.Book().Revision(), Positions: []*wire.Position{{Lost: true}}}
 		other := &wire.Info{Positions: []*wire.Position{{Lost: true, Offset: dsv.LogPlaces}}}
-		if late.Rep.HeardOf([]*wire.Info{said, said, other}); index() != nil {
+		if late.Tell(said, said, other); index() != nil {
 			t.Error("two nodes stop the partition, and they could lie")
 		}
 		for name, read := range map[string]func() error{
@@ -183,7 +183,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if late.Rep.HeardOf([]*wire.Info{said, said, said}); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Damaged(0) {
+		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Damaged(0) {
 			t.Error("it goes on, or says of itself what it only heard")
 		}
 	})
@@ -236,7 +236,7 @@ func TestDivergedSettings(t *testing.T) {
 					return nil
 				})
 				n.Ready()
-				n.Rep.HeardOf(make([]*wire.Info, 3))
+				n.Tell(make([]*wire.Info, 3)...)
 				if _, err := n.Coord.Authenticate(ctx, c.Token); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 					t.Errorf("%s, %s, while three read on: %v", n.ID, when, err)
 				}
@@ -252,7 +252,7 @@ func TestDivergedSettings(t *testing.T) {
 				if info, err := n.Peers.Info(ctx, c.Nodes[(slices.Index(c.Nodes, n)+1)%len(c.Nodes)].ID); err != nil || !info.SettingsStopped {
 					t.Errorf("%s: another node does not tell that its settings have stopped: %v", when, err)
 				}
-				n.Rep.HeardOf(make([]*wire.Info, 2))
+				n.Tell(make([]*wire.Info, 2)...)
 			}
 			for _, n := range c.Nodes {
 				if _, err := n.Coord.Authenticate(ctx, c.Token); err != nil {

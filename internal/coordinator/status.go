@@ -202,7 +202,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 		case err == nil:
 			m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 			m.Lag, m.Sealed = max(0, applied-info.Position), false
-			m.Whole, m.Stalled, m.Level = info.Whole, info.Stalled, int(info.Level)
+			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
 				warnings[i] = fmt.Sprintf("%s %.300s", m.Node, w)

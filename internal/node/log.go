@@ -5,9 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"sync"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
@@ -262,21 +263,20 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	members, conf := n.members(), rep.Config()
-	said := make([]*wire.Info, len(members))
-	lists.AtOnce(members, func(i int, m Member) { // in parallel: a node that hangs must not hide the others
+	var mu sync.Mutex
+	said := map[dsv.NodeID]*wire.Info{}
+	lists.AtOnce(n.members(), func(_ int, m Member) { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			return
 		}
 		if info, err := n.peers.Info(ctx, m.ID); err == nil {
-			for p, at := range info.GetPositions() {
-				at.Spare = p < n.cfg.Log.Partitions && !conf.Owns(p, m.ID) // the last is the control topic
-			}
 			n.heard.Store(m.ID, info)
-			said[i] = info
+			mu.Lock()
+			defer mu.Unlock()
+			said[m.ID] = info
 		}
 	})
-	rep.HeardOf(slices.DeleteFunc(said, func(i *wire.Info) bool { return i == nil }))
+	rep.HeardOf(said)
 	n.compareDigests(rep)
 }
 

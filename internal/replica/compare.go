@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,9 +15,8 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// Nodes compare their copies every second, since Kafka may hold records back from one of them, or give it
-// other ones. It takes k other nodes to stop a partition here: fewer could lie. This node does not count as
-// whole while it lacks records that the others have, or while fewer than k-1 of them confirm its state.
+// Nodes compare their copies every second, since Kafka may hold records back from one of them, or give it other
+// ones. Only the owners of a partition count there. Decision 26 has the rule, and tests/model/forks.pml its model.
 
 // Judging returns an error if this node may not check tokens: its copy of the settings has
 // stopped while k others read on, or is older than those of k others. A token that was revoked would be
@@ -53,15 +53,20 @@ type behind struct {
 }
 
 // HeardOf takes what other nodes say of their copies now.
-func (r *Replica) HeardOf(said []*wire.Info) {
+func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
+	conf, said := r.Config(), slices.Collect(maps.Values(from))
 	for i, p := range r.compared() {
+		voters := conf.Members
+		if i < len(conf.Owners) {
+			voters = conf.Owners[i]
+		}
 		var others []*wire.Position
-		for _, info := range said {
-			if list := info.GetPositions(); i < len(list) {
+		for _, m := range voters {
+			if list := from[m].GetPositions(); i < len(list) {
 				others = append(others, list[i])
 			}
 		}
-		r.compare(p, others)
+		r.compare(p, others, lists.Count(voters, func(m dsv.NodeID) bool { return m != r.cfg.Node }))
 	}
 	inLaterLog := func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation()) }
 	if lists.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
@@ -120,20 +125,15 @@ type comparison struct {
 
 func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
-// compare checks a partition against the positions of other nodes in it.
-func (r *Replica) compare(p *part, others []*wire.Position) {
-	k, voters, offsets := r.cfg.Quorum.K, r.cfg.Quorum.N, lists.Map(others, (*wire.Position).GetOffset)
-	if p == r.control {
-		voters = len(r.Members())
-	} else if !r.Config().Owns(int(p.id), r.cfg.Node) { // voters includes this node
-		voters++
-	}
+// compare checks a partition against the positions of those of its other owners that have answered.
+func (r *Replica) compare(p *part, others []*wire.Position, owners int) {
+	k, offsets := r.cfg.Quorum.K, lists.Map(others, (*wire.Position).GetOffset)
 	lost := lists.Count(others, func(at *wire.Position) bool {
-		return at.GetLost() && !at.GetSpare() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
+		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k, r.cfg.Quorum.W, voters) || p.vote(others, k, r.cfg.Quorum.W, voters)
+	wrong := p.vote(c.last, k, owners) || p.vote(others, k, owners)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -166,27 +166,23 @@ func (r *Replica) compare(p *part, others []*wire.Position) {
 
 // vote notes how far other owners share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k, w, voters int) (wrong bool) {
-	owners := len(others) - lists.Count(others, (*wire.Position).GetSpare) // the brokers could keep any number of others on a false log
-	var same, spare []int64
+func (p *part) vote(others []*wire.Position, k, owners int) (wrong bool) {
+	var same []int64
 	differ := 0
 	for _, o := range others {
 		switch at, differs := p.match(o); {
 		case at < 0, o.GetOffset()/dsv.LogPlaces != p.head.Offset/dsv.LogPlaces: // nothing to compare, or it follows another log
-		case !o.GetSpare() && differs:
+		case differs:
 			differ++
-		case !o.GetSpare():
+		default:
 			same = append(same, at)
-		case !differs && owners < k-1 && p.others.confirmed(): // too few owners are left, and an heir may have the k-th shard
-			spare = append(spare, at)
 		}
 	}
 	c, need := &p.others, k-1
-	if c.byMost = max(c.byMost, nthLargest(same, max(need, voters-k))); !c.confirmed() { // new stores can share a false log
-		need = max(need, owners-k+1)
+	if c.byMost = max(c.byMost, nthLargest(same, max(need, owners-k+1))); !c.confirmed() { // new stores can share a false log
+		need = max(need, len(others)-k+1)
 	}
-	spare = lists.Map(spare, func(at int64) int64 { return min(at, nthLargest(same, max(1, voters-w))) }) // the other owners must be too few to write
-	c.agreed = max(c.agreed, nthLargest(append(spare, same...), need))
+	c.agreed = max(c.agreed, nthLargest(same, need))
 	return differ >= k && differ > len(same)
 }
 

@@ -14,10 +14,10 @@ import (
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
-		if rep.HeardOf([]*wire.Info{later, later}); rep.Judging() != nil {
+		if c.Nodes[0].Tell(later, later); rep.Judging() != nil {
 			t.Errorf("on the word of two: %v", rep.Judging())
 		}
-		rep.HeardOf([]*wire.Info{later, later, later})
+		c.Nodes[0].Tell(later, later, later)
 		rep.HeardOf(nil) // it is cut off again
 		if dsv.CodeOf(rep.Judging()) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", rep.Judging())

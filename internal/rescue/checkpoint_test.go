@@ -371,7 +371,7 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 				return err
 			})
 		}
-		if a.Rep.HeardOf(said); a.Rep.Diverged(0) != "" {
+		if a.Tell(said...); a.Rep.Diverged(0) != "" {
 			t.Errorf("it has stopped: %s", a.Rep.Diverged(0))
 		}
 	})

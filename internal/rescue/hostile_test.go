@@ -51,7 +51,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 	c.CutLog(0)
 	c.RevokeToken(admin.ID)
 	newest := n.Rep.Book().Revision() + 1
-	n.Rep.HeardOf([]*wire.Info{{Settings: newest}, {Settings: newest}})
+	n.Tell(&wire.Info{Settings: newest}, &wire.Info{Settings: newest})
 	time.Sleep(5 * time.Second)
 	if backup() == nil {
 		t.Error("he got one")

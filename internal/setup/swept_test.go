@@ -117,7 +117,7 @@ func (a *apart) goOn(nodes ...int) {
 	for _, i := range nodes {
 		for rep := a.Nodes[i].Rep; rep.Stats().Staged > 0 && rep.Diverged(0) == ""; time.Sleep(time.Second) {
 			same := &wire.Info{Positions: rep.Positions()}
-			rep.HeardOf([]*wire.Info{same, same})
+			a.Nodes[i].Tell(same, same)
 		}
 	}
 }

@@ -1037,7 +1037,6 @@ type Position struct {
 	Digest        []byte                 `protobuf:"bytes,4,opt,name=digest,proto3" json:"digest,omitempty"`                           // SHA-256
 	Lost          bool                   `protobuf:"varint,5,opt,name=lost,proto3" json:"lost,omitempty"`                              // the log has lost records that the node has applied
 	HeadDigest    []byte                 `protobuf:"bytes,6,opt,name=head_digest,json=headDigest,proto3" json:"head_digest,omitempty"` // the digest at offset
-	Spare         bool                   `protobuf:"varint,7,opt,name=spare,proto3" json:"spare,omitempty"`                            // the node does not own the partition; the node that has asked sets this
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1112,13 +1111,6 @@ func (x *Position) GetHeadDigest() []byte {
 		return x.HeadDigest
 	}
 	return nil
-}
-
-func (x *Position) GetSpare() bool {
-	if x != nil {
-		return x.Spare
-	}
-	return false
 }
 
 // Change is the newest decided change of a secret.
@@ -1771,7 +1763,7 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x19 \x01(\x03R\n" +
 	"unreadable\x12\x1a\n" +
-	"\brefusing\x18\x1a \x01(\bR\brefusing\"\xc8\x01\n" +
+	"\brefusing\x18\x1a \x01(\bR\brefusing\"\xb2\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
@@ -1779,8 +1771,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1f\n" +
 	"\vhead_digest\x18\x06 \x01(\fR\n" +
-	"headDigest\x12\x14\n" +
-	"\x05spare\x18\a \x01(\bR\x05spare\"\xc2\x01\n" +
+	"headDigest\"\xc2\x01\n" +
 	"\x06Change\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -23,17 +24,28 @@ func (c *Cluster) Hear(seconds int) {
 			if n.Rep == nil {
 				continue
 			}
-			var said []*wire.Info
+			said := map[dsv.NodeID]*wire.Info{}
 			for _, o := range c.Nodes {
 				if o != n && o.Rep != nil {
 					if i, err := n.Peers.Info(context.Background(), o.ID); err == nil {
-						said = append(said, i)
+						said[o.ID] = i
 					}
 				}
 			}
 			n.Rep.HeardOf(said)
 		}
 	}
+}
+
+// Tell has a node hear this from the first other nodes, one each.
+func (n *Node) Tell(said ...*wire.Info) {
+	from := map[dsv.NodeID]*wire.Info{}
+	for _, o := range n.c.Nodes {
+		if o != n && len(from) < len(said) {
+			from[o.ID] = said[len(from)]
+		}
+	}
+	n.Rep.HeardOf(from)
 }
 
 // keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
@@ -52,11 +64,11 @@ func (n *Node) keepHearing() (end func()) {
 			if staged++; staged <= 5 && rep.Stats().Staged == 0 {
 				staged = 0
 			}
-			var said []*wire.Info
+			said := map[dsv.NodeID]*wire.Info{}
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
 					if at := other.Positions(); !slices.ContainsFunc(at, func(at *wire.Position) bool { return at.GetLost() || rep.Differs(at) }) {
-						said = append(said, &wire.Info{Positions: at})
+						said[o.ID] = &wire.Info{Positions: at}
 					}
 				}
 			}
