@@ -87,7 +87,7 @@ func (n *Node) describe(i *wire.Info) {
 	i.People, _ = n.people.Load().(string)
 	i.Keepers, i.KeeperAlarm = n.keepersText(), len(n.keepers.Alarms()) > 0
 	o := n.opened.Load()
-	if i.Whole = i.Whole && o != nil && o.rep.Heard(); o != nil {
+	if i.Whole = i.Whole && o != nil && o.rep.Current(); o != nil { // who hears too few others does not know what it lacks
 		i.Unreadable = o.repair.Unreadable()
 	}
 	if n.id != nil {

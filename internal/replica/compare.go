@@ -84,9 +84,6 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	r.behind.Store(&b)
 }
 
-// Heard reports whether HeardOf was called. Until then Whole goes by the log alone.
-func (r *Replica) Heard() bool { return r.behind.Load() != nil }
-
 // outvoted stops a partition whose state k other nodes do not share.
 var outvoted = "other nodes have another state at the same place, so this node has read other records than they"
 

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -51,6 +53,79 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 		err := w.changeMembers(ctx, io.Discard, ch)
 		if removed := w.nodes[3].replica().Config().Removed; len(removed) > 0 {
 			w.t.Errorf("%v is removed, and two shards of K1 are left: %v", removed, err)
+		}
+	})
+}
+
+// A replacement is stopped, the new node fills its disk, and then all but k-1 owners die under writes: it has the k-th
+// shard of all versions but the last.
+func TestAnHeirThatIsNeededStays(t *testing.T) {
+	for _, q := range []dsv.Quorum{{N: 5, K: 3, W: 4}, {N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {
+		for _, restart := range []bool{false, true} {
+			t.Run(fmt.Sprint(q, restart), func(t *testing.T) {
+				withQuorum(t, q, 1, func(w *world) { heirIsNeeded(w, q, restart) })
+			})
+		}
+	}
+}
+
+func heirIsNeeded(w *world, q dsv.Quorum, restart bool) {
+	w.put(0, simPath("K1"), "v")
+	change := func(ch setup.MemberChange) error { return w.changeMembers(context.Background(), io.Discard, ch) }
+	fresh := w.newSlot(q.N)
+	heir := fresh.described()
+	_ = change(setup.MemberChange{Old: "n2", New: heir})
+	w.nodes = append(w.nodes, fresh)
+	w.start(q.N)
+	time.Sleep(time.Minute)
+	w.net.CutBoth(host(1), host(q.N))
+	w.put(1, simPath("K2"), "the heir never gets this one")
+	for i := 1; i <= q.N-q.K+1; i++ {
+		w.crash(i, true)
+	}
+	if w.net.HealBoth(host(1), host(q.N)); restart {
+		w.stopNode(0)
+		w.start(0)
+	}
+	time.Sleep(30 * time.Second)
+	for _, ch := range []setup.MemberChange{{Old: heir.ID}, {Old: heir.ID, Gone: true}, {Old: heir.ID, DiskLost: true}} {
+		if err := change(ch); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
+			w.t.Errorf("%+v: %v", ch, err)
+		}
+	}
+	if err := change(setup.MemberChange{Old: "n1", New: w.newSlot(q.N + 1).described(), DiskLost: true}); !strings.Contains(fmt.Sprint(err), "answers") {
+		w.t.Errorf("a node that runs has lost its disk: %v", err)
+	}
+	if err := change(setup.MemberChange{Old: "n2", New: heir, Gone: true}); !strings.Contains(fmt.Sprint(err), "--disk-lost") {
+		w.t.Fatalf("too few owners confirm each other, and it says: %v", err)
+	}
+	err := change(setup.MemberChange{Old: "n2", New: heir, DiskLost: true}) // it goes on waiting for the other lost machines
+	for i := 2; i <= q.N-q.K+1; i++ {
+		w.start(i)
+	}
+	time.Sleep(2 * time.Minute)
+	c, s, _ := w.session(0)
+	if got, err2 := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
+		w.t.Errorf("--disk-lost: %v; the read: %v", err, err2)
+	}
+	if st := w.nodes[2].replica().Stats(); st.Shards != 1 || st.Holes != 1 {
+		w.t.Errorf("the new disk of n3 has %d shards and %d holes", st.Shards, st.Holes)
+	}
+	w.put(0, simPath("K2"), "again")
+}
+
+// n5 reads a log in which nothing happens, and reaches too few owners to learn that it lacks a write.
+func TestAnOwnerThatHearsTooFewSavesNothing(t *testing.T) {
+	withTLS(t, func(w *world) {
+		time.Sleep(20 * time.Second)
+		defer w.fork(w.nodes[4:5], false)()
+		for b := 1; b <= 3; b++ {
+			w.net.CutBoth(host(4), host(b))
+		}
+		w.put(1, simPath("K1"), "v")
+		time.Sleep(15 * time.Second)
+		if st := w.status(0); st.State == dsv.Healthy || st.Margin != 1 || len(st.Members[1].MustRun) == 0 {
+			w.t.Errorf("%s, margin %d; n2 must run: %q", st.State, st.Margin, st.Members[1].MustRun)
 		}
 	})
 }

@@ -2,14 +2,12 @@ package sim
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -67,63 +65,6 @@ func TestAMemberDoesNotReplaceItself(t *testing.T) {
 			w.t.Error(err)
 		}
 	})
-}
-
-// A replacement is stopped, the new node fills its disk, and then all but k-1 owners die: it has the k-th shard.
-func TestAnHeirThatIsNeededStays(t *testing.T) {
-	for _, q := range []dsv.Quorum{{N: 5, K: 3, W: 4}, {N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {
-		for _, restart := range []bool{false, true} {
-			t.Run(fmt.Sprint(q, restart), func(t *testing.T) {
-				withQuorum(t, q, 1, func(w *world) { heirIsNeeded(w, q, restart) })
-			})
-		}
-	}
-}
-
-func heirIsNeeded(w *world, q dsv.Quorum, restart bool) {
-	w.put(0, simPath("K1"), "v")
-	time.Sleep(time.Second)
-	change := func(ch setup.MemberChange) error { return w.changeMembers(context.Background(), io.Discard, ch) }
-	fresh := w.newSlot(q.N)
-	heir := fresh.described()
-	_ = change(setup.MemberChange{Old: "n2", New: heir})
-	w.nodes = append(w.nodes, fresh)
-	w.boot(fresh, false)
-	time.Sleep(time.Minute)
-	for i := 1; i <= q.N-q.K+1; i++ {
-		w.crash(i, true)
-	}
-	if restart {
-		w.stopNode(0)
-		w.boot(w.nodes[0], false)
-	}
-	time.Sleep(30 * time.Second) // by then the owners that are left are not whole
-	for _, gone := range []bool{false, true} {
-		if err := change(setup.MemberChange{Old: heir.ID, Gone: gone}); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
-			w.t.Errorf("gone %v: %v", gone, err)
-		}
-	}
-	gone := setup.MemberChange{Old: "n2", New: heir, Gone: true}
-	if err := change(gone); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "Nodes come and go") {
-		w.t.Fatalf("too few owners confirm each other, and it says: %v", err)
-	}
-	w.start(2) // from here on as docs/OPERATIONS.md says
-	time.Sleep(30 * time.Second)
-	tool, key := w.openTool(io.Discard)
-	w.must(tool.ReplaceKey(context.Background(), key, "n3"))
-	w.must(tool.Close())
-	w.stopNode(2)
-	w.start(2)
-	time.Sleep(time.Minute)
-	err := change(gone) // it goes on waiting for the other lost machines
-	time.Sleep(time.Minute)
-	c, s, _ := w.session(0)
-	if got, err2 := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
-		w.t.Errorf("--gone: %v; the read: %v", err, err2)
-	}
-	if holes := w.nodes[2].replica().Stats().Holes; holes > 0 {
-		w.t.Errorf("n3 still has %d holes", holes)
-	}
 }
 
 // The command can wait for hours. What the operator edits meanwhile stays, and he need not keep a copy of the log key.
