@@ -30,6 +30,15 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 				t.Errorf("step %d: whole %v", i, rep.Whole())
 			}
 		}
+		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
+		said := map[dsv.NodeID]*wire.Info{}
+		for _, m := range owners[:3] {
+			said[m] = &wire.Info{Positions: rep.Positions()}
+			rep.HeardOf(said)
+			if rep.HeardOf(said); rep.Whole() != (len(said) == 3) {
+				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Whole())
+			}
+		}
 	})
 }
 

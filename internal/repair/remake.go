@@ -102,7 +102,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (owner || len(j.lacks) == 0) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"If nobody can read that version, dsvctl member list shows no node that takes over, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {

@@ -66,7 +66,7 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 				others = append(others, list[i])
 			}
 		}
-		r.compare(p, others, lists.Count(voters, func(m dsv.NodeID) bool { return m != r.cfg.Node }))
+		r.compare(p, others, len(voters), lists.Count(voters, func(m dsv.NodeID) bool { return m == r.cfg.Node }))
 	}
 	inLaterLog := func(at *wire.Position) bool { return at.GetOffset()/dsv.LogPlaces > int64(r.cfg.Log.Generation()) }
 	if lists.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
@@ -110,7 +110,7 @@ func (g goal) missed(reached int64) bool {
 // comparison is what a partition knows of the copies of other nodes.
 type comparison struct {
 	last    []*wire.Position // what they said last time; this node may have caught up with that since
-	agreed  int64            // k-1 of them had this node's state at this offset; until it is confirmed, all but k-1 of those that answered
+	agreed  int64            // k owners had this node's state at this offset; until it is confirmed, all but k-1 of those that answered
 	byMost  int64            // the same for all but k-1 of the owners; in the control topic, of the members
 	first   int64            // toAgree's first goal
 	toApply goal             // an offset that k of them have applied
@@ -122,15 +122,15 @@ type comparison struct {
 
 func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
-// compare checks a partition against the positions of those of its other owners that have answered.
-func (r *Replica) compare(p *part, others []*wire.Position, owners int) {
+// compare checks a partition against the positions of the other owners that have answered. self is 1 if this node is an owner, else 0.
+func (r *Replica) compare(p *part, others []*wire.Position, owners, self int) {
 	k, offsets := r.cfg.Quorum.K, lists.Map(others, (*wire.Position).GetOffset)
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && at.GetOffset()/dsv.LogPlaces == int64(r.cfg.Log.Generation()) // not of another log
 	})
 	p.mu.Lock()
 	c := &p.others
-	wrong := p.vote(c.last, k, owners) || p.vote(others, k, owners)
+	wrong := p.vote(c.last, k, owners, self) || p.vote(others, k, owners, self)
 	grace := maxBehind
 	if len(c.last) < k-1 { // it was alone, and may have lagged for any time
 		grace = 0
@@ -163,7 +163,7 @@ func (r *Replica) compare(p *part, others []*wire.Position, owners int) {
 
 // vote notes how far other owners share this node's state. It reports whether k or more have another one, and
 // fewer the same. The caller holds p.mu.
-func (p *part) vote(others []*wire.Position, k, owners int) (wrong bool) {
+func (p *part) vote(others []*wire.Position, k, owners, self int) (wrong bool) {
 	var same []int64
 	differ := 0
 	for _, o := range others {
@@ -175,8 +175,8 @@ func (p *part) vote(others []*wire.Position, k, owners int) (wrong bool) {
 			same = append(same, at)
 		}
 	}
-	c, need := &p.others, k-1
-	if c.byMost = max(c.byMost, nthLargest(same, max(need, owners-k+1))); !c.confirmed() { // new stores can share a false log
+	c, need := &p.others, k-self
+	if c.byMost = max(c.byMost, nthLargest(same, max(k, owners-k+1)-self)); !c.confirmed() { // new stores can share a false log
 		need = max(need, len(others)-k+1)
 	}
 	c.agreed = max(c.agreed, nthLargest(same, need))
