@@ -25,7 +25,7 @@ type MemberChange struct {
 	Dry  bool       // only say what would move
 
 	Stolen   bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
-	DiskLost bool // Old is Gone with its disk, so it leaves even if secrets may then have fewer than k shards
+	DiskLost bool // Old is Gone with its disk, so its heirs take over even if secrets may then have fewer than k shards
 }
 
 // command is what an operator types for this change.
@@ -88,15 +88,18 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if len(heirs) > 0 {
 		r.say("margin now %d, and %d until they have all shards", now, way)
 	}
+	answers := slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) })
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
 		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
-			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone or --disk-lost. If this one was stolen, run dsvctl nodes new-key for it first")
-	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
+			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone. If this one was stolen, run dsvctl nodes new-key for it first")
+	case ch.DiskLost && (answers || len(heirs) == 0 || !next.SameMembers(l.found.config)): // only an heir can have a shard that this frees
+		return conflict(string(ch.Old), "answers, or no other node has begun to take its place: leave --disk-lost out, and see \"Nodes come and go\" in docs/OPERATIONS.md")
+	case ch.Gone && answers:
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0 && !ch.DiskLost:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
-			"Until then keep the disk of %s, and start it on another machine if you can. Only if that disk is lost for good, add --disk-lost. If it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
+			"Until then keep the disk of %s, and start it on another machine if you can. If another node had begun to take its place, see \"Nodes come and go\", and if it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
 	}

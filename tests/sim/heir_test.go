@@ -78,6 +78,9 @@ func heirIsNeeded(w *world, q dsv.Quorum, restart bool) {
 	w.nodes = append(w.nodes, fresh)
 	w.start(q.N)
 	time.Sleep(time.Minute)
+	if err := change(setup.MemberChange{Old: "n2", New: heir, DiskLost: true}); !strings.Contains(fmt.Sprint(err), "leave --disk-lost out") {
+		w.t.Errorf("for a node that runs: %v", err)
+	}
 	w.net.CutBoth(host(1), host(q.N))
 	w.put(1, simPath("K2"), "the heir never gets this one")
 	for i := 1; i <= q.N-q.K+1; i++ {
@@ -93,10 +96,10 @@ func heirIsNeeded(w *world, q dsv.Quorum, restart bool) {
 			w.t.Errorf("%+v: %v", ch, err)
 		}
 	}
-	if err := change(setup.MemberChange{Old: "n1", New: w.newSlot(q.N + 1).described(), DiskLost: true}); !strings.Contains(fmt.Sprint(err), "answers") {
-		w.t.Errorf("a node that runs has lost its disk: %v", err)
+	if err := change(setup.MemberChange{Old: "n3", New: w.newSlot(q.N + 1).described(), DiskLost: true}); !strings.Contains(fmt.Sprint(err), "leave --disk-lost out") {
+		w.t.Errorf("for a node without an heir: %v", err)
 	}
-	if err := change(setup.MemberChange{Old: "n2", New: heir, Gone: true}); !strings.Contains(fmt.Sprint(err), "--disk-lost") {
+	if err := change(setup.MemberChange{Old: "n2", New: heir, Gone: true}); !strings.Contains(fmt.Sprint(err), "Nodes come and go") {
 		w.t.Fatalf("too few owners confirm each other, and it says: %v", err)
 	}
 	err := change(setup.MemberChange{Old: "n2", New: heir, DiskLost: true}) // it goes on waiting for the other lost machines
