@@ -68,14 +68,16 @@ func TestNotAccepted(t *testing.T) {
 	}
 	for name, n := range map[string]*memberlist.Node{
 		"a stranger": {Name: "n3", Meta: now[:]}, "no metadata": {Name: "n2"}, "junk": {Name: "n2", Meta: []byte("junk")},
-		"other versions": {Name: "n2", Meta: now[:], DMin: 7},
+		"other versions": {Name: "n2", Meta: now[:], DMin: 7}, "an address of one byte": {Name: "n2", Meta: now[:], Addr: []byte{1}},
 	} {
-		n.PMin, n.PCur, n.PMax = 1, 2, 5
+		if n.PMin, n.PCur, n.PMax = 1, 2, 5; n.Addr == nil {
+			n.Addr = []byte{10, 0, 0, 2}
+		}
 		if d.NotifyAlive(n) == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}
-	n2.PMin, n2.PCur, n2.PMax = 1, 2, 5
+	n2.PMin, n2.PCur, n2.PMax, n2.Addr = 1, 2, 5, []byte{10, 0, 0, 2}
 	if err := d.NotifyAlive(n2); err != nil {
 		t.Error(err)
 	}
@@ -108,7 +110,7 @@ func FuzzDelegate(f *testing.F) {
 		d.NotifyJoin(&memberlist.Node{Name: "n2", Meta: make([]byte, 16)})
 		d.NotifyMsg(b)
 		d.hear(b)
-		if n := (&memberlist.Node{Name: "n2", Meta: b, PMin: 1, PCur: 2, PMax: 5}); d.NotifyAlive(n) == nil {
+		if n := (&memberlist.Node{Name: "n2", Meta: b, Addr: []byte{10, 0, 0, 2}, PMin: 1, PCur: 2, PMax: 5}); d.NotifyAlive(n) == nil {
 			d.NotifyUpdate(n)
 		}
 		if m := g.Member("n2"); len(g.members) != 1 || len(m.Software) > maxSoftware {

@@ -107,8 +107,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	if id := dsv.NodeID(n.Name); id != d.g.cfg.Self && d.g.members[id] == nil || len(n.Meta) != len(dsv.Incarnation{}) {
 		return errStranger
 	}
-	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 {
-		return errStranger // memberlist would join nobody any more
+	if v := uint8(memberlist.ProtocolVersion2Compatible); n.PCur != v || n.PMin > v || n.PMax < v || n.DMin|n.DMax|n.DCur != 0 || n.Addr.To16() == nil {
+		return errStranger // memberlist would join nobody any more, or keep for good an address that it cannot send to
 	}
 	return nil
 }
