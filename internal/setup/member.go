@@ -37,13 +37,13 @@ func (ch MemberChange) command() string {
 	case ch.New.ID == "":
 		words = []string{"dsvctl member remove", words[1]}
 	}
-	switch {
-	case ch.Stolen:
+	if ch.Stolen {
 		words = append(words, "--stolen")
-	case ch.DiskLost:
-		words = append(words, "--disk-lost")
-	case ch.Gone:
+	} else if ch.Gone {
 		words = append(words, "--gone")
+	}
+	if ch.DiskLost {
+		words = append(words, "--disk-lost")
 	}
 	return strings.Join(words, " ")
 }
