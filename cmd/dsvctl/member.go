@@ -62,7 +62,6 @@ func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only say what would move, and how many nodes could be lost on the way")
 	if leaves {
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
-		c.Flags().BoolVar(&ch.DiskLost, "disk-lost", false, "OLD's disk and all copies of it were lost while another node was taking over: as --gone, even if secrets may have fewer than k shards. It cannot be undone")
 		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD was stolen: as --gone, and dsvctl status names the secrets that thieves can soon read")
 	}
 	return c

@@ -19,7 +19,7 @@ const maxChoices = 64
 // job is a lost shard that is made again.
 type job struct {
 	replica.Hole
-	lacks []int   // ranks that are not asked again now: most have lost theirs, too
+	lacks []int   // helpers that are not asked again now: most have lost theirs, too
 	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
 	later bool    // a helper could not tell, or refused: it is worth another try soon
 
@@ -31,47 +31,46 @@ func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unre
 	ctx, cancel := context.WithTimeout(ctx, remakeFor)
 	defer cancel()
 	jobs := lists.Map(holes, func(h replica.Hole) *job { return &job{Hole: h} })
-	of, err := r.rep.Holders(holes[0].Path.NS)
-	for err == nil && len(jobs) > 0 {
+	p := holes[0].Set.Tx.Partition
+	for conf := r.rep.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many go into one question
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
 		}
-		made += r.remakeGroup(ctx, of, jobs[:n])
+		made += r.remakeGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
 		unreadable += lists.Count(jobs[:n], func(j *job) bool { return j.unreadable })
 		jobs = jobs[n:]
 	}
 	return made, unreadable
 }
 
-// remakeGroup tries one choice of helpers after the other, until all shards are made again.
+// remakeGroup tries one choice of helpers after the other, until all shards are made again. A helper is an index of holders:
+// the n owners by rank, and then their heirs, who may have the k-th shard.
 func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
 	own, err := r.rep.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
 	}
 	var others, doubted []int
-	away, wait := false, unfixable // away: a store that is in force does not answer
-	for rank, h := range holders {
-		if rank != own && r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == (dsv.StoreID{}) { // as after a theft
+	q, away, wait := r.rep.Quorum(), false, unfixable // away: a store that is in force does not answer
+	for i, h := range holders {
+		switch _, doubt := r.doubted.Load(h); {
+		case i%q.N == own || h == "":
+		case r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == dsv.StoreID{}: // as after a theft
 			wait = storeless
-			continue
-		}
-		if rank == own || !r.cfg.Peers.Reachable(h) {
-			away = away || rank != own
-			continue
-		}
-		if _, ok := r.doubted.Load(h); ok {
-			doubted = append(doubted, rank)
-		} else {
-			others = append(others, rank)
+		case !r.cfg.Peers.Reachable(h):
+			away = true
+		case doubt:
+			doubted = append(doubted, i)
+		default:
+			others = append(others, i)
 		}
 	}
 	others = append(others, doubted...)
-	owner := holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
+	owner := holders[q.N+own] == "" // an owner and its heir do not ask each other
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
-		choice := jobs[0].helpers(others, r.rep.Quorum().K)
+		choice := jobs[0].helpers(others, q)
 		if choice == nil || tries == maxChoices {
 			jobs[0].later = jobs[0].later || choice != nil && len(jobs[0].wrong) == 0 // its turn did not come
 			jobs[0].unreadable = owner && !jobs[0].later && len(jobs[0].lacks) > 0
@@ -81,7 +80,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		tries++
 		var now, rest []*job
 		for _, j := range jobs {
-			if slices.Equal(j.helpers(others, r.rep.Quorum().K), choice) {
+			if slices.Equal(j.helpers(others, q), choice) {
 				now = append(now, j)
 			} else {
 				rest = append(rest, j)
@@ -94,15 +93,15 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	jobs = append(jobs, failed...)
 	r.stats.done.Add(int64(made))
 	r.stats.failed.Add(int64(len(jobs)))
-	if away || len(others) < r.rep.Quorum().K && wait == storeless || ctx.Err() != nil {
+	if away || len(others) < q.K && wait == storeless || ctx.Err() != nil {
 		return made
 	}
 	var lost []replica.Hole
 	for _, j := range jobs {
-		if !j.later && (owner || len(j.lacks) == 0) { // else the owner of this rank can still help those who lack theirs
+		if !j.later && (owner || len(j.lacks) == 0) { // else the other holder of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, dsvctl member list shows no node that takes over, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
@@ -116,22 +115,22 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 // helpers returns the next k to ask, nil if there are none. Holders without a part to give are
 // left out. The first choices differ by one helper each, so a single one that lies does not spoil
 // all of them, and blame finds it. After them comes every choice.
-func (j *job) helpers(others []int, k int) []int {
+func (j *job) helpers(others []int, q dsv.Quorum) []int {
 	others = slices.DeleteFunc(slices.Clone(others), func(rank int) bool { return slices.Contains(j.lacks, rank) })
-	if len(others) < k {
+	if len(others) < q.K {
 		return nil
 	}
-	untried := func(choice []int) bool { // in any order
-		return !slices.ContainsFunc(j.wrong, func(w []int) bool {
+	untried := func(choice []int) bool { // in any order, and with no rank twice
+		return !slices.ContainsFunc(choice, func(i int) bool { return slices.Contains(choice, i+q.N) }) && !slices.ContainsFunc(j.wrong, func(w []int) bool {
 			return !slices.ContainsFunc(w, func(rank int) bool { return !slices.Contains(choice, rank) })
 		})
 	}
 	for n := range others {
-		if choice := slices.Concat(others[n:], others[:n])[:k]; untried(choice) {
+		if choice := slices.Concat(others[n:], others[:n])[:q.K]; untried(choice) {
 			return choice
 		}
 	}
-	return firstChoice(nil, others, k, untried)
+	return firstChoice(nil, others, q.K, untried)
 }
 
 // firstChoice goes through every way to fill chosen up to k with ranks of rest, and returns the first that is good.
@@ -151,7 +150,7 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, rank := range choice {
-		q.Stores[rank] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[rank])
+		q.Stores[rank%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[rank])
 	}
 	for _, j := range jobs {
 		if q.Lost = append(q.Lost, j.Lost); len(j.wrong) > 0 {
@@ -191,7 +190,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
 			case state == replica.ShardGood:
-				parts[rank] = answers[at][i].Part
+				parts[rank%r.rep.Quorum().N] = answers[at][i].Part
 			case state == replica.ShardNotAsked:
 				j.later, j.lacks = true, append(j.lacks, rank)
 			default:

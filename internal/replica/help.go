@@ -34,7 +34,7 @@ type Part = wire.Part
 const HelpBytes = 1 << 20
 
 // Help returns this node's parts of shards that the node from has lost, one for each. Only the
-// owner of a rank gets its shards made again, and all helpers must be stores in force: the parts
+// owner or heir of a rank gets its shards made again, and all helpers must be the stores in force of owners or heirs: the parts
 // are masked with secrets that only these stores share.
 func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*Part, error) {
 	h, err := shard.NewHelpers(r.cfg.Quorum, q.Rank, q.Stores)
@@ -97,6 +97,9 @@ func (r *Replica) helpSecrets(p dsv.Partition, from dsv.NodeID, q HelpRequest) (
 	shared = map[int][]byte{}
 	for rank, id := range q.Stores {
 		holder := conf.Owners[p][rank]
+		if heir := conf.Heirs(p)[rank]; r.CurrentStore(p, heir, id) {
+			holder = heir
+		}
 		if !r.CurrentStore(p, holder, id) || holder == r.cfg.Node && id != r.keys.ID { // before its JOIN, this store's masks fit nobody's
 			return nil, ErrNotJoined
 		}

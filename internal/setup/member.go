@@ -24,8 +24,7 @@ type MemberChange struct {
 	Gone bool       // Old never comes back, so nobody waits for what it has
 	Dry  bool       // only say what would move
 
-	Stolen   bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
-	DiskLost bool // Old is Gone with its disk, so its heirs take over even if secrets may then have fewer than k shards
+	Stolen bool // Old was stolen, so it is Gone, and CONFIG says that thieves have its shards
 }
 
 // command is what an operator types for this change.
@@ -37,13 +36,11 @@ func (ch MemberChange) command() string {
 	case ch.New.ID == "":
 		words = []string{"dsvctl member remove", words[1]}
 	}
-	if ch.Stolen {
+	switch {
+	case ch.Stolen:
 		words = append(words, "--stolen")
-	} else if ch.Gone {
+	case ch.Gone:
 		words = append(words, "--gone")
-	}
-	if ch.DiskLost {
-		words = append(words, "--disk-lost")
 	}
 	return strings.Join(words, " ")
 }
@@ -54,7 +51,7 @@ func (ch MemberChange) command() string {
 // rebuilds the shards of old versions. The old node keeps working until the heir has them all, so no
 // secret ever has fewer shards than before. The call can be stopped and run again at any time.
 func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch MemberChange) error {
-	ch.Gone = ch.Gone || ch.Stolen || ch.DiskLost
+	ch.Gone = ch.Gone || ch.Stolen
 	l, err := r.openLog(ctx, ch.command(), key)
 	if err != nil {
 		return err
@@ -88,18 +85,15 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if len(heirs) > 0 {
 		r.say("margin now %d, and %d until they have all shards", now, way)
 	}
-	answers := slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) })
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
 		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
 			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone. If this one was stolen, run dsvctl nodes new-key for it first")
-	case ch.DiskLost && (answers || len(heirs) == 0 || !next.SameMembers(l.found.config)): // only an heir can have a shard that this frees
-		return conflict(string(ch.Old), "answers, or no other node has begun to take its place: leave --disk-lost out, and see \"Nodes come and go\" in docs/OPERATIONS.md")
-	case ch.Gone && answers:
+	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
-	case ch.Gone && way < 0 && !ch.DiskLost:
+	case ch.Gone && way < 0:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
-			"Until then keep the disk of %s, and start it on another machine if you can. If another node had begun to take its place, see \"Nodes come and go\", and if it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
+			"Until then keep the disk of %s, and start it on another machine if you can. If disks are lost for good, see \"Empty disks\", and if it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
 	}

@@ -57,64 +57,81 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 	})
 }
 
-// A replacement is stopped, the new node fills its disk, and then all but k-1 owners die under writes: it has the k-th
-// shard of all versions but the last.
+// A replacement is stopped, the new node fills its disk, and then owners die under writes: it has the k-th shard. The
+// operator does what "Empty disks" in docs/OPERATIONS.md says.
 func TestAnHeirThatIsNeededStays(t *testing.T) {
-	for _, q := range []dsv.Quorum{{N: 5, K: 3, W: 4}, {N: 4, K: 2, W: 3}, {N: 7, K: 3, W: 5}} {
-		for _, restart := range []bool{false, true} {
-			t.Run(fmt.Sprint(q, restart), func(t *testing.T) {
-				withQuorum(t, q, 1, func(w *world) { heirIsNeeded(w, q, restart) })
-			})
-		}
+	five := dsv.Quorum{N: 5, K: 3, W: 4}
+	for name, c := range map[string]heirCase{
+		"five": {q: five}, "four": {q: dsv.Quorum{N: 4, K: 2, W: 3}}, "seven": {q: dsv.Quorum{N: 7, K: 3, W: 5}},
+		"the old node was off for the writes": {q: five, oldMissed: true}, "two heirs and one owner": {q: five, second: true},
+	} {
+		t.Run(name, func(t *testing.T) { withQuorum(t, c.q, 1, c.play) })
 	}
 }
 
-func heirIsNeeded(w *world, q dsv.Quorum, restart bool) {
-	w.put(0, simPath("K1"), "v")
-	change := func(ch setup.MemberChange) error { return w.changeMembers(context.Background(), io.Discard, ch) }
-	fresh := w.newSlot(q.N)
-	heir := fresh.described()
-	_ = change(setup.MemberChange{Old: "n2", New: heir})
-	w.nodes = append(w.nodes, fresh)
-	w.start(q.N)
-	time.Sleep(time.Minute)
-	if err := change(setup.MemberChange{Old: "n2", New: heir, DiskLost: true}); !strings.Contains(fmt.Sprint(err), "leave --disk-lost out") {
-		w.t.Errorf("for a node that runs: %v", err)
+type heirCase struct {
+	q                 dsv.Quorum
+	oldMissed, second bool
+}
+
+func (c heirCase) play(w *world) {
+	ctx, q := context.Background(), c.q
+	change := func(ch setup.MemberChange) error { return w.changeMembers(ctx, io.Discard, ch) }
+	inherit := func(old dsv.NodeID) setup.MemberChange {
+		fresh := w.newSlot(len(w.nodes))
+		ch := setup.MemberChange{Old: old, New: fresh.described()}
+		_ = change(ch)
+		w.nodes = append(w.nodes, fresh)
+		return ch
 	}
-	w.net.CutBoth(host(1), host(q.N))
-	w.put(1, simPath("K2"), "the heir never gets this one")
-	for i := 1; i <= q.N-q.K+1; i++ {
-		w.crash(i, true)
+	ch, first, last := inherit("n2"), 1, q.N-q.K+1 // the lost owners
+	if c.second {
+		inherit("n3")
+		last++
 	}
-	if w.net.HealBoth(host(1), host(q.N)); restart {
-		w.stopNode(0)
-		w.start(0)
-	}
-	time.Sleep(30 * time.Second)
-	for _, ch := range []setup.MemberChange{{Old: heir.ID}, {Old: heir.ID, Gone: true}, {Old: heir.ID, DiskLost: true}} {
-		if err := change(ch); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
-			w.t.Errorf("%+v: %v", ch, err)
-		}
-	}
-	if err := change(setup.MemberChange{Old: "n3", New: w.newSlot(q.N + 1).described(), DiskLost: true}); !strings.Contains(fmt.Sprint(err), "leave --disk-lost out") {
-		w.t.Errorf("for a node without an heir: %v", err)
-	}
-	if err := change(setup.MemberChange{Old: "n2", New: heir, Gone: true}); !strings.Contains(fmt.Sprint(err), "Nodes come and go") {
-		w.t.Fatalf("too few owners confirm each other, and it says: %v", err)
-	}
-	err := change(setup.MemberChange{Old: "n2", New: heir, DiskLost: true}) // it goes on waiting for the other lost machines
-	for i := 2; i <= q.N-q.K+1; i++ {
+	for i := q.N; i < len(w.nodes); i++ {
 		w.start(i)
 	}
-	time.Sleep(2 * time.Minute)
-	c, s, _ := w.session(0)
-	if got, err2 := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
-		w.t.Errorf("--disk-lost: %v; the read: %v", err, err2)
+	time.Sleep(30 * time.Second)
+	if c.oldMissed {
+		w.stopNode(1)
+		first = 2
 	}
-	if st := w.nodes[2].replica().Stats(); st.Shards != 1 || st.Holes != 1 {
-		w.t.Errorf("the new disk of n3 has %d shards and %d holes", st.Shards, st.Holes)
+	w.put(0, simPath("K1"), "v")
+	time.Sleep(10 * time.Second)
+	w.net.CutBoth(host(last), host(q.N))
+	w.put(last, simPath("K2"), "the first heir never gets this one")
+	for i := first; i <= last; i++ {
+		w.crash(i, true)
 	}
-	w.put(0, simPath("K2"), "again")
+	w.net.HealBoth(host(last), host(q.N))
+	for i := 1; i <= last; i++ {
+		w.start(i)
+	}
+	time.Sleep(30 * time.Second)
+	for _, gone := range []bool{false, true} {
+		if err := change(setup.MemberChange{Old: ch.New.ID, Gone: gone}); dsv.KindOf(err) != dsv.KindConflict || !strings.Contains(err.Error(), "keep it") {
+			w.t.Errorf("the heir is removed, gone %v: %v", gone, err)
+		}
+	}
+	for i := first; i <= last; i++ {
+		tool, key := w.openTool(io.Discard)
+		w.must(tool.ReplaceKey(ctx, key, w.nodes[i].id))
+		w.must(tool.Close())
+		_ = w.nodes[i].take().Close()
+		w.start(i)
+	}
+	time.Sleep(time.Minute)
+	co, s, _ := w.session(0)
+	if got, err := co.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
+		w.t.Fatalf("K1: %v", err)
+	}
+	if st := w.status(0); !strings.Contains(fmt.Sprint(st.Alarms), "cannot be read") {
+		w.t.Errorf("no alarm for K2: %q", st.Why)
+	}
+	w.must(w.write(0, simPath("K2").NS, dsv.Op{Kind: dsv.OpDestroy, Key: simPath("K2").Key, All: true}))
+	time.Sleep(10 * time.Second)
+	w.must(change(ch))
 }
 
 // n5 reads a log in which nothing happens, and reaches too few owners to learn that it lacks a write.
