@@ -67,7 +67,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	owner := holders[q.N+own] == "" // an owner and its heir do not ask each other
+	owner := holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, q)
@@ -93,15 +93,15 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	jobs = append(jobs, failed...)
 	r.stats.done.Add(int64(made))
 	r.stats.failed.Add(int64(len(jobs)))
-	if away || len(others) < q.K && wait == storeless || ctx.Err() != nil {
+	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
 		return made
 	}
 	var lost []replica.Hole
 	for _, j := range jobs {
-		if !j.later && (owner || len(j.lacks) == 0) { // else the other holder of this rank can still help those who lack theirs
+		if !j.later && (owner || !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"While a node takes over from another, first let all owners run and restart this one. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
