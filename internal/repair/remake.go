@@ -55,11 +55,12 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	q, away, wait := r.rep.Quorum(), false, unfixable // away: a store that is in force does not answer
 	for i, h := range holders {
 		switch _, doubt := r.doubted.Load(h); {
-		case i%q.N == own || h == "":
+		case i == own || h == "" || h == r.rep.Node():
 		case r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == dsv.StoreID{}: // as after a theft
 			wait = storeless
 		case !r.cfg.Peers.Reachable(h):
 			away = true
+		case i == q.N+own: // this node's heir helps only the others, but they may need it
 		case doubt:
 			doubted = append(doubted, i)
 		default:
@@ -98,10 +99,10 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	}
 	var lost []replica.Hole
 	for _, j := range jobs {
-		if !j.later && (owner || !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N })) { // else the owner of this rank can still help those who lack theirs
+		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"While a node takes over from another, first let all owners run and restart this one. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"While a node takes over from another, first let it and all owners run and reach each other, and restart this node. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -68,7 +68,7 @@ func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 
 // Two owners have new keys and intact disks. An owner and its heir are one helper, so too few are left, and nothing is lost yet.
 func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
-	var log bytes.Buffer
+	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		w, err := c.Nodes[0].Put(path("K"), "v")
 		c.Must(err)
@@ -90,7 +90,43 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 			t.Error("it has no hole")
 		}
 	})
-	if strings.Contains(log.String(), "cannot be made again") {
+	if log.given.Load() {
 		t.Error("it advises to destroy the version")
 	}
+}
+
+// The heir has the k-th shard, and is off. Its owner lacks that shard, and must not take the version for lost.
+func TestAnOwnerWaitsForItsHeir(t *testing.T) {
+	var log advice
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[0].ID, c.Nodes[5].ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		c.Nodes[5].Start()
+		time.Sleep(20 * time.Second)
+		c.Nodes[5].Stop()
+		for _, n := range c.Nodes[:3] {
+			n.Wipe()
+		}
+		for _, n := range c.Nodes[:3] {
+			n.Start()
+		}
+		if time.Sleep(time.Minute); log.given.Load() {
+			t.Error("a node advises to destroy the version")
+		}
+		c.Nodes[5].Start()
+		time.Sleep(time.Minute)
+		get(t, c.Nodes[3], "K", "v", 1)
+	})
+}
+
+// advice is a log that notes whether a node has named a version as lost.
+type advice struct{ given atomic.Bool }
+
+func (a *advice) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("cannot be made again")) {
+		a.given.Store(true)
+	}
+	return len(line), nil
 }
