@@ -102,7 +102,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"While a node takes over from another, first let it and all owners run and reach each other, and restart this node. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"While a node takes over from another, first see to it that it and all owners answer each other, have room and do not lag, and restart this node. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
