@@ -159,7 +159,7 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		case m.State == "stopping" || m.State == "diskless":
 			bad[m.Node] = fmt.Sprintf("%s is %s", m.Node, m.State)
 		case !m.Whole:
-			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet", m.Node)
+			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet, or cannot tell", m.Node)
 		case full(m):
 			bad[m.Node] = fmt.Sprintf("the disk of %s is full", m.Node)
 		case stalled(st, m):

@@ -51,16 +51,17 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	if err != nil {
 		return 0
 	}
-	var others, doubted []int
+	var others, doubted, twin []int                   // twin is the other holder of this rank: the owner or its heir
 	q, away, wait := r.rep.Quorum(), false, unfixable // away: a store that is in force does not answer
 	for i, h := range holders {
 		switch _, doubt := r.doubted.Load(h); {
-		case i == own || h == "" || h == r.rep.Node():
+		case h == "" || h == r.rep.Node():
 		case r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == dsv.StoreID{}: // as after a theft
 			wait = storeless
 		case !r.cfg.Peers.Reachable(h):
 			away = true
-		case i == q.N+own: // this node's heir helps only the others, but they may need it
+		case i%q.N == own:
+			twin = []int{i}
 		case doubt:
 			doubted = append(doubted, i)
 		default:
@@ -68,7 +69,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		}
 	}
 	others = append(others, doubted...)
-	owner := holders[own] == r.rep.Node() // an heir does not ask the owner of its rank
+	owner, all := holders[own] == r.rep.Node(), len(jobs)
 	var failed []*job
 	for tries := 0; len(jobs) > 0 && ctx.Err() == nil; {
 		choice := jobs[0].helpers(others, q)
@@ -87,11 +88,13 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 				rest = append(rest, j)
 			}
 		}
-		left := r.try(ctx, holders, own, choice, now)
-		made += len(now) - len(left)
-		jobs = append(rest, left...)
+		jobs = append(rest, r.try(ctx, holders, own, choice, now)...)
+	}
+	if twin != nil && len(failed) > 0 {
+		failed = r.try(ctx, holders, own, twin, failed)
 	}
 	jobs = append(jobs, failed...)
+	made = all - len(jobs)
 	r.stats.done.Add(int64(made))
 	r.stats.failed.Add(int64(len(jobs)))
 	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
@@ -102,7 +105,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"While a node takes over from another, first see to it that it and all owners answer each other, have room and do not lag, and restart this node. If nobody can read that version, and no disk or store that was put aside can come back, destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"If no node can read that version, and no disk or store that was put aside can come back, see \"A new machine, or a new disk\" in docs/OPERATIONS.md, and destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
@@ -203,7 +206,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			if err == nil {
 				defer clear(b)
 				r.blame(holders, choice, j)
-				remade = append(remade, replica.Remade{Lost: j.Lost, Shard: b})
+				remade, j.unreadable = append(remade, replica.Remade{Lost: j.Lost, Shard: b}), false
 				continue
 			}
 		}
@@ -244,7 +247,7 @@ func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration
 // blame names the helpers that were in every choice that failed and are not in the one that
 // worked. Others come first from then on: each wrong part can take as long as no answer.
 func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
-	if len(j.wrong) == 0 || j.later {
+	if len(j.wrong) == 0 || j.later || len(worked) == 1 { // a copy proves nothing of the parts: the writer may have spoiled it
 		return
 	}
 	for _, rank := range j.wrong[0] {

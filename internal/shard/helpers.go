@@ -29,16 +29,17 @@ type Helpers struct {
 }
 
 // NewHelpers checks a choice of helpers, given as their stores by rank, for the
-// holder of the rank lost.
+// holder of the rank lost. They are k other ranks, or that rank alone: an owner and its heir have the same shards.
 func NewHelpers(q dsv.Quorum, lost int, stores map[int]dsv.StoreID) (*Helpers, error) {
 	h := &Helpers{q: q, lost: lost, ranks: slices.Sorted(maps.Keys(stores)), bound: []byte{byte(lost)}}
 	if err := q.Validate(); err != nil {
 		return nil, err
 	}
-	if len(h.ranks) != q.K || lost < 0 || lost >= q.N || h.ranks[0] < 0 || h.ranks[q.K-1] >= q.N || slices.Contains(h.ranks, lost) {
+	others := len(h.ranks) == q.K && h.ranks[0] >= 0 && h.ranks[q.K-1] < q.N && !slices.Contains(h.ranks, lost)
+	if lost < 0 || lost >= q.N || !others && !slices.Equal(h.ranks, []int{lost}) {
 		return nil, dsv.Invalid("helpers", fmt.Sprintf("are not %d other holders", q.K))
 	}
-	xs := make([]byte, q.K)
+	xs := make([]byte, len(h.ranks))
 	for i, rank := range h.ranks {
 		store := stores[rank]
 		xs[i] = placeOf(rank)
@@ -97,8 +98,8 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 		addTimes(out[offKeyShare:headerSize], part[:keySize], 1)
 		rows[rank] = part[keySize:]
 	}
-	rows[h.lost], want[h.lost] = out[headerSize:headerSize], true // an empty row with room is decoded into
-	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil {
+	rows[h.lost], want[h.lost] = append(out[headerSize:headerSize], rows[h.lost]...), true // an empty row with room is decoded into
+	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil && len(h.ranks) > 1 {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
 	if sum := Digest(out); !bytes.Equal(sum[:], digest) {

@@ -2,47 +2,54 @@ package repair_test
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// A hostile node has written a version with false shards for two ranks, which the owners took. Then these are replaced.
-func TestTwoHeirsNameASpoiledVersion(t *testing.T) {
-	for _, heirs := range []int{1, 2} {
-		t.Run(fmt.Sprint(heirs), func(t *testing.T) {
-			bubble(t, core.Options{Nodes: 7, Strangers: 2, Repair: true}, func(t *testing.T, c *core.Cluster) {
-				ns := path("A").NS
-				h := c.Begin(ns.String(), core.Op{Kind: metapb.OpKind_CREATE, Key: "A", Value: "v"})
-				h.Alter(0, func(rank int, shard []byte) {
-					if rank == c.Nodes[0].Rank(ns) || rank == c.Nodes[1].Rank(ns) {
-						shard[len(shard)-1-rank] ^= 1
-					}
-				})
-				h.Stage(0, 1, 2, 3, 4).Commit()
-				for i := range heirs {
-					next, _, err := c.Invite(c.Nodes[5+i]).Appoint(c.Nodes[i].ID, c.Nodes[5+i].ID)
-					c.Must(err)
-					c.Enforce(next, commitlog.Control, 0)
+// With only k owners left, the heir gets a copy from its owner. Then the owner loses it, and gets it back. Nobody else gets one.
+func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
+	var log advice
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+		old, heir, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], replica.Lost{Path: path("K"), Version: 1}
+		put(t, old, "K", "v")
+		settle(c)
+		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		set := versionSet(c, "K", 1)
+		lose(c, set, 3)
+		lose(c, set, 4)
+		c.Cut(5, 3)
+		c.Cut(5, 4)
+		c.Cut(0, 3)
+		c.Cut(0, 4)
+		heir.Start()
+		if time.Sleep(time.Minute); heir.Rep.Stats().Shards != 1 {
+			t.Fatal("the heir has no shard")
+		}
+		lose(c, set, 0)
+		c.Must(old.Rep.NoteHoles(ctx, lost))
+		if time.Sleep(time.Minute); old.Rep.Stats().Holes != 0 || log.given.Load() {
+			t.Errorf("the owner has %d holes; named as lost: %v", old.Rep.Stats().Holes, log.given.Load())
+		}
+		ranks := []int{old.Rank(lost.Path.NS), other.Rank(lost.Path.NS)}
+		for _, from := range []*core.Node{old, heir} {
+			for i := range 8 {
+				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.StoreID()}
+				parts, _ := from.Rep.Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Lost: []replica.Lost{lost}})
+				if slices.ContainsFunc(parts, func(p *replica.Part) bool { return len(p.GetPart()) > 0 }) {
+					t.Errorf("question %d: %s gives its shard to another rank", i, from.ID)
 				}
-				for i := range heirs {
-					c.Nodes[5+i].Start()
-				}
-				for i := range heirs {
-					if wait := putOff(t, c.Nodes[5+i]); wait < 5*time.Minute {
-						t.Errorf("heir %d asks again in %v, and names nothing", i, wait)
-					}
-				}
-			})
-		})
-	}
+			}
+		}
+	})
 }
 
 // The owner that lacks a shard has an heir, which has not started. One of them must name the version.

@@ -31,8 +31,8 @@ func TestASpoiledVersionIsNamedAfterATheft(t *testing.T) {
 	})
 }
 
-// An owner has taken a spoiled shard, and so has no hole. Its heir can never make that shard, and must say so.
-func TestAnHeirNamesASpoiledVersion(t *testing.T) {
+// An owner has taken a spoiled shard, and so has no hole. Its heir can never make that shard, and must not wait for ever.
+func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		old, heir := c.Nodes[0], c.Nodes[5]
 		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
@@ -40,8 +40,8 @@ func TestAnHeirNamesASpoiledVersion(t *testing.T) {
 		c.Must(err)
 		c.Enforce(next, commitlog.Control, 0)
 		heir.Start()
-		if wait := putOff(t, heir); wait < time.Hour {
-			t.Errorf("it asks again in %v, and names nothing", wait)
+		if time.Sleep(time.Minute); !heir.Rep.Whole() || heir.Rep.Stats().Shards != 1 {
+			t.Errorf("%+v", heir.Rep.Stats())
 		}
 	})
 }
