@@ -46,6 +46,23 @@ func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 	})
 }
 
+// The owner has lost such a shard, and has not noticed. Its heir must name the version.
+func TestAnHeirNamesASpoiledVersion(t *testing.T) {
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
+		old, heir := c.Nodes[0], c.Nodes[5]
+		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
+		settle(c)
+		lose(c, versionSet(c, "A", 1), 0)
+		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		heir.Start()
+		if wait := putOff(t, heir); wait < time.Hour {
+			t.Errorf("it asks again in %v, and names nothing", wait)
+		}
+	})
+}
+
 // spoiled is a write with a false shard for one node.
 func spoiled(c *core.Cluster, of *core.Node) *core.Hand {
 	ns := path("A").NS
