@@ -120,13 +120,13 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 // left out. The first choices differ by one helper each, so a single one that lies does not spoil
 // all of them, and blame finds it. After them comes every choice.
 func (j *job) helpers(others []int, q dsv.Quorum) []int {
-	others = slices.DeleteFunc(slices.Clone(others), func(rank int) bool { return slices.Contains(j.lacks, rank) })
+	others = slices.DeleteFunc(slices.Clone(others), func(helper int) bool { return slices.Contains(j.lacks, helper) })
 	if len(others) < q.K {
 		return nil
 	}
 	untried := func(choice []int) bool { // in any order, and with no rank twice
 		return !slices.ContainsFunc(choice, func(i int) bool { return slices.Contains(choice, i+q.N) }) && !slices.ContainsFunc(j.wrong, func(w []int) bool {
-			return !slices.ContainsFunc(w, func(rank int) bool { return !slices.Contains(choice, rank) })
+			return !slices.ContainsFunc(w, func(helper int) bool { return !slices.Contains(choice, helper) })
 		})
 	}
 	for n := range others {
@@ -137,7 +137,7 @@ func (j *job) helpers(others []int, q dsv.Quorum) []int {
 	return firstChoice(nil, others, q.K, untried)
 }
 
-// firstChoice goes through every way to fill chosen up to k with ranks of rest, and returns the first that is good.
+// firstChoice goes through every way to fill chosen up to k with helpers of rest, and returns the first that is good.
 func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 	if len(chosen) == k && good(chosen) {
 		return chosen
@@ -153,8 +153,8 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 // try makes shards again with one choice of helpers, and returns what is left.
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
-	for _, rank := range choice {
-		q.Stores[rank%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[rank])
+	for _, helper := range choice {
+		q.Stores[helper%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[helper])
 	}
 	for _, j := range jobs {
 		if q.Lost = append(q.Lost, j.Lost); len(j.wrong) > 0 {
@@ -169,19 +169,19 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
-	lists.AtOnce(choice, func(i, rank int) {
+	lists.AtOnce(choice, func(i, helper int) {
 		var err error
-		answers[i], err = r.cfg.Peers.Help(asking, holders[rank], q)
+		answers[i], err = r.cfg.Peers.Help(asking, holders[helper], q)
 		took[i] = time.Since(began)
 		if err != nil {
-			r.cfg.Logger.Debug("no help with lost shards", "from", holders[rank], "err", err)
+			r.cfg.Logger.Debug("no help with lost shards", "from", holders[helper], "err", err)
 			answers[i] = make([]*replica.Part, len(jobs)) // nothing is known of its shards
 			_, refused[i] = errors.AsType[*dsv.Error](err)
 		}
 		if err == nil || refused[i] {
-			r.doubted.Delete(holders[rank])
+			r.doubted.Delete(holders[helper])
 		} else {
-			r.doubted.Store(holders[rank], nil)
+			r.doubted.Store(holders[helper], nil)
 		}
 	})
 	r.pace(holders, choice, took)
@@ -189,16 +189,16 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	for i, j := range jobs {
 		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
-		for at, rank := range choice {
+		for at, helper := range choice {
 			switch state := replica.ShardState(answers[at][i].GetState()); {
 			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
 			case state == replica.ShardGood:
-				parts[rank%r.rep.Quorum().N] = answers[at][i].Part
+				parts[helper%r.rep.Quorum().N] = answers[at][i].Part
 			case state == replica.ShardNotAsked:
-				j.later, j.lacks = true, append(j.lacks, rank)
+				j.later, j.lacks = true, append(j.lacks, helper)
 			default:
-				j.lacks = append(j.lacks, rank)
+				j.lacks = append(j.lacks, helper)
 			}
 		}
 		if len(parts) == len(choice) {
@@ -232,9 +232,9 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 // slow ones are needed, questions get smaller, so that their answers come in time.
 func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
 	fastest, slowest := slices.Min(took), slices.Max(took)
-	for i, rank := range choice {
+	for i, helper := range choice {
 		if took[i] > 4*fastest+remakeFor/100 {
-			r.doubted.Store(holders[rank], nil)
+			r.doubted.Store(holders[helper], nil)
 		}
 	}
 	if slow := r.slow.Load(); slowest > remakeFor/8 {
@@ -250,11 +250,11 @@ func (r *Repairer) blame(holders []dsv.NodeID, worked []int, j *job) {
 	if len(j.wrong) == 0 || j.later || len(worked) == 1 { // a copy proves nothing of the parts: the writer may have spoiled it
 		return
 	}
-	for _, rank := range j.wrong[0] {
-		always := !slices.ContainsFunc(j.wrong, func(c []int) bool { return !slices.Contains(c, rank) })
-		if always && !slices.Contains(worked, rank) {
-			r.doubted.Store(holders[rank], nil)
-			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[rank], "path", j.Path, "version", j.Version)
+	for _, helper := range j.wrong[0] {
+		always := !slices.ContainsFunc(j.wrong, func(c []int) bool { return !slices.Contains(c, helper) })
+		if always && !slices.Contains(worked, helper) {
+			r.doubted.Store(holders[helper], nil)
+			r.cfg.Logger.Warn("a holder gave a wrong part of a lost shard", "holder", holders[helper], "path", j.Path, "version", j.Version)
 		}
 	}
 }

@@ -35,7 +35,7 @@ const HelpBytes = 1 << 20
 
 // Help returns this node's parts of shards that the node from has lost, one for each. Only the
 // owner or heir of a rank gets its shards made again, and all helpers must be the stores in force of owners or heirs: the parts
-// are masked with secrets that only these stores share.
+// are masked with secrets that only these stores share. The other holder of that very rank gets the shard as it is.
 func (r *Replica) Help(ctx context.Context, from dsv.NodeID, q HelpRequest) ([]*Part, error) {
 	h, err := shard.NewHelpers(r.cfg.Quorum, q.Rank, q.Stores)
 	if err != nil {

@@ -20,9 +20,7 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 		old, heir, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], replica.Lost{Path: path("K"), Version: 1}
 		put(t, old, "K", "v")
 		settle(c)
-		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		appoint(c, old, heir)
 		set := versionSet(c, "K", 1)
 		lose(c, set, 3)
 		lose(c, set, 4)
@@ -55,10 +53,8 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 // The owner that lacks a shard has an heir, which has not started. One of them must name the version.
 func TestAnOwnerWithAnHeirNamesALostVersion(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
-		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[0].ID, c.Nodes[5].ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
-		_, err = c.Nodes[0].Put(path("A"), "v")
+		appoint(c, c.Nodes[0], c.Nodes[5])
+		_, err := c.Nodes[0].Put(path("A"), "v")
 		c.Must(err)
 		time.Sleep(time.Second)
 		for _, n := range c.Nodes[:3] {
@@ -79,14 +75,12 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		w, err := c.Nodes[0].Put(path("K"), "v")
 		c.Must(err)
-		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[1].ID, c.Nodes[5].ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		appoint(c, c.Nodes[1], c.Nodes[5])
 		c.Nodes[5].Start()
 		time.Sleep(20 * time.Second)
 		c.Nodes[3].Stop()
 		c.Nodes[4].Stop()
-		next = c.Config()
+		next := c.Config()
 		next.MemberKeys = slices.Clone(next.MemberKeys)
 		next.MemberKeys[3], next.MemberKeys[4] = bytes.Repeat([]byte{3}, 32), bytes.Repeat([]byte{4}, 32)
 		c.Enforce(next, commitlog.Control, 0)
@@ -107,9 +101,7 @@ func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[0].ID, c.Nodes[5].ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		appoint(c, c.Nodes[0], c.Nodes[5])
 		c.Nodes[5].Start()
 		time.Sleep(20 * time.Second)
 		c.Nodes[5].Stop()
@@ -136,4 +128,11 @@ func (a *advice) Write(line []byte) (int, error) {
 		a.given.Store(true)
 	}
 	return len(line), nil
+}
+
+// appoint makes a stranger the heir of an owner, and does not start it.
+func appoint(c *core.Cluster, old, heir *core.Node) {
+	next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
+	c.Must(err)
+	c.Enforce(next, commitlog.Control, 0)
 }

@@ -36,9 +36,7 @@ func TestAnHeirCopiesASpoiledShard(t *testing.T) {
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Repair: true}, func(t *testing.T, c *core.Cluster) {
 		old, heir := c.Nodes[0], c.Nodes[5]
 		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
-		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		appoint(c, old, heir)
 		heir.Start()
 		if time.Sleep(time.Minute); !heir.Rep.Whole() || heir.Rep.Stats().Shards != 1 {
 			t.Errorf("%+v", heir.Rep.Stats())
@@ -53,9 +51,7 @@ func TestAnHeirNamesASpoiledVersion(t *testing.T) {
 		spoiled(c, old).Stage(0, 1, 2, 3, 4).Commit()
 		settle(c)
 		lose(c, versionSet(c, "A", 1), 0)
-		next, _, err := c.Invite(heir).Appoint(old.ID, heir.ID)
-		c.Must(err)
-		c.Enforce(next, commitlog.Control, 0)
+		appoint(c, old, heir)
 		heir.Start()
 		if wait := putOff(t, heir); wait < time.Hour {
 			t.Errorf("it asks again in %v, and names nothing", wait)
