@@ -102,14 +102,7 @@ func (n *Node) turn(now time.Time) time.Duration {
 
 // watchGenerations ends the node with errNewLog if the log was made anew, or trimmed past what the node has.
 func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Generation) {
-	for looked := (time.Time{}); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.failed:
-			return
-		case <-time.After(n.turn(time.Now())):
-		}
+	for looked := (time.Time{}); sleep.For(ctx, n.turn(time.Now())); {
 		gone := logGone(o.log.Gone())
 		n.alarms.set("log gone", gone)
 		if o.rep.Sound() == nil && gone == "" && !n.alarms.has("log") && time.Since(looked) < lookAnyway {
@@ -126,7 +119,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		} else if err == nil && o.rep.Sound() != nil {
 			other, err = rescue.Behind(ctx, o.store, n.logConfig(now))
 		}
-		switch {
+		switch free, floor := n.disk(); {
 		case other && errors.Is(err, rescue.ErrNoState):
 			n.alarms.set("new log", "the log was made anew, and this node cannot follow it ("+err.Error()+"): run dsvctl log rebuild again")
 		case err != nil:
@@ -134,6 +127,8 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 			n.alarms.set("new log", "")
 		case n.lacksKeepers() > 0:
 			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
+		case free >= 0 && free < floor/2: // it could store nothing of the new log, and would stop to serve reads
+			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once its disk has room")
 		default:
 			n.fail(errNewLog)
 		}

@@ -112,6 +112,7 @@ func (r *Runner) following(nodes []*reported) []*reported {
 // awaitNodes returns when all nodes that have answered follow the new log.
 func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
 	r.say("Make new backups of k nodes when this command has ended: those from before cannot be mixed with later ones")
+	r.say("log   waiting up to %v for the nodes to follow it. One with a full disk needs room first", followTime)
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {

@@ -1,10 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
@@ -39,6 +41,18 @@ func (d *drill) disk() {
 	d.Step("every secret is read", d.readAll)
 	d.Step("n1 is killed, and starts on its full disk", func(ctx context.Context) error {
 		return errors.Join(d.c.Node(0).Kill(), d.c.Node(0).Start(), d.c.WaitReady(ctx, 0))
+	})
+	d.Step("every secret is read", d.readAll)
+	d.Step("Kafka loses the log, and it is made anew: the full nodes stay with what they have", func(ctx context.Context) error {
+		if err := d.c.LoseLog(ctx); err != nil {
+			return err
+		}
+		waiting, stop := context.WithTimeout(ctx, 20*time.Second) // the nodes look for a new log every five seconds
+		defer stop()
+		if out, _ := d.rebuilding(waiting, "--newest").CombinedOutput(); !bytes.Contains(out, []byte("full disk needs room")) {
+			return fmt.Errorf("dsvctl log rebuild says\n%s", out)
+		}
+		return nil
 	})
 	d.Step("every secret is read", d.readAll)
 	d.Step("the disks have room again, and the cluster is healthy by itself", func(ctx context.Context) error {
