@@ -58,7 +58,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 
 var errOtherFile = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node has answered for another file")
 
-const notFinal = "warning: the log's time has not passed the instant asked for; the answer may still change"
+const notFinal = "warning: the log's time has not passed the instant asked for, or its clock is wrong (see dsvctl status): this may not be the value of that instant"
 
 // lookup finds the value of a reference.
 func (e *envFile) lookup(r dotenv.Ref) (dsv.Secret, bool) {

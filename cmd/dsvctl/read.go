@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"strconv"
@@ -25,14 +26,11 @@ func secretGet(a *app) *cobra.Command {
 			return usage("version must be a whole number from 1")
 		}
 		o.At, o.Consistency = a.at.Time, a.how
-		found, err := c.Get(cmd.Context(), p, &o)
+		found, err := a.get(cmd.Context(), c, p, &o)
 		if err != nil {
 			return err
 		}
 		defer found.Value.Wipe()
-		if found.NotFinal {
-			a.note(notFinal)
-		}
 		if a.set.Output != "table" {
 			return a.print(struct {
 				dsv.Found
@@ -50,6 +48,15 @@ func secretGet(a *app) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	a.consistencyFlag(cmd)
 	return cmd
+}
+
+// get reads a secret. It warns once if an answer for an instant is not final.
+func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
+	found, err := c.Get(ctx, p, o)
+	if found.NotFinal {
+		a.warned.Do(func() { a.note(notFinal) })
+	}
+	return found, err
 }
 
 func secretHistory(a *app) *cobra.Command {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -26,6 +27,7 @@ type app struct {
 	how            dsv.Consistency // see consistencyFlag
 	update         bool            // see updateFlag
 	at             instant         // see atFlag
+	warned         *sync.Once      // see get
 }
 
 func newRoot(a *app) *cobra.Command {
@@ -40,6 +42,7 @@ func newRoot(a *app) *cobra.Command {
 		SilenceUsage: true, SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return a.load(cmd) },
 	}
+	a.warned = new(sync.Once)
 	root.SetOut(a.stdout)
 	root.SetErr(a.stderr)
 	a.flags.register(root.PersistentFlags())

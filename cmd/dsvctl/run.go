@@ -243,10 +243,7 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, all
 		name, _, _ := strings.Cut(s, "=")
 		return strings.HasPrefix(name, "DSV_") || slices.ContainsFunc(variables, func(v dotenv.Variable) bool { return v.Name == name })
 	})
-	for _, v := range variables {
-		env = append(env, v.Name+"="+string(v.Value.Reveal()))
-	}
-	return env, nil
+	return append(env, lists.Map(variables, func(v dotenv.Variable) string { return v.Name + "=" + string(v.Value.Reveal()) })...), nil
 }
 
 // tellReplaced names the variables that the program would else get from elsewhere, with another value: from

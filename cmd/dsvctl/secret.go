@@ -142,7 +142,7 @@ func secretRollback(a *app) *cobra.Command {
 		if o.At = a.at.Time; (o.Version == 0) == o.At.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
 		}
-		old, err := c.Get(cmd.Context(), p, &o)
+		old, err := a.get(cmd.Context(), c, p, &o)
 		if err != nil {
 			return err
 		}
