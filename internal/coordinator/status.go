@@ -74,8 +74,8 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	}
 	self.Lag += max(0, ends[commitlog.Control]-1-c.rep.Applied(commitlog.Control))
 	if wrong > 0 {
-		st.Alarms = append(st.Alarms, fmt.Sprintf("the log has records that are dated %v later than it is on this node: correct the clocks of the brokers and nodes; "+
-			"what is written until then gets a later time too", wrong.Round(time.Second)))
+		st.Warnings = append(st.Warnings, fmt.Sprintf("the log has records that are dated %v later than it is on this node: check the clocks of the brokers and nodes. "+
+			"Even with right clocks this stays until that date: new versions get that date too, and a read with --at can give an older value", wrong.Round(time.Second)))
 	}
 	if c.backlog(ctx, ends) {
 		st.Alarms = append(st.Alarms, lagging)

@@ -35,7 +35,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, was off for long, is restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
+			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, was off, is restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
 		case !m.Whole && !st.Log.Available:
@@ -67,11 +67,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.Keepers }); len(list) > 1 {
 		why(dsv.Healthy, "the nodes have different keepers (%s): stop none of them before dsvctl keepers reshare has reached all nodes", strings.Join(list, "; "))
 	}
-	all := slices.Clone(st.Members)
-	for _, k := range st.Keepers {
-		all = append(all, dsv.MemberStatus{Node: k.Keeper, Trusts: k.Trusts})
-	}
-	if list := groups(all, func(m dsv.MemberStatus) string { return m.Trusts }); len(list) > 1 {
+	keepers := lists.Map(st.Keepers, func(k dsv.KeeperStatus) dsv.MemberStatus { return dsv.MemberStatus{Node: k.Keeper, Trusts: k.Trusts} })
+	if list := groups(slices.Concat(st.Members, keepers), func(m dsv.MemberStatus) string { return m.Trusts }); len(list) > 1 {
 		why(dsv.Healthy, "nodes and keepers trust different authorities (%s): carry the newest ca.crt to each; one that was dropped counts until then", strings.Join(list, "; "))
 	}
 	for _, v := range versions(st) {
@@ -155,7 +152,7 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 	for _, m := range st.Members {
 		switch {
 		case !c.answers(m):
-			bad[m.Node] = fmt.Sprintf("%s does not answer", m.Node)
+			bad[m.Node] = fmt.Sprintf("%s does not answer, or is sealed", m.Node)
 		case m.State == "stopping" || m.State == "diskless":
 			bad[m.Node] = fmt.Sprintf("%s is %s", m.Node, m.State)
 		case !m.Whole:

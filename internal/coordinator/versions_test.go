@@ -208,7 +208,7 @@ func TestIfVersion(t *testing.T) {
 
 // A broker stamps records a minute ahead for a moment. What is written afterwards is dated behind
 // them, so that for a minute an instant like now has the version before: no such answer is called
-// final, and status raises an alarm.
+// final, and status warns. It is no alarm: nobody can end it, and many tasks wait for HEALTHY.
 func TestLogClockAhead(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "old")
@@ -225,8 +225,8 @@ func TestLogClockAhead(t *testing.T) {
 			c.Must(err)
 			st, err := n.Coord.Status(ctx, n.Session())
 			c.Must(err)
-			if f.NotFinal != wrong || len(st.Alarms) > 0 != wrong {
-				t.Errorf("%s: not final: %v, alarms: %q", when, f.NotFinal, st.Alarms)
+			if f.NotFinal != wrong || len(st.Warnings) > 0 != wrong || len(st.Alarms) > 0 {
+				t.Errorf("%s: not final: %v, warnings: %q, alarms: %q", when, f.NotFinal, st.Warnings, st.Alarms)
 			}
 		}
 		check("while the log's clock is ahead", true)

@@ -267,7 +267,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 	}
 	if j := eff.Join; j != nil {
 		out.joins = append(out.joins, rec.Partition)
-		if eff.Head.OwnersChangedAt == rec.Offset && r.part(rec.Partition).complete.Load() {
+		if j.Node != r.cfg.Node && eff.Head.OwnersChangedAt == rec.Offset && r.part(rec.Partition).complete.Load() {
 			r.cfg.Logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen", "member", j.Node, "partition", rec.Partition)
 		}
 		if j.Node == r.cfg.Node && j.Replaces == r.keys.ID {

@@ -114,7 +114,7 @@ func PartitionAt(i, partitions int) dsv.Partition {
 }
 
 // ErrNotOpen is the answer of a node that starts, or is sealed.
-var ErrNotOpen = errors.New("the node has not opened its store yet")
+var ErrNotOpen = errors.New("the node has not opened its store yet, or cannot: its /readyz?verbose says why")
 
 // ErrNew is the answer of a node with an empty disk.
 var ErrNew = errors.New("the node is new and has nothing yet")

@@ -73,7 +73,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	}
 	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*rescue.Node).FreshReport))
 	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil || !n.Whole }) {
-		r.say("%s  %v", n.ID, cmp.Or(n.err, errors.New("does not count: it lacks shards, or cannot read and write the log")))
+		r.say("%s  %v", n.ID, cmp.Or(n.err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
 	if ch.Gone {
@@ -83,7 +83,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		r.say("%s takes over %d of %d partitions from %s", h, heirs[h], next.Partitions, ch.Old)
 	}
 	if len(heirs) > 0 {
-		r.say("margin now %d, and %d until they have all shards", now, way)
+		r.say("margin now %d, and %d until they have all shards. So many nodes may be lost; below 0, too few are known to have all their shards", now, way)
 	}
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:

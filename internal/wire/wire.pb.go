@@ -1763,7 +1763,7 @@ const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"unreadable\x18\x19 \x01(\x03R\n" +
 	"unreadable\x12\x1a\n" +
-	"\brefusing\x18\x1a \x01(\bR\brefusing\"\xb2\x01\n" +
+	"\brefusing\x18\x1a \x01(\bR\brefusing\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +
@@ -1771,7 +1771,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x06digest\x18\x04 \x01(\fR\x06digest\x12\x12\n" +
 	"\x04lost\x18\x05 \x01(\bR\x04lost\x12\x1f\n" +
 	"\vhead_digest\x18\x06 \x01(\fR\n" +
-	"headDigest\"\xc2\x01\n" +
+	"headDigestJ\x04\b\a\x10\b\"\xc2\x01\n" +
 	"\x06Change\x12\x1c\n" +
 	"\tnamespace\x18\x01 \x01(\tR\tnamespace\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x18\n" +
