@@ -23,7 +23,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, m := range st.Members {
 		switch {
 		case m.Sealed && m.State == "alive":
-			why(dsv.Degraded, "%s is sealed: dsvctl status --addr https://%s says why", m.Node, m.Addr)
+			why(dsv.Degraded, "%s is sealed: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case m.Node != st.Node && !c.peers.Reachable(m.Node):
 			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
 		case m.State == "stopping":

@@ -149,8 +149,8 @@ func (r *Repairer) remakeFirst(ctx context.Context, l replica.Lost) error {
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
-	case <-ctx.Done():
-		return ctx.Err()
+	case <-time.After(readWait): // the read has ended, and requests that wait here would fill the link
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
 	if err := r.rep.Room(); err != nil {
 		return err
