@@ -65,11 +65,14 @@ func (r *Replica) checkConfig(c meta.Config) error {
 	return nil
 }
 
+// ErrMemberKey stops a node whose key the log does not name.
+var ErrMemberKey = errors.New("this node's key (keys.member) is not the one that the cluster's configuration has")
+
 // checkMemberKey refuses a key that the newest CONFIG does not name: nobody would count what this
 // node signs.
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if key := c.KeyOf(r.cfg.Node); key != nil && !bytes.Equal(key, r.member.Public().(ed25519.PublicKey)) {
-		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here", r.cfg.Node)
+		return fmt.Errorf("%w for %s: if dsvctl nodes new-key has made another one, copy that key here", ErrMemberKey, r.cfg.Node)
 	}
 	return nil
 }

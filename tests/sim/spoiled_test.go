@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -42,14 +44,14 @@ func (w *world) rebuildLog(said io.Writer, how setup.Rebuilding) error {
 	}
 }
 
-// restartEnded starts the nodes again that have ended, as dsvnode does for a new log.
+// restartEnded starts the nodes again that have ended, as node.Serve or else systemd does.
 func (w *world) restartEnded() {
 	for _, s := range w.nodes {
 		if n := s.get(); n != nil {
 			select {
 			case <-n.Failed():
 				_ = s.take().Close()
-				w.boot(s, true)
+				w.boot(s, errors.Is(n.Err(), replica.ErrMemberKey) || strings.Contains(n.Err().Error(), "another beginning"))
 			default:
 			}
 		}

@@ -1,0 +1,47 @@
+package integration
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+)
+
+// A node gets a new key while it is off, Kafka loses that change, and the log is made anew. The node first reads
+// the old log, which has its old key. It must find the new log all the same.
+func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
+	w, err := start("newkey", 5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := w.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	w.tell(t)
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	lay := w.Layout()
+	ctl := func(args ...string) {
+		t.Helper()
+		if out, err := w.Ctl(t.Context(), append(args, "--dir", lay.Dir, "--with", lay.OperatorKey(1))...).CombinedOutput(); err != nil {
+			t.Fatalf("%v: %v\n%s", args, err, out)
+		}
+	}
+	broker := filepath.Join(filepath.Dir(lay.Dir), "broker")
+	must(errors.Join(w.Node(3).Stop(), w.Node(4).Stop()))
+	must(errors.Join(w.StopLog(), os.CopyFS(broker+".old", os.DirFS(broker)), w.StartLog(t.Context())))
+	ctl("nodes", "new-key", "n4")
+	ctl("nodes", "new-key", "n5")
+	time.Sleep(5 * time.Second) // the others read that
+	must(errors.Join(w.StopLog(), os.RemoveAll(broker), os.Rename(broker+".old", broker), w.StartLog(t.Context())))
+	time.Sleep(15 * time.Second) // they find the log cut, so none of them closes it
+	ctl("log", "rebuild", "--close", "--newest")
+	must(errors.Join(w.Node(3).Start(), w.Node(4).Start(), w.WaitReady(t.Context(), 3), w.WaitReady(t.Context(), 4)))
+}
