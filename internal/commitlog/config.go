@@ -55,7 +55,9 @@ func (c Config) logger() *slog.Logger { return cmp.Or(c.Logger, slog.New(slog.Di
 
 func (c Config) logTopic() string     { return c.Cluster + ".log" + c.suffix() }
 func (c Config) controlTopic() string { return c.Cluster + ".control" + c.suffix() }
-func (c Config) topics() []string     { return []string{c.logTopic(), c.controlTopic()} }
+
+// Topics returns the names of the data topic and the control topic.
+func (c Config) Topics() []string { return []string{c.logTopic(), c.controlTopic()} }
 
 func (c Config) suffix() string {
 	if c.Generation == 0 {

@@ -288,7 +288,7 @@ func (at *reading) fail(err error) string {
 	case lost:
 		return "records lost: " + err.Error()
 	case errors.Is(err, kgo.ErrMaxDecompress):
-		return fmt.Sprintf("the batch at offset %d is compressed: no node has written it", at.next)
+		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case time.Since(at.failing) < maxFailing:

@@ -252,7 +252,7 @@ func (l *Log) guard() {
 				return
 			}
 		}
-		l.cl.ResumeFetchTopics(l.cfg.topics()...)
+		l.cl.ResumeFetchTopics(l.cfg.Topics()...)
 		l.health.refused.Store(false)
 		if len(suspects) > 0 {
 			ctx, cancel := context.WithTimeout(l.life, requestTimeout)
@@ -265,12 +265,12 @@ func (l *Log) guard() {
 
 // Ends is EndOffset for all partitions at once. It skips those whose leaders do not answer before ctx ends.
 func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
-	return l.places(l.adm.ListEndOffsets(ctx, l.cfg.topics()...))
+	return l.places(l.adm.ListEndOffsets(ctx, l.cfg.Topics()...))
 }
 
 // begins is Ends for the first offsets.
 func (l *Log) begins(ctx context.Context) map[dsv.Partition]int64 {
-	return l.places(l.adm.ListStartOffsets(ctx, l.cfg.topics()...))
+	return l.places(l.adm.ListStartOffsets(ctx, l.cfg.Topics()...))
 }
 
 func (l *Log) places(found kadm.ListedOffsets, _ error) map[dsv.Partition]int64 {
@@ -308,7 +308,7 @@ func (l *Log) lost() (string, error) {
 func (l *Log) Leave() {
 	names := l.cfg.controlTopic() + ", " + l.cfg.logTopic()
 	if l.health.gone.CompareAndSwap(nil, &names) {
-		l.cl.PauseFetchTopics(l.cfg.topics()...)
+		l.cl.PauseFetchTopics(l.cfg.Topics()...)
 	}
 }
 

@@ -82,7 +82,7 @@ func Init(ctx context.Context, cfg Config) error {
 func knownToAll(ctx context.Context, cl *kgo.Client, cfg Config, st *topicState) bool {
 	for _, b := range st.brokers {
 		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = lists.Map(cfg.topics(), func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} })
+		req.Topics = lists.Map(cfg.Topics(), func(name string) kmsg.MetadataRequestTopic { return kmsg.MetadataRequestTopic{Topic: &name} })
 		resp, err := cl.Broker(int(b.NodeID)).Request(ctx, req)
 		if err != nil {
 			continue

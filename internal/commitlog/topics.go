@@ -75,7 +75,7 @@ func inspect(ctx context.Context, adm *kadm.Client, cfg Config) (*topicState, er
 	st := &topicState{ids: map[string][16]byte{}, fixable: map[string][]wanted{}, leaders: map[dsv.Partition]int32{}}
 	var found, denied []string
 	replicated := map[string]bool{}
-	for _, name := range cfg.topics() {
+	for _, name := range cfg.Topics() {
 		md, err := adm.Metadata(kadm.WithAuthorizedOps(ctx), name)
 		if errors.Is(err, kerr.TopicAuthorizationFailed) { // neither, since each of them allows to ask
 			denied = append(denied, "Read and Write on topic "+name)

@@ -75,7 +75,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	self.Lag += max(0, ends[commitlog.Control]-1-c.rep.Applied(commitlog.Control))
 	if wrong > 0 {
 		st.Warnings = append(st.Warnings, fmt.Sprintf("the log has records that are dated %v later than it is on this node: check the clocks of the brokers and nodes. "+
-			"Even with right clocks this stays until that date: new versions get that date too, and a read with --at can give an older value", wrong.Round(time.Second)))
+			"Even with right clocks this stays until that date: new versions get that date too, so --at with an instant before it can give an older value, also later", wrong.Round(time.Second)))
 	}
 	if c.backlog(ctx, ends) {
 		st.Alarms = append(st.Alarms, lagging)
@@ -103,7 +103,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
 	if t, ok := c.rep.Overdue(); ok {
-		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. If other nodes say so too while Kafka answers, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
+		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. If other nodes keep saying so while Kafka answers, and the log is not gone or closed, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
 	}
 	return st, ctx.Err()
 }

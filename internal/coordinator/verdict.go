@@ -35,7 +35,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, was off, is restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
+			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, has missed most writes, is restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
 		case !m.Whole && !st.Log.Available:
@@ -78,7 +78,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
 	}
 	if !st.Log.Available {
-		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers and their disks")
+		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers, their disks, the settings of the topics, and the certificates and logins for Kafka")
 	}
 	if st.Margin < 0 {
 		why(dsv.Unavailable, "of some secrets only %d holders answer with a shard and reads need %d", st.Margin+st.K, st.K)

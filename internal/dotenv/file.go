@@ -235,8 +235,7 @@ func (it *item) read(text []byte) reading {
 }
 
 // References lists all references in the order of the text.
-func (f *File) References() []Ref {
-	var out []Ref
+func (f *File) References() (out []Ref) {
 	for _, it := range f.items {
 		out = append(out, it.refs...)
 	}

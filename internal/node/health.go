@@ -132,11 +132,8 @@ func (n *Node) diskless() bool {
 
 // ends tells when certificates end: those of this node, and those that other processes have
 // shown it in the last minutes.
-func (n *Node) ends() (ends []identity.End) {
-	for _, id := range n.ids {
-		ends = append(ends, id.Ends()...)
-	}
-	return ends
+func (n *Node) ends() []identity.End {
+	return slices.Concat(lists.Map(n.ids, (*identity.Identity).Ends)...)
 }
 
 // gauges are the figures of this node in /metrics.

@@ -127,7 +127,7 @@ func (w *logWork) do(ctx context.Context) error {
 	if err := commitlog.Init(ctx, cfg); err != nil {
 		return logError("topics", err)
 	}
-	w.say("log   topics %s.log (%d partitions) and %s.control are right", t.topics(), t.Log.Partitions, t.topics())
+	w.say("log   topics %s (%d partitions) and %s have the right settings", cfg.Topics()[0], t.Log.Partitions, cfg.Topics()[1])
 	if cfg.Generation > 0 {
 		l, found, err := w.open(ctx, commitlog.Control)
 		if err != nil {
@@ -136,7 +136,7 @@ func (w *logWork) do(ctx context.Context) error {
 		if _ = l.Close(); found.config.Generation != cfg.Generation {
 			return gone("its newest topics are empty")
 		}
-		w.say("log   it was made anew %d times, and has all that the nodes had applied", cfg.Generation)
+		w.say("log   it was made anew, so its records are not checked here: dsvctl status tells whether it is sound")
 		return nil
 	}
 	l, found, err := w.open(ctx)

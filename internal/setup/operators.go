@@ -212,7 +212,7 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 			"The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: by the earlier one, backups that the old key has forged pass for yours.", path, r.t.Fingerprint, r.lay.PeopleCluster())
 		r.tellUnaware(ctx, key, l.found.config)
 	} else {
-		r.say("The key of %s is now %s, and the one before it counts no more; connections made with it end within ten seconds. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.\n"+
+		r.say("The key of %s is now %s, and the one before it counts no more at each node that has read this; there connections made with it end within ten seconds. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.\n"+
 			"Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key.", node, path, configFile)
 	}
 	return nil

@@ -225,7 +225,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		cfg.Generation = now.Generation
 		var err error
 		if old, err = commitlog.Open(ctx, cfg); err != nil {
-			return logError("a change of keys that no node has read needs the old log: first run the command again that made it", err)
+			return conflict("the old log", "cannot be opened, and no node has read the last change of keys. With the old brokers in cluster.yaml and in each dsv.yaml, first run the command again that made that change, and do what it says")
 		}
 		defer func() { _ = old.Close() }()
 	}

@@ -186,10 +186,9 @@ func (t *Topology) configure(c *node.Config, n Node) {
 	c.Cluster, c.Quorum, c.Log, c.Keepers = t.Cluster, t.Quorum, t.Log, t.Keepers
 	c.Log.Kafka = kafkaIn("", t.Log.Kafka)
 	c.Node = node.SelfConfig{ID: n.ID, DataDir: n.DataDir}
-	for _, m := range t.Nodes {
-		c.Members = append(c.Members, node.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer),
-			Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)})
-	}
+	c.Members = lists.Map(t.Nodes, func(m Node) node.Member {
+		return node.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer), Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)}
+	})
 	c.Identity = Identity("")
 	c.Keys = node.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
 }

@@ -31,10 +31,7 @@ const once = 64
 // b: a secret is in both. Fields that it does not know are dropped, so that nobody
 // keeps them.
 func Unmarshal(b []byte, m proto.Message, repeated int) error {
-	if repeated > 0 && !Few(b, m, repeated) {
-		return ErrMalformed
-	}
-	if (proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}).Unmarshal(b, m) != nil {
+	if repeated > 0 && !Few(b, m, repeated) || (proto.UnmarshalOptions{Merge: true, DiscardUnknown: true}).Unmarshal(b, m) != nil {
 		return ErrMalformed
 	}
 	return nil
