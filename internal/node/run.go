@@ -15,7 +15,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -44,13 +43,13 @@ func (n *Node) paceRuntime(ctx context.Context) {
 // Serve runs a node until ctx ends or the node cannot go on.
 func Serve(ctx context.Context, cfg Config, world World) error {
 	err := serve(ctx, cfg, world)
-	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) || errors.Is(err, replica.ErrMemberKey) && !world.NewLog {
+	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
 			if file, bad := world.Config(); bad == nil {
 				cfg = file
 			}
 		}
-		world.NewLog = !errors.Is(err, errNewKey) // a member key that the old log refuses may stand in a newer one
+		world.NewLog = errors.Is(err, errNewLog)
 		err = serve(ctx, cfg, world)
 	}
 	return err

@@ -114,9 +114,11 @@ func (r *Replica) joinLoop(ctx context.Context) {
 				continue
 			}
 			if conf := p.conf.Load(); conf != nil && conf.Epoch >= r.Config().Epoch { // a damaged partition may lack a new key
-				if err := r.checkMemberKey(*conf); err != nil {
-					r.fail(err)
-					return
+				if err := r.checkMemberKey(*conf); err != nil { // the node stays: dsvctl log rebuild may need its state, and a newer log may have its key
+					if r.wrongKey.Swap(&err) == nil {
+						r.cfg.Logger.Error("this node takes no part", "err", err)
+					}
+					continue
 				}
 			}
 			p.complete.Store(true)
@@ -150,11 +152,8 @@ func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]
 }
 
 func (r *Replica) joinOne(p *part, before meta.Store) {
-	if p.conf.Load() == nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() {
-		return // or the last JOIN is still to be applied
-	}
-	if !r.mayFollow(before) {
-		return
+	if p.conf.Load() == nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() || !r.mayFollow(before) {
+		return // before joinAt, the last JOIN is still to be applied
 	}
 	own := before.ID == r.keys.ID || r.wasOwn(before.ID)
 	if !own && before.Number > 0 && !before.Ended && !r.Filling() && !r.displaced.Swap(true) {
@@ -233,9 +232,11 @@ func (r *Replica) Ready() error {
 		return err
 	}
 	join := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) })
-	switch {
+	switch wrongKey := r.wrongKey.Load(); {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
 		return errNotMember
+	case join > 0 && wrongKey != nil:
+		return *wrongKey
 	case join > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet", join, len(r.parts))
 	case !r.control.complete.Load() && r.control.diverged.Load() == nil:

@@ -60,19 +60,17 @@ func (r *Replica) checkConfig(c meta.Config) error {
 	case c.Partitions != r.cfg.Partitions:
 		return bad("log.partitions", c.Partitions, r.cfg.Partitions)
 	case slices.Contains(c.Removed, r.cfg.Node):
-		return fmt.Errorf("%s was removed from the cluster: when dsvctl status says HEALTHY, delete its data directory, and its configuration with the keys", r.cfg.Node)
+		return fmt.Errorf("%s was removed from the cluster: when dsvctl status says HEALTHY, delete its data directory, and its configuration with the keys. If status still names it after a dsvctl log rebuild, delete the topics of the old log instead, and start it again", r.cfg.Node)
 	}
 	return nil
 }
-
-// ErrMemberKey stops a node whose key the log does not name.
-var ErrMemberKey = errors.New("this node's key (keys.member) is not the one that the cluster's configuration has")
 
 // checkMemberKey refuses a key that the newest CONFIG does not name: nobody would count what this
 // node signs.
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if key := c.KeyOf(r.cfg.Node); key != nil && !bytes.Equal(key, r.member.Public().(ed25519.PublicKey)) {
-		return fmt.Errorf("%w for %s: if dsvctl nodes new-key has made another one, copy that key here", ErrMemberKey, r.cfg.Node)
+		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here, and restart this node. "+
+			"If it is here already, the log that this node reads lacks that change: wait a minute, and then run dsvctl log rebuild --close", r.cfg.Node)
 	}
 	return nil
 }

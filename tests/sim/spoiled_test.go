@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -51,7 +49,7 @@ func (w *world) restartEnded() {
 			select {
 			case <-n.Failed():
 				_ = s.take().Close()
-				w.boot(s, errors.Is(n.Err(), replica.ErrMemberKey) || strings.Contains(n.Err().Error(), "another beginning"))
+				w.boot(s, strings.Contains(n.Err().Error(), "another beginning"))
 			default:
 			}
 		}

@@ -1,0 +1,65 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// n1 is off. The others acknowledge a write, are stopped, and get new keys. Kafka loses the write and the keys.
+// They must stay up with keys that the log does not name: only they have the write.
+func TestKafkaLosesNewKeys(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		t, ctx, path := w.t, context.Background(), simPath("K1")
+		w.put(0, path, "old")
+		time.Sleep(3 * time.Second)
+		w.stopNode(0)
+		time.Sleep(3 * time.Second)
+		lose := w.fork(w.nodes[1:], true)
+		time.Sleep(2 * time.Second)
+		w.put(1, path, "new")
+		time.Sleep(3 * time.Second)
+		for i := 1; i < len(w.nodes); i++ {
+			w.stopNode(i)
+		}
+		tool, key := w.openTool(io.Discard)
+		dial := tool.Dial
+		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
+		}
+		for _, s := range w.nodes[1:] {
+			w.must(tool.ReplaceKey(ctx, key, s.id))
+		}
+		tool.Close()
+		lose()
+		for i := range w.nodes {
+			w.start(i)
+		}
+		time.Sleep(20 * time.Second)
+		if err := w.nodes[1].replica().Err(); err != nil {
+			t.Fatalf("the process of n2 would end: %v", err)
+		}
+		if why := fmt.Sprint(w.nodes[1].replica().Ready()); !strings.Contains(why, "keys.member") {
+			t.Errorf("n2 waits, and says: %s", why)
+		}
+		var said strings.Builder
+		if err := w.rebuildLog(&said, setup.Rebuilding{Close: true}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
+			t.Fatalf("%v\n%s", err, &said)
+		}
+		w.restartFor(30 * time.Second)
+		c, s, ok := w.session(1)
+		if !ok {
+			t.Fatal("n2 does not serve")
+		}
+		if got, err := c.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
+			t.Errorf("it reads %q, %v", got.Value.Reveal(), err)
+		}
+	})
+}
