@@ -75,7 +75,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	self.Lag += max(0, ends[commitlog.Control]-1-c.rep.Applied(commitlog.Control))
 	if wrong > 0 {
 		st.Warnings = append(st.Warnings, fmt.Sprintf("the log has records that are dated %v later than it is on this node: check the clocks of the brokers and nodes. "+
-			"Even with right clocks this stays until that date: new versions get that date too, so --at with an instant before it can give an older value, also later", wrong.Round(time.Second)))
+			"Even with right clocks this stays until that date: new versions get that date too, so --at with an instant before it can give an older value, also later. The life of new tokens counts from that date: see dsvctl token list", wrong.Round(time.Second)))
 	}
 	if c.backlog(ctx, ends) {
 		st.Alarms = append(st.Alarms, lagging)
@@ -83,7 +83,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if why := c.inspect(ctx); why != "" {
 		st.Alarms = append(st.Alarms, why)
 	}
-	if c.rep.Cut() {
+	if c.rep.Cut() && c.rep.Stuck() == nil { // else the state that replaces those records may be among the unread
 		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
 	}
 	for _, err := range []error{c.rep.Sound(), c.rep.Stuck()} {

@@ -225,7 +225,8 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		cfg.Generation = now.Generation
 		var err error
 		if old, err = commitlog.Open(ctx, cfg); err != nil {
-			return conflict("the old log", "cannot be opened, and no node has read the last change of keys. With the old brokers in cluster.yaml and in each dsv.yaml, first run the command again that made that change, and do what it says")
+			return conflict("the old log", "cannot be opened, and no node has read the last change of keys. If the log is to move, name the old brokers again in cluster.yaml and in each dsv.yaml. Run the command again that made that change, and do what it says. "+
+				"Only if that leads back here, and no silent node can have read the change, delete "+r.lay.known()+", which gives it up, and repeat it when the new log is there")
 		}
 		defer func() { _ = old.Close() }()
 	}
