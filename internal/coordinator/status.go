@@ -86,6 +86,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if c.rep.Cut() && c.rep.Stuck() == nil { // else the state that replaces those records may be among the unread
 		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
 	}
+	if !c.rep.Lost() && slices.ContainsFunc(c.rep.Log().Partitions(), c.rep.Ended) {
+		st.Alarms = append(st.Alarms, "a part of the log is closed, and writes to it wait: if `dsvctl log rebuild --close` or `log move` was interrupted, run it again")
+	}
 	for _, err := range []error{c.rep.Sound(), c.rep.Stuck()} {
 		if err != nil {
 			st.Alarms = append(st.Alarms, err.Error())

@@ -113,13 +113,11 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			if !r.caughtUp(ctx, p, ends) || !r.isMember(p) {
 				continue
 			}
-			if conf := p.conf.Load(); conf != nil && conf.Epoch >= r.Config().Epoch { // a damaged partition may lack a new key
-				if err := r.checkMemberKey(*conf); err != nil { // the node stays: dsvctl log rebuild may need its state, and a newer log may have its key
-					if r.wrongKey.Swap(&err) == nil {
-						r.cfg.Logger.Error("this node takes no part", "err", err)
-					}
-					continue
+			if err := r.checkMemberKey(r.Config()); err != nil { // the node stays: dsvctl log rebuild may need its state, and a newer log may have its key
+				if !r.wrongKey.Swap(true) {
+					r.cfg.Logger.Error("this node takes no part", "err", err)
 				}
+				continue
 			}
 			p.complete.Store(true)
 			// The last JOIN may be applied at any moment. Behind stores that were read before that, another one is void;
@@ -232,11 +230,9 @@ func (r *Replica) Ready() error {
 		return err
 	}
 	join := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() == nil && (!p.complete.Load() || !r.joined(p.id)) })
-	switch wrongKey := r.wrongKey.Load(); {
+	switch {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
 		return errNotMember
-	case join > 0 && wrongKey != nil:
-		return *wrongKey
 	case join > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet", join, len(r.parts))
 	case !r.control.complete.Load() && r.control.diverged.Load() == nil:
@@ -250,6 +246,9 @@ func (r *Replica) Ready() error {
 // stopped. One such partition is enough.
 func (r *Replica) Readable() error {
 	if err := r.Err(); err != nil {
+		return err
+	}
+	if err := r.checkMemberKey(r.Config()); err != nil && r.wrongKey.Load() {
 		return err
 	}
 	if r.Waits() {

@@ -70,7 +70,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if key := c.KeyOf(r.cfg.Node); key != nil && !bytes.Equal(key, r.member.Public().(ed25519.PublicKey)) {
 		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here, and restart this node. "+
-			"If it is here already, the log that this node reads lacks that change: wait a minute, and then run dsvctl log rebuild --close", r.cfg.Node)
+			"If it was here at this start already, and this stays for two minutes, run dsvctl nodes new-key again, and do what that says", r.cfg.Node)
 	}
 	return nil
 }
@@ -80,7 +80,7 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 	if err := r.checkConfig(*eff.Config); err != nil {
 		return err
 	}
-	if err := r.checkMemberKey(*eff.Config); err != nil && r.part(rec.Partition).complete.Load() {
+	if err := r.checkMemberKey(*eff.Config); err != nil && r.part(rec.Partition).complete.Load() && eff.Config.Epoch >= r.Config().Epoch {
 		out.fatal = err
 	}
 	out.confs[rec.Partition] = *eff.Config

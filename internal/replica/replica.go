@@ -68,12 +68,12 @@ type Replica struct {
 	control    *part
 	book       atomic.Pointer[auth.Book]
 	behind     atomic.Pointer[behind]
-	oldLog     atomic.Bool           // k others have told of a later log
-	keys       proof.Store           // of this store
-	displaced  atomic.Bool           // see Displaced
-	wrongKey   atomic.Pointer[error] // see checkMemberKey
-	former     []proof.Store         // earlier ones, which may still be in force at others
-	exclusive  []proof.Store         // the current keys, and the former keys that no other process can have
+	oldLog     atomic.Bool   // k others have told of a later log
+	keys       proof.Store   // of this store
+	displaced  atomic.Bool   // see Displaced
+	wrongKey   atomic.Bool   // the log, read to its end, has named another member key
+	former     []proof.Store // earlier ones, which may still be in force at others
+	exclusive  []proof.Store // the current keys, and the former keys that no other process can have
 	member     ed25519.PrivateKey
 	signer     signer
 	roots      roots

@@ -225,8 +225,8 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		cfg.Generation = now.Generation
 		var err error
 		if old, err = commitlog.Open(ctx, cfg); err != nil {
-			return conflict("the old log", "cannot be opened, and no node has read the last change of keys. If the log is to move, name the old brokers again in cluster.yaml and in each dsv.yaml. Run the command again that made that change, and do what it says. "+
-				"Only if that leads back here, and no silent node can have read the change, delete "+r.lay.known()+", which gives it up, and repeat it when the new log is there")
+			return conflict("the old log", "cannot be opened. It is needed, since "+ids(follow)+" say that they still read it, and lack the last change of keys. If the log is to move, name the old brokers again in cluster.yaml and in each dsv.yaml. Run the command again that made that change, and do what it says. "+
+				"Only if that leads back here, stop all writers and each node that may be in foreign hands, delete both topics of the old log, and run dsvctl log rebuild: that keeps all new keys")
 		}
 		defer func() { _ = old.Close() }()
 	}
@@ -261,7 +261,7 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 	case continues(configs, known):
 	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now), newest.Level != now.Level: // nothing here checks that such a change is still safe
 		return nil, now, conflict(r.lay.known(), "has a new log, a higher level, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
-			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file, which gives it up, and repeat those commands when the new log is there")
+			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file. That gives up every change that no node has read, also of keys: repeat each of those commands when the new log is there")
 	case !newest.HasOperator(key):
 		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+", run this again, and replace them once more")
 	default: // the log was lost, or a command interrupted, before a node had read these

@@ -200,9 +200,9 @@ func TestRebuildTakesTheNewestState(t *testing.T) {
 		}
 	}
 
-	// Nobody is told to close a log that is closed.
+	// Who has closed a log is not told to add the flag that he has given.
 	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
-	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "--close") {
+	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "add --close") {
 		t.Errorf("a closed log that one reads: %v", err)
 	}
 }

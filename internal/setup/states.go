@@ -47,7 +47,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		if _, known, _ := r.known(); known.Closed && !now.Closed {
 			todo = "A command has begun to close it: run that one again, dsvctl log rebuild --close or log move, once the nodes read the log"
 		} else if now.Closed {
-			todo = "It is closed already, at some nodes at least: run this again. A node needs room on its disk to read the log to its end. Only if k others have done so, stop those that stay behind, and run dsvctl log rebuild --newest"
+			todo = "It is closed already, at some nodes at least: run dsvctl log rebuild --close or log move again. A node needs room on its disk to read the log to its end. Only if k others have done so, stop those that stay behind, and run dsvctl log rebuild --newest"
 		}
 		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. No new log was made, because what they write there would be lost. %s", ids(there), todo))
 	}

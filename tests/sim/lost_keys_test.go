@@ -46,8 +46,8 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 		if err := w.nodes[1].replica().Err(); err != nil {
 			t.Fatalf("the process of n2 would end: %v", err)
 		}
-		if why := fmt.Sprint(w.nodes[1].replica().Ready()); !strings.Contains(why, "keys.member") {
-			t.Errorf("n2 waits, and says: %s", why)
+		if why := fmt.Sprint(w.nodes[1].replica().Readable()); !strings.Contains(why, "keys.member") {
+			t.Errorf("n2 would serve if Kafka went away, or gives another reason: %s", why)
 		}
 		var said strings.Builder
 		if err := w.rebuildLog(&said, setup.Rebuilding{Close: true}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
