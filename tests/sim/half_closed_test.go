@@ -1,0 +1,52 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// A command that closes the log breaks off after one partition. Status names the way on, and that way works.
+func TestAHalfClosedLog(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		ctx := context.Background()
+		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+		w.must(err)
+		open := w.nodes[0].replica().Config()
+		closed := open
+		closed.Closed = true
+		last, err := closed.Sign(key, open)
+		w.must(err)
+		top, err := setup.LoadTopology(w.lay.Topology())
+		w.must(err)
+		cfg, _, err := (&node.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
+		w.must(err)
+		cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
+		w.must(err)
+		cfg.Dial, cfg.Incarnation = w.net.DialFrom("operator"), dsv.NewIncarnation()
+		l, err := commitlog.Open(ctx, cfg)
+		w.must(err)
+		w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, 0))
+		w.must(l.Close())
+		time.Sleep(10 * time.Second)
+		if alarms := fmt.Sprint(w.status(0).Alarms); !strings.Contains(alarms, "log rebuild --close") {
+			w.t.Errorf("alarms: %s", alarms)
+		}
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.restartFor(30 * time.Second)
+		if st := w.status(0); st.State != dsv.Healthy {
+			w.t.Errorf("afterwards: %q", st.Why)
+		}
+	})
+}
