@@ -89,7 +89,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if !c.rep.Lost() && slices.ContainsFunc(c.rep.Log().Partitions(), c.rep.Ended) {
 		st.Alarms = append(st.Alarms, "a part of the log is closed, and writes to it wait: if `dsvctl log rebuild --close` or `log move` was interrupted, run it again")
 	}
-	for _, err := range []error{c.rep.Sound(), c.rep.Stuck()} {
+	for _, err := range []error{cmp.Or(c.rep.Sound(), c.rep.Readable()), c.rep.Stuck()} {
 		if err != nil {
 			st.Alarms = append(st.Alarms, err.Error())
 		}

@@ -186,8 +186,8 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		if slices.Contains(st.Alarms, lagging) {
 			m.MustRun = append(m.MustRun, "the node that answers is behind in reading the log: one that starts now might not catch up")
 		}
-		if !st.Log.Available {
-			m.MustRun = append(m.MustRun, "the log does not answer: a node that starts now cannot read what it missed")
+		if !st.Log.Available || slices.ContainsFunc(c.rep.Log().Partitions(), c.rep.Ended) {
+			m.MustRun = append(m.MustRun, "the log does not answer, or is closed: a node that starts now cannot read what it missed")
 		}
 		if c.rep.Sound() != nil {
 			m.MustRun = append(m.MustRun, "a part of the log is damaged: a node that starts with an empty disk cannot read it")

@@ -235,11 +235,8 @@ func (it *item) read(text []byte) reading {
 }
 
 // References lists all references in the order of the text.
-func (f *File) References() (out []Ref) {
-	for _, it := range f.items {
-		out = append(out, it.refs...)
-	}
-	return out
+func (f *File) References() []Ref {
+	return slices.Concat(lists.Map(f.items, func(it *item) []Ref { return it.refs })...)
 }
 
 // Assignments lists the lines that name something, in the order of the text.

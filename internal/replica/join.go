@@ -150,7 +150,7 @@ func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]
 }
 
 func (r *Replica) joinOne(p *part, before meta.Store) {
-	if p.conf.Load() == nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() || !r.mayFollow(before) {
+	if conf := p.conf.Load(); conf == nil || r.checkMemberKey(*conf) != nil || p.replaced.Load() || p.headNow().Offset < p.joinAt.Load() || !r.mayFollow(before) {
 		return // before joinAt, the last JOIN is still to be applied
 	}
 	own := before.ID == r.keys.ID || r.wasOwn(before.ID)
@@ -234,7 +234,7 @@ func (r *Replica) Ready() error {
 	case slices.ContainsFunc(r.all(), func(p *part) bool { return !r.isMember(p) }):
 		return errNotMember
 	case join > 0:
-		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet", join, len(r.parts))
+		return fmt.Errorf("reading the log: %d of %d partitions are not complete yet; if this stays, and dsvctl log rebuild --close or log move was interrupted, run that again", join, len(r.parts))
 	case !r.control.complete.Load() && r.control.diverged.Load() == nil:
 		return errors.New("reading the settings from the log")
 	}

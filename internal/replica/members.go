@@ -70,7 +70,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 func (r *Replica) checkMemberKey(c meta.Config) error {
 	if key := c.KeyOf(r.cfg.Node); key != nil && !bytes.Equal(key, r.member.Public().(ed25519.PublicKey)) {
 		return fmt.Errorf("this node's key (keys.member) is not the one that the cluster's configuration has for %s: if dsvctl nodes new-key has made another one, copy that key here, and restart this node. "+
-			"If it was here at this start already, and this stays for two minutes, run dsvctl nodes new-key again, and do what that says", r.cfg.Node)
+			"If it was here at this start already, and this stays for two minutes, run dsvctl log rebuild --close. Only if this node says so again after that, run dsvctl nodes new-key once more", r.cfg.Node)
 	}
 	return nil
 }

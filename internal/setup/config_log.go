@@ -166,7 +166,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	if l.found.config.Sum == before.Sum {
 		if first := l.found.claim; !bytes.Equal(first.GetValue(), claim.Value) {
 			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first, with the same key; "+
-				"if you cannot, run dsvctl log rebuild --close", first.GetId()))
+				"if you cannot, or that does not help, run dsvctl log rebuild --close", first.GetId()))
 		}
 		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
 			return err

@@ -263,7 +263,7 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 		return nil, now, conflict(r.lay.known(), "has a new log, a higher level, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
 			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file. That gives up every change that no node has read, also of keys: repeat each of those commands when the new log is there")
 	case !newest.HasOperator(key):
-		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+", run this again, and replace them once more")
+		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+" and run this again. That gives up every change that no node has read: repeat each of those commands, also dsvctl nodes new-key")
 	default: // the log was lost, or a command interrupted, before a node had read these
 		if !slices.EqualFunc(slices.Concat(newest.Operators, newest.MemberKeys), slices.Concat(now.Operators, now.MemberKeys), bytes.Equal) {
 			r.say("the new log has a new key that no node has read yet: if the command that made it did not end, run it again afterwards")

@@ -43,6 +43,9 @@ func TestAHalfClosedLog(t *testing.T) {
 		if alarms := fmt.Sprint(w.status(0).Alarms); !strings.Contains(alarms, "log rebuild --close") {
 			w.t.Errorf("alarms: %s", alarms)
 		}
+		if len(w.status(0).Members[0].MustRun) == 0 {
+			w.t.Error("n1 may stop, and might not come back")
+		}
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 		w.restartFor(30 * time.Second)
 		if st := w.status(0); st.State != dsv.Healthy {
