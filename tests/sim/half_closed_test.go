@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-// A command that closes the log breaks off after one partition. Status names the way on, and that way works.
+// A command that closes the log breaks off before the control topic. Status names the way on, and that way works.
 func TestAHalfClosedLog(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		ctx := context.Background()
@@ -37,7 +37,9 @@ func TestAHalfClosedLog(t *testing.T) {
 		cfg.Dial, cfg.Incarnation = w.net.DialFrom("operator"), dsv.NewIncarnation()
 		l, err := commitlog.Open(ctx, cfg)
 		w.must(err)
-		w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, 0))
+		for p := range dsv.Partition(2) {
+			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
+		}
 		w.must(l.Close())
 		time.Sleep(10 * time.Second)
 		if alarms := fmt.Sprint(w.status(0).Alarms); !strings.Contains(alarms, "log rebuild --close") {
