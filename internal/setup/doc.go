@@ -11,7 +11,7 @@
 //	log.config              the CONFIGs that commands here have seen or sent; a log that lacks
 //	                        one is not used, and a log made anew has their keys
 //	log.number              the number of the last log that was made anew here, or begun
-//	restored                the nodes that dsvctl restore had backups of
+//	restored                the nodes that dsvctl restore had backups of, until they follow their first log
 //	log.progress            that the log has had its first records; with it, or with
 //	                        admin.token alone, an empty log is refused
 //

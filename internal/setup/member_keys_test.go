@@ -86,14 +86,9 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 		t.Error("a node that leaves CONFIGs out makes it a restore")
 	}
 	noFault(t, os.WriteFile(l.restored(), nil, 0o600))
-	if r.newKeys(first) != nil {
-		t.Error("in a directory that once came from a restore, a node that leaves CONFIGs out makes it another one")
-	}
-	noFault(t, os.Rename(l.known(), l.known()+".aside")) // a restore begins without that file
 	if r.newKeys(first) == nil {
 		t.Error("the keys of a restore do not count")
 	}
-	noFault(t, os.Rename(l.known()+".aside", l.known()))
 	for _, id := range r.t.members() { // as in an older copy
 		old, err := os.ReadFile(l.MemberKey(id))
 		noFault(t, err)

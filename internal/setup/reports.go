@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -127,7 +128,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 		}
 		r.say("%s  follows the new log", n.ID)
 	}
-	return nil
+	return os.RemoveAll(r.lay.restored()) // a restore has ended: no later run may be taken for one
 }
 
 // look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.

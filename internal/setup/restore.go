@@ -208,10 +208,9 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 // newKeys returns the keys of all members in this directory, if dsvctl restore has made them and no CONFIG has ever had one
 // of them; else nil. A node's word that it comes from a backup proves nothing.
 func (r *Runner) newKeys(configs []*metapb.Config) (keys [][]byte) {
-	known, _, _ := r.known() // the last one may be that of this restore
 	for _, id := range r.t.members() {
 		key := r.memberKey(id)
-		if keys = append(keys, key); key == nil || named(configs, key) || named(known[:max(len(known), 1)-1], key) || !exists(r.lay.restored()) {
+		if keys = append(keys, key); key == nil || named(configs, key) || !exists(r.lay.restored()) {
 			return nil
 		}
 	}

@@ -121,6 +121,9 @@ func (d *drill) backup() {
 		if err != nil {
 			return fmt.Errorf("dsvctl log rebuild: %w: %s", err, out)
 		}
+		if _, err := os.Stat(filepath.Join(d.c.Layout().Dir, "restored")); err == nil {
+			return errors.New("the directory still says that a restore is under way")
+		}
 		return d.connect()
 	})
 	d.Step("the secrets are back", func(ctx context.Context) error {
