@@ -11,6 +11,9 @@ import (
 // A node gets a new key while it is off, Kafka loses that change, and the log is made anew. The node first reads
 // the old log, which has its old key. It must find the new log all the same.
 func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
+	if onKafka() > 0 {
+		t.Skip("it sets the log back by a copy of the embedded broker's directory")
+	}
 	w, err := start("newkey", 5)
 	if err != nil {
 		t.Fatal(err)
