@@ -14,16 +14,7 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 	if onKafka() > 0 {
 		t.Skip("it sets the log back by a copy of the embedded broker's directory")
 	}
-	w, err := start("newkey", 5)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := w.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	w.tell(t)
+	w := ownWorld(t, "newkey", 5)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -15,18 +15,9 @@ import (
 // TestTrimmedLog: the log is trimmed again and again while writes go on. A node that was off since
 // before, and one that lost its directory, come back by themselves and have every secret.
 func TestTrimmedLog(t *testing.T) {
-	w, err := start("trimmed", 4, func(o *cluster.Options) {
+	w := ownWorld(t, "trimmed", 4, func(o *cluster.Options) {
 		o.Quorum, o.Partitions, o.KeepLog = dsv.Quorum{N: 4, K: 2, W: 3}, 2, 4*time.Second
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := w.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	w.tell(t)
 	const away, lost = 2, 3
 	paths := make([]dsv.Path, 40)
 	for i := range paths {

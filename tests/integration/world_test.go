@@ -141,6 +141,22 @@ func quiet(t *testing.T) *world {
 	return house.quiet.get(t, "quiet")
 }
 
+// ownWorld starts a cluster that ends with the test.
+func ownWorld(t *testing.T, dir string, nodes int, change ...func(*cluster.Options)) *world {
+	t.Helper()
+	w, err := start(dir, nodes, change...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := w.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	w.tell(t)
+	return w
+}
+
 func (l *lazy) get(t *testing.T, dir string) *world {
 	t.Helper()
 	l.once.Do(func() {
