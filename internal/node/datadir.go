@@ -45,7 +45,7 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badg
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from
 // then on.
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
-	s := rescue.Source{NextBrokers: n.nextBrokers, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
+	s := rescue.Source{NextLog: n.tellNextLog, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
 		Shares: func() ([]byte, error) { return people.ReadFile(n.sharesFile()) }}, Backups: make(chan struct{}, 2)}
 	if !n.world.Memory && exists(n.backupFile()) {
 		n.seal("reading the backup that it begins with")

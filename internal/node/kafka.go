@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/rescue"
 )
 
 // Files are the paths in k: ca, cert, key and password_file, "" where there is none.
@@ -83,16 +84,17 @@ func (n *Node) nextLog() (commitlog.Config, error) {
 	return n.withKeys(lc), nil
 }
 
-// nextBrokers returns the brokers of nextLog, if they answer this node.
-func (n *Node) nextBrokers() ([]string, error) {
+// tellNextLog returns the brokers of nextLog, if they answer this node, and the logs that it sees there.
+func (n *Node) tellNextLog() (rescue.Report, error) {
 	lc, err := n.nextLog()
 	if err != nil {
-		return nil, err
+		return rescue.Report{}, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), connectFor)
 	defer cancel()
-	if _, err := commitlog.Generations(ctx, lc); err != nil {
-		return nil, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
+	later, err := commitlog.Generations(ctx, lc)
+	if err != nil {
+		return rescue.Report{}, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
 	}
-	return lc.Brokers, nil
+	return rescue.Report{Brokers: lc.Brokers, Logs: append(later, 0)}, nil
 }

@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"os"
 	"reflect"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -61,8 +63,19 @@ func (n *Node) couldStart() error {
 	file, bad := n.world.Config()
 	if bad == nil {
 		n.fileKeepers.Store(&file.Keepers)
+		bad = errors.Join(n.sameKey(file.Keys.Member, n.memberKey), n.sameKey(file.Keys.Log, n.logKey), n.sameKey(file.Keys.Gossip, n.gossipKey))
 	}
 	return errors.Join(err, bad)
+}
+
+// sameKey refuses a file with another key than the one with which this node takes part. If it takes none, the file may be the mend.
+func (n *Node) sameKey(path string, inUse dsv.Secret) error {
+	key, err := identity.ReadKeyFile(path)
+	defer key.Wipe()
+	if err != nil || key.Equal(inUse) || n.isSealed() || n.Replica().Readable() != nil {
+		return nil
+	}
+	return fmt.Errorf("%s has changed since this node started: put the earlier key back. Only if that one was wrong, restart the node, once the others are healthy", path)
 }
 
 func reload(ids ...*identity.Identity) error {

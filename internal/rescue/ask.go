@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -56,11 +57,15 @@ func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 	return n.report(ctx, question{Want: wantReport, Fresh: true})
 }
 
-// NextBrokers asks a node which brokers its configuration file names now. It is an error if the node
-// does not reach them.
-func (n *Node) NextBrokers(ctx context.Context) ([]string, error) {
-	r, err := n.report(ctx, question{Want: wantBrokers})
-	return r.Brokers, err
+// NextLog asks a node which Brokers its configuration file names now, and which Logs it sees there. It is an error
+// if the node does not reach them.
+func (n *Node) NextLog(ctx context.Context) (Report, error) {
+	return n.report(ctx, question{Want: wantBrokers})
+}
+
+// Misses reports whether an answer to NextLog lacks a log that was made anew. An earlier version of DSV does not tell.
+func (r *Report) Misses(generation int) bool {
+	return r.Logs != nil && !slices.Contains(r.Logs, generation)
 }
 
 // report asks a question, sends what belongs to it, and reads the answer.

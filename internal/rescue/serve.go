@@ -78,8 +78,8 @@ type Source struct {
 	Config       func() meta.Config       // the newest of any partition
 	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
 	Fresh        func(spare bool) bool
-	NextBrokers  func() ([]string, error) // see Node.NextBrokers
-	LacksKeepers func() int               // see Report; nil if the node waits for a log, and need not restart for it
+	NextLog      func() (Report, error) // see Node.NextLog
+	LacksKeepers func() int             // see Report; nil if the node waits for a log, and need not restart for it
 }
 
 // Report is what a node has applied.
@@ -102,6 +102,7 @@ type Report struct {
 	Error       string             `json:"error"`        // why there is no answer
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
+	Logs         []int    `json:"logs"`          // with it: 0, and the later generations whose topics the node sees there
 	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
 }
 
@@ -149,8 +150,8 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		r.Whole = r.Whole && fresh
 		err = answer(conn, r, fault)
 	case wantBrokers:
-		list, fault := from.NextBrokers()
-		err = answer(conn, Report{Brokers: list}, fault)
+		r, fault := from.NextLog()
+		err = answer(conn, r, fault)
 	case State, Tail, Shards:
 		err = from.Rows(context.Background(), q.Want, q.Partition, func(piece *metapb.State) error {
 			b, err := proto.Marshal(piece)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -183,22 +185,28 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 }
 
 // checkBrokers names the nodes that would not find a new log where this run makes it. If the old one is to be
-// closed, that is an error: writes wait until the nodes follow the new log.
-func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, closing bool) error {
+// closed, that is an error: writes wait until the nodes follow the new log. generation is that of its topics, 0 before they are made.
+func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, generation int, closing bool) error {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	faults := make([]string, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
-		switch has, err := n.NextBrokers(ctx); {
+		has, err := n.NextLog(ctx)
+		for tries := 0; has.Misses(generation) && tries < 5 && sleep.For(ctx, time.Second); tries++ { // a broker may learn of them late
+			has, err = n.NextLog(ctx)
+		}
+		switch {
 		case err != nil:
 			faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
-		case slices.ContainsFunc(has, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
+		case slices.ContainsFunc(has.Brokers, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
 			faults[i] = fmt.Sprintf("\n  %s: its %s names %s, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
-				n.ID, configFile, strings.Join(has, ","), strings.Join(r.t.Log.Brokers, ","))
+				n.ID, configFile, strings.Join(has.Brokers, ","), strings.Join(r.t.Log.Brokers, ","))
+		case has.Misses(generation):
+			faults[i] = fmt.Sprintf("\n  %s does not see the new topics: give it its ACLs on all topics that begin with %q, and write the topic_prefix of %s into its %s", n.ID, r.t.topics()+".", topologyFile, configFile)
 		}
 	})
 	if all := strings.Join(faults, ""); all != "" && closing {
-		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "nothing was done, since not all nodes could follow the log. Mend this, and run the command again:"+all)
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again:"+all)
 	} else if all != "" {
 		r.say("WARNING: not all nodes may find the new log:%s", all)
 	}

@@ -57,7 +57,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 		return err
 	}
 	defer l.close()
-	if err := r.knowsMembers(l.found.config, ch.New.ID); err != nil {
+	if err := r.knowsMembers(l.found.config, ch); err != nil {
 		return err
 	}
 	if slices.Contains(l.found.config.Removed, ch.Old) {
@@ -96,6 +96,11 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 			"Until then keep the disk of %s, and start it on another machine if you can. If disks are lost for good, see \"Empty disks\", and if it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
+	}
+	if ch.New.ID != "" && !exists(r.lay.NodeConfig(ch.New.ID)) { // its folder gets copies of these files
+		if err := r.t.checkKafka(); err != nil {
+			return err
+		}
 	}
 	if ch.Dry {
 		r.say("nothing was changed: %d members take over shards", len(heirs))
@@ -146,13 +151,13 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 	return r.trusted(key, ch)
 }
 
-// knowsMembers refuses a directory whose topology lacks a member of c, but for the one that is being added. A
+// knowsMembers refuses a directory whose topology lacks a member of c, but for one that ch adds, or has been stolen. A
 // command would not ask that node, and so misjudge what the cluster has.
-func (r *Runner) knowsMembers(c meta.Config, adding dsv.NodeID) error {
-	for _, a := range c.Addresses {
-		if a.Member != adding && !slices.Contains(r.t.members(), a.Member) {
-			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, whose API is at %s, so nothing was done. It was added from another copy of this directory, or that command was interrupted: "+
-				"use that copy, or run that command again. If that copy is lost, write the nodes that dsvctl member list shows into this file, and set the people again", a.Member, a.API))
+func (r *Runner) knowsMembers(c meta.Config, ch MemberChange) error {
+	for _, id := range c.Members {
+		if id != ch.New.ID && (id != ch.Old || !ch.Stolen) && !slices.Contains(r.t.members(), id) {
+			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, which is a member, so nothing was done. If another copy of this directory has added it, use that copy. If dsvctl member was interrupted when it added it, run that again. "+
+				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal. If a lost copy has changed the people, set them again", id))
 		}
 	}
 	return nil

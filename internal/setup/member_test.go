@@ -174,3 +174,22 @@ func TestSecondHeir(t *testing.T) {
 		}
 	}
 }
+
+// The log has lost the removal of a first member, which the topology lacks already. A command would not ask that node.
+func TestATopologyThatLacksAFirstMember(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	r, err := Open(l.Dir, io.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.unlock()
+	r.without("n2")
+	conf := inForce(t, l, "0")
+	if err := r.knowsMembers(conf, MemberChange{}); err == nil || !strings.Contains(err.Error(), "lacks n2") {
+		t.Error(err)
+	}
+	if err := r.knowsMembers(conf, MemberChange{Old: "n2", Stolen: true}); err != nil {
+		t.Errorf("a stolen node is not asked anyway: %v", err)
+	}
+}

@@ -59,7 +59,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
-	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving && !l.now.Closed }), how.Close); err != nil {
+	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving && !l.now.Closed }), 0, how.Close); err != nil {
 		return err
 	}
 	cfg, err := w.logConfig(ctx)
@@ -71,7 +71,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	// Every log after the signed one is followed or given up, whatever a node says: else it could complete one that was begun.
 	cfg.Generation, l.used = l.now.Generation, max(l.used, r.newestLog(nodes, l.now))
-	if err := r.knowsMembers(l.now, ""); err != nil {
+	if err := r.knowsMembers(l.now, MemberChange{}); err != nil {
 		return err
 	}
 	memberKeys := r.newKeys(l.configs)
@@ -108,6 +108,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		configs, _, err := r.closedChain(r.answered(nodes), key)
 		if err == nil {
 			err = l.begin(ctx, cfg, key) // first: writes wait from the end of the old log on
+		}
+		if err == nil {
+			err = r.checkBrokers(ctx, r.following(nodes), l.cfg.Generation, true)
 		}
 		if err == nil {
 			err = r.closeLog(ctx, nodes, configs, cfg, how)
@@ -218,7 +221,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		return nil
 	}
 	follow := r.following(nodes)
-	unread := len(follow) > 0 && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
+	unread := len(follow) > 0 && !r.closed(r.answered(nodes)) && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
 	var old *commitlog.Log
 	if unread { // nodes append no CONFIG that changes anything
 		_, now, _ := newestChain(follow, r.t.Cluster.ID)

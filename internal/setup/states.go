@@ -34,11 +34,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		}
 	}
 	_, now, _ := newestChain(have, r.t.Cluster.ID) // closedChain tells of a fault
-	closed := true
-	for p := range r.t.Log.Partitions + 1 {
-		closed = closed && r.ended(have, now, p) != nil
-	}
-	if closed {
+	if r.closed(have) {
 		places, from, err = r.newestStates(ctx, nodes, have, newest)
 		return places, from, false, err
 	}

@@ -108,6 +108,17 @@ func (r *Runner) proven(all []candidate, nodes []*reported, now meta.Config, p i
 	})
 }
 
+// closed reports whether k owners have read each partition to the end of the closed log.
+func (r *Runner) closed(have []*reported) bool {
+	_, now, _ := newestChain(have, r.t.Cluster.ID)
+	for p := range r.t.Log.Partitions + 1 {
+		if r.ended(have, now, p) == nil {
+			return false
+		}
+	}
+	return true
+}
+
 // errUnproven asks the operator for his word.
 func (r *Runner) errUnproven(nodes []*reported, p int) error {
 	text := fmt.Sprintf("the nodes have different states of %s, and nothing proves which is true. Kafka may have lost records, or a node is in foreign hands:", r.partitionName(p))
