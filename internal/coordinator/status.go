@@ -86,11 +86,11 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if c.rep.Cut() && c.rep.Stuck() == nil { // else the state that replaces those records may be among the unread
 		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
 	}
-	if !c.rep.Lost() && slices.ContainsFunc(c.rep.Log().Partitions(), c.rep.Ended) {
+	if !c.rep.Lost() && c.rep.Closed() {
 		st.Alarms = append(st.Alarms, "a part of the log is closed, and writes to it wait: if `dsvctl log rebuild --close` or `log move` was interrupted, run it again")
 	}
-	for _, err := range []error{cmp.Or(c.rep.Sound(), c.rep.Readable()), c.rep.Stuck()} {
-		if err != nil {
+	for _, err := range []error{c.rep.Sound(), c.rep.Readable(), c.rep.Stuck()} {
+		if err != nil && !slices.Contains(st.Alarms, err.Error()) {
 			st.Alarms = append(st.Alarms, err.Error())
 		}
 	}

@@ -186,7 +186,7 @@ func (c *Coordinator) setMustRun(st *dsv.Status) {
 		if slices.Contains(st.Alarms, lagging) {
 			m.MustRun = append(m.MustRun, "the node that answers is behind in reading the log: one that starts now might not catch up")
 		}
-		if !st.Log.Available || slices.ContainsFunc(c.rep.Log().Partitions(), c.rep.Ended) {
+		if !st.Log.Available || c.rep.Closed() {
 			m.MustRun = append(m.MustRun, "the log does not answer, or is closed: a node that starts now cannot read what it missed")
 		}
 		if c.rep.Sound() != nil {

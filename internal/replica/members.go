@@ -203,6 +203,9 @@ var ErrEnded = errors.New("replica: the log is closed")
 // it is in another log.
 func (r *Replica) Ended(p dsv.Partition) bool { return r.ended(p, nil) }
 
+// Closed reports whether some partition has Ended.
+func (r *Replica) Closed() bool { return slices.ContainsFunc(r.cfg.Log.Partitions(), r.Ended) }
+
 // ended reports whether the log that this node reads ends in a partition before the next record.
 // changed are CONFIGs that are applied, but not published yet.
 func (r *Replica) ended(p dsv.Partition, changed map[dsv.Partition]meta.Config) bool {
@@ -216,7 +219,7 @@ func (r *Replica) ended(p dsv.Partition, changed map[dsv.Partition]meta.Config) 
 // leaveEnded leaves a closed log once every partition has ended, or stopped: from then on it is as if its
 // topics were gone.
 func (r *Replica) leaveEnded() {
-	if r.Lost() && slices.ContainsFunc(r.all(), func(p *part) bool { return r.ended(p.id, nil) }) {
+	if r.Lost() && r.Closed() {
 		r.cfg.Log.Leave()
 	}
 }

@@ -17,6 +17,18 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
+// logConfig tells how somebody with the log key reaches a generation of the log from a host.
+func (w *world) logConfig(from string, generation int) commitlog.Config {
+	top, err := setup.LoadTopology(w.lay.Topology())
+	w.must(err)
+	cfg, _, err := (&node.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
+	w.must(err)
+	cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
+	w.must(err)
+	cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom(from), dsv.NewIncarnation(), generation, w.log
+	return cfg
+}
+
 // A command that closes the log breaks off before the control topic. Status names the way on, and that way works.
 func TestAHalfClosedLog(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
@@ -28,14 +40,7 @@ func TestAHalfClosedLog(t *testing.T) {
 		closed.Closed = true
 		last, err := closed.Sign(key, open)
 		w.must(err)
-		top, err := setup.LoadTopology(w.lay.Topology())
-		w.must(err)
-		cfg, _, err := (&node.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
-		w.must(err)
-		cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
-		w.must(err)
-		cfg.Dial, cfg.Incarnation = w.net.DialFrom("operator"), dsv.NewIncarnation()
-		l, err := commitlog.Open(ctx, cfg)
+		l, err := commitlog.Open(ctx, w.logConfig("operator", 0))
 		w.must(err)
 		for p := range dsv.Partition(2) {
 			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))

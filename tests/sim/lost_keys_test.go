@@ -1,10 +1,14 @@
 package sim
 
 import (
+	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -60,6 +64,51 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 		}
 		if got, err := c.Get(ctx, s, path, dsv.ReadOptions{}); string(got.Value.Reveal()) != "new" {
 			t.Errorf("it reads %q, %v", got.Value.Reveal(), err)
+		}
+	})
+}
+
+// Kafka loses a change that the nodes have read, and the operator has an older copy of his directory. It must not
+// sign a second CONFIG for that epoch: nodes would end up with different ones.
+func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		known := filepath.Join(w.lay.Dir, "log.config")
+		older, err := os.ReadFile(known)
+		w.must(err)
+		lose := w.fork(w.nodes, true)
+		tool, key := w.openTool(io.Discard)
+		defer tool.Close()
+		dial := tool.Dial
+		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
+		}
+		w.must(tool.ReplaceKey(context.Background(), key, "n5"))
+		time.Sleep(5 * time.Second)
+		lose()
+		time.Sleep(10 * time.Second)
+		w.must(os.WriteFile(known, older, 0o600))
+		tool.Dial = dial
+		if err := tool.ReplaceKey(context.Background(), key, "n4"); !strings.Contains(fmt.Sprint(err), "lacks a change that n1, n2, n3, n4") {
+			w.t.Error(err)
+		}
+	})
+}
+
+// Somebody copies the wrong file over a key. The node would not come back from its next start.
+func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		for _, name := range []string{"member.key", "log.key", "gossip.key"} {
+			path := filepath.Join(w.lay.Node("n2"), name)
+			right, err1 := os.ReadFile(path)
+			wrong, err2 := os.ReadFile(w.lay.MemberKey("n3"))
+			w.must(errors.Join(err1, err2))
+			for _, key := range [][]byte{wrong, right} {
+				w.must(os.WriteFile(path, key, 0o600))
+				time.Sleep(10 * time.Second)
+				if why := w.status(1).Members[0].MustRun; (len(why) == 0) != bytes.Equal(key, right) {
+					w.t.Errorf("%s is right: %t, and n2 must run: %q", name, bytes.Equal(key, right), why)
+				}
+			}
 		}
 	})
 }

@@ -3,12 +3,18 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
+	"fmt"
 	"io"
+	"net"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // stopAt ends a command when it says some words.
@@ -54,5 +60,73 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 		if g := r.nodes[0].replica().Log().Generation(); g == 0 {
 			t.Error("n1 follows the old log")
 		}
+	})
+}
+
+// moveTo is dsvctl log move to the newest broker. Meanwhile a node that ends for the new log starts again.
+func (w *world) moveTo(ctx context.Context, said io.Writer, how setup.Rebuilding) error {
+	tool, key := w.openTool(said)
+	defer tool.Close()
+	done := make(chan error, 1)
+	go func() { done <- tool.MoveLog(ctx, key, w.broker.Addrs(), how) }()
+	for len(done) == 0 {
+		w.restartFor(time.Second)
+	}
+	return <-done
+}
+
+// edit replaces some text in a file.
+func (w *world) edit(path, old, now string) {
+	text, err := os.ReadFile(path)
+	w.must(err)
+	if !bytes.Contains(text, []byte(old)) {
+		w.t.Fatalf("%s lacks %q:\n%s", path, old, text)
+	}
+	w.must(os.WriteFile(path, bytes.Replace(text, []byte(old), []byte(now), 1), 0o600))
+}
+
+// A node would look for other topics on the new Kafka, so it could never follow. Writes must go on until that is mended.
+func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		defer w.anotherBroker().Close()
+		const right, wrong = "\nlog:\n", "\nlog:\n    kafka: {topic_prefix: a.}\n"
+		w.edit(w.lay.NodeConfig("n2"), right, wrong)
+		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "n2 does not see the new topics") {
+			w.t.Fatal(err)
+		}
+		w.put(1, simPath("K1"), "v")
+		w.edit(w.lay.NodeConfig("n2"), wrong, right)
+		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.restartFor(30 * time.Second)
+		w.put(1, simPath("K2"), "v")
+	})
+}
+
+// A move is interrupted when the old log is closed, and one node has not read the last change of keys.
+func TestMoveGoesOnWhileANodeLags(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		old := w.broker.Addrs()[0]
+		w.stopNode(4)
+		w.between = func(s *slot, addr string, c net.Conn) (net.Conn, error) {
+			if s.id == "n5" && addr == old {
+				return nil, errors.Join(memnet.ErrRefused, c.Close())
+			}
+			return c, nil
+		}
+		w.start(4)
+		tool, key := w.openTool(io.Discard)
+		w.must(tool.ReplaceKey(context.Background(), key, ""))
+		tool.Close()
+		time.Sleep(10 * time.Second)
+		defer w.anotherBroker().Close()
+		ctx, stop := context.WithCancel(context.Background())
+		defer stop()
+		if err := w.moveTo(ctx, stopAt{"has closed the log", stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
+			w.t.Fatalf("the move was not interrupted: %v", err)
+		}
+		time.Sleep(10 * time.Second)
+		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.restartFor(30 * time.Second)
+		w.put(4, simPath("K1"), "v")
 	})
 }

@@ -59,11 +59,7 @@ func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 				withPartitions(t, 2, func(w *world) {
 					ctx := context.Background()
 					w.put(0, simPath("K1"), "v")
-					top, err := setup.LoadTopology(w.lay.Topology())
-					w.must(err)
-					cfg, _, _ := (&node.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
-					cfg.Key, _ = identity.ReadKeyFile(w.lay.LogKey())
-					cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom("thief"), dsv.NewIncarnation(), 1, w.log
+					cfg := w.logConfig("thief", 1)
 					said := &hook{on: "has closed the log", f: func() {
 						l, err := commitlog.Open(ctx, cfg)
 						w.must(err)

@@ -57,12 +57,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 	w.must(proto.Unmarshal(b, one))
 	first, _ := meta.Accept(meta.Config{}, one)
 	return func(generation int, makeTopics bool, level uint32) {
-		c := node.Config{Cluster: top.Cluster, Log: top.Log}
-		cfg, _, err := c.LogClient(nil)
-		w.must(err)
-		cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
-		w.must(err)
-		cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom("thief"), dsv.NewIncarnation(), generation, w.log
+		cfg := w.logConfig("thief", generation)
 		if makeTopics {
 			w.must(commitlog.Init(ctx, cfg))
 		}
@@ -109,11 +104,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
 		w.must(err)
 		replacedThief(w)
-		top, _ := setup.LoadTopology(w.lay.Topology())
-		c := node.Config{Cluster: top.Cluster, Log: top.Log}
-		cfg, _, _ := c.LogClient(nil)
-		cfg.Key, _ = identity.ReadKeyFile(w.lay.LogKey())
-		cfg.Dial, cfg.Incarnation, cfg.Generation, cfg.Logger = w.net.DialFrom("thief"), dsv.NewIncarnation(), 1, w.log
+		cfg := w.logConfig("thief", 1)
 		done := make(chan struct{})
 		said := &hook{on: "has closed the log", f: func() {
 			l, err := commitlog.Open(ctx, cfg)
