@@ -32,24 +32,6 @@ type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// exitCode is the code of an error; nil is 0.
-func exitCode(err error) int {
-	if err == nil {
-		return exitOK
-	}
-	if e, ok := errors.AsType[exitError](err); ok {
-		return int(e)
-	}
-	e, ok := errors.AsType[*dsv.Error](err)
-	switch {
-	case !ok:
-		return exitUsage
-	case e.Code == client.CodeUnreachable:
-		return exitServer
-	}
-	return cmp.Or(exitOfKind[e.Kind], exitServer)
-}
-
 var exitOfKind = map[dsv.Kind]int{
 	dsv.KindInvalid: exitUsage, dsv.KindTooLarge: exitUsage, dsv.KindUnsupportedMedia: exitUsage,
 	dsv.KindUnauthenticated: exitDenied, dsv.KindDenied: exitDenied,
@@ -61,17 +43,24 @@ var exitOfKind = map[dsv.Kind]int{
 // report prints err on standard error and returns its exit code. After Ctrl-C it prints the error only
 // if a write may have taken effect.
 func (a *app) report(ctx context.Context, err error) int {
-	code := exitCode(err)
-	_, quiet := errors.AsType[exitError](err)
-	if err != nil && ctx.Err() != nil && !quiet {
-		code, quiet = exitInterrupted, dsv.KindOf(err) != dsv.KindUnknownOutcome
+	if err == nil {
+		return exitOK
 	}
-	if err == nil || quiet {
-		return code
+	if code, ok := errors.AsType[exitError](err); ok {
+		return int(code)
 	}
 	e, ok := errors.AsType[*dsv.Error](err)
 	if !ok {
-		e = &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Detail: err.Error()}
+		e = dsv.Invalid("", err.Error())
+	}
+	code := cmp.Or(exitOfKind[e.Kind], exitServer)
+	switch {
+	case ctx.Err() != nil && e.Kind != dsv.KindUnknownOutcome:
+		return exitInterrupted
+	case ctx.Err() != nil:
+		code = exitInterrupted
+	case e.Code == client.CodeUnreachable:
+		code = exitServer
 	}
 	if a.set.Output == "json" {
 		a.reportJSON(e, code)
