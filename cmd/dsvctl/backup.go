@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/people"
 )
@@ -32,18 +33,15 @@ func backupCommand(a *app) *cobra.Command {
 			if err != nil {
 				return usage(err.Error())
 			}
-			admin, err := a.adminToken()
-			if err != nil {
-				return err
-			}
-			defer admin.Secret.Wipe()
-			key := admin.Key()
-			defer clear(key)
-			path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
-			if err == nil {
-				fmt.Fprintln(a.stdout, path)
-			}
-			return cmp.Or(err, warned)
+			return a.asAdmin(func(admin auth.Token) error {
+				key := admin.Key()
+				defer clear(key)
+				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
+				if err == nil {
+					fmt.Fprintln(a.stdout, path)
+				}
+				return cmp.Or(err, warned)
+			})
 		},
 	}
 	a.adminFlag(c)

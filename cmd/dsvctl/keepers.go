@@ -34,12 +34,7 @@ func keepersCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		admin, err := a.adminToken()
-		if err != nil {
-			return err
-		}
-		defer admin.Secret.Wipe()
-		return a.reshareAll(cmd, s, k, admin)
+		return a.asAdmin(func(admin auth.Token) error { return a.reshareAll(cmd, s, k, admin) })
 	})
 	a.adminFlag(cmd)
 	cmd.Flags().StringVar(&list, "keepers", "", "all keepers from now on: ID=HOST or ID=HOST:PORT, separated by commas")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -39,12 +40,8 @@ func keysCommand(a *app) *cobra.Command {
 // rotate gives the one node of c a new root key, and waits until its new store is whole.
 func (a *app) rotate(ctx context.Context, c *client.Client, before dsv.Status) error {
 	node := string(before.Node)
-	admin, err := a.adminToken()
+	err := a.asAdmin(func(admin auth.Token) error { return c.RotateRootKey(ctx, admin.SignCommand) })
 	if err != nil {
-		return err
-	}
-	defer admin.Secret.Wipe()
-	if err := c.RotateRootKey(ctx, admin.SignCommand); err != nil {
 		return err
 	}
 	for said, began := "", time.Now(); ; {

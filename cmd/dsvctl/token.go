@@ -103,22 +103,23 @@ func (a *app) adminFlag(cmd *cobra.Command) {
 
 func (a *app) adminPath() string { return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE")) }
 
-// adminToken reads the administrator's token. The caller wipes it.
-func (a *app) adminToken() (auth.Token, error) {
+// asAdmin lends the administrator's token to use, and wipes it afterwards.
+func (a *app) asAdmin(use func(auth.Token) error) error {
 	path := a.adminPath()
 	if path == "" {
-		return auth.Token{}, usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
+		return usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
 	}
 	text, err := a.readToken(path)
 	if err != nil {
-		return auth.Token{}, err
+		return err
 	}
 	defer text.Wipe()
 	t, err := auth.ParseToken(text.Reveal())
 	if err != nil {
-		return t, usage(path + " does not hold a token")
+		return usage(path + " does not hold a token")
 	}
-	return t, nil
+	defer t.Secret.Wipe()
+	return use(t)
 }
 
 // sign signs a setting with the administrator's token, or with a key of the operator: that is for
@@ -129,13 +130,10 @@ func (a *app) sign(scope string, s *auth.Setting) error {
 		clear(key)
 		return nil
 	}
-	admin, err := a.adminToken()
-	if err != nil {
-		return err
-	}
-	defer admin.Secret.Wipe()
-	admin.Sign(scope, s)
-	return nil
+	return a.asAdmin(func(admin auth.Token) error {
+		admin.Sign(scope, s)
+		return nil
+	})
 }
 
 // administer signs a setting and sends it. It signs once more if the cluster's CONFIG has changed meanwhile.
