@@ -63,30 +63,40 @@ func (e *envFile) stores() bool {
 	return slices.ContainsFunc(e.file.References(), func(r dotenv.Ref) bool { return r.Kind != dotenv.Secret })
 }
 
-// targets are where the commands of env write.
-type targets struct {
+// storing are the flags of a command that stores enc()s: where plaintexts come from besides the file, and where the template goes.
+type storing struct {
+	values  []string // NAME=@FILE or NAME=-
+	fromEnv bool
+	literal bool // a value is meant as it is written
+
 	overwrite   bool
 	inPlace     bool
 	templateOut string
 }
 
-func (t *targets) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&t.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
-	cmd.Flags().StringVar(&t.templateOut, "template-out", "", "write the template to this file")
-	cmd.Flags().BoolVar(&t.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks; only .env files are compared")
+func (s *storing) register(a *app, cmd *cobra.Command) {
+	a.allowEmptyFlag(cmd)
+	a.exactFlag(cmd)
+	a.updateFlag(cmd)
+	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
+	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names, if the error offers this flag")
+	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take plaintexts that are found nowhere else from the environment")
+	cmd.Flags().BoolVar(&s.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
+	cmd.Flags().StringVar(&s.templateOut, "template-out", "", "write the template to this file")
+	cmd.Flags().BoolVar(&s.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks; only .env files are compared")
 	cmd.MarkFlagsMutuallyExclusive("in-place", "template-out")
 }
 
-func (t *targets) given() bool { return t.inPlace || t.templateOut != "" }
+func (s *storing) keepsTemplate() bool { return s.inPlace || s.templateOut != "" }
 
 // prepare makes the template's file ready; nil where none was asked for. A file that is to
 // be replaced must be as it was read: somebody may have saved it while a prompt waited.
-func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*target, error) {
+func (s *storing) prepare(ctx context.Context, e *envFile, template []byte) (*target, error) {
 	name := e.name
 	switch {
-	case t.inPlace && name == "-":
+	case s.inPlace && name == "-":
 		return nil, usage("standard input cannot be replaced in place: use --template-out")
-	case t.inPlace:
+	case s.inPlace:
 		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() {
 			if now, err := os.ReadFile(name); err != nil || !bytes.Equal(now, e.was) {
 				return nil, usage(name + " was changed meanwhile: nothing was stored; run it again")
@@ -98,24 +108,24 @@ func (t *targets) prepare(ctx context.Context, e *envFile, template []byte) (*ta
 			return nil, usage(name + " is no file that can be replaced in place: use --template-out")
 		}
 		return file, err
-	case t.templateOut != "":
-		if err := t.mayReplace(e.was, template); err != nil {
+	case s.templateOut != "":
+		if err := s.mayReplace(e.was, template); err != nil {
 			return nil, err
 		}
-		return prepare(ctx, t.templateOut, len(template), 0)
+		return prepare(ctx, s.templateOut, len(template), 0)
 	}
 	return nil, nil
 }
 
 // mayReplace refuses to put readable values into the file of --template-out where that has references now. It also refuses
 // to put a reference in the place of a plain value there, unless the template's source has that value too.
-func (t *targets) mayReplace(source, template []byte) error {
-	name := t.templateOut
+func (s *storing) mayReplace(source, template []byte) error {
+	name := s.templateOut
 	old := peek(name)
 	was, _ := dotenv.Parse(source) // readEnv has found no fault in it
 	next, _ := dotenv.Parse(template)
 	if old == nil || next == nil {
-		return t.losesNothing(name, template, template)
+		return s.losesNothing(name, template, template)
 	}
 	references := func(f *dotenv.File, variable string) int { return len(f.Only([]string{variable}).References()) }
 	open := lists.Pick(next.Assignments(), func(x dotenv.Assignment) (string, bool) {
@@ -128,21 +138,21 @@ func (t *targets) mayReplace(source, template []byte) error {
 	replaced := lists.Pick(old.Assignments(), func(x dotenv.Assignment) (string, bool) {
 		return x.Name, x.Plain && len(there[x.Name]) > 0 && !bytes.Equal(there[x.Name], stored[x.Name]) && references(next, x.Name) > 0
 	})
-	return t.losesNothing(name, template, template, replaced...)
+	return s.losesNothing(name, template, template, replaced...)
 }
 
 // losesNothing refuses to replace a .env file that has values which its new text lacks or leaves empty, or those in more.
 // Somebody may have added them by hand, and have no other copy.
-func (t *targets) losesNothing(name string, text, template []byte, more ...string) error {
-	if lost := append(dotenv.Dropped(peekText(name), text, template), more...); len(lost) > 0 && !t.overwrite {
+func (s *storing) losesNothing(name string, text, template []byte, more ...string) error {
+	if lost := append(dotenv.Dropped(peekText(name), text, template), more...); len(lost) > 0 && !s.overwrite {
 		return usage(name + " has values that would be lost: " + strings.Join(lost, ", ") + ". Move what you need into the template, and store the secrets among it; then give --overwrite")
 	}
 	return nil
 }
 
-// commit writes the template of what was stored. Where that fails it goes to standard
+// commitTemplate writes the template of what was stored. Where that fails it goes to standard
 // output: it must not be lost.
-func (t *targets) commit(a *app, file *target, template []byte) error {
+func (a *app) commitTemplate(file *target, template []byte) error {
 	err := file.commit(template)
 	if err != nil {
 		a.note("the secrets are stored, but %s could not be written: its new text is on standard output", file.name)
@@ -151,24 +161,8 @@ func (t *targets) commit(a *app, file *target, template []byte) error {
 	return err
 }
 
-// sources say where the plaintexts of enc() come from besides the file.
-type sources struct {
-	values  []string // NAME=@FILE or NAME=-
-	fromEnv bool
-	literal bool // a value is meant as it is written
-}
-
-func (s *sources) register(a *app, cmd *cobra.Command) {
-	a.allowEmptyFlag(cmd)
-	a.exactFlag(cmd)
-	a.updateFlag(cmd)
-	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
-	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names, if the error offers this flag")
-	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take plaintexts that are found nowhere else from the environment")
-}
-
 // read reads what --value names.
-func (s *sources) read(ctx context.Context, a *app) (map[string]dsv.Secret, error) {
+func (s *storing) read(ctx context.Context, a *app) (map[string]dsv.Secret, error) {
 	out := map[string]dsv.Secret{}
 	for _, v := range s.values {
 		name, source, ok := strings.Cut(v, "=")

@@ -130,7 +130,7 @@ func (ed *edit) plan(ctx context.Context, text []byte) (e *envFile, plan dotenv.
 		return nil, plan, dotenv.Refusal(e.name, faults)
 	}
 	if e, err = ed.a.parseEnv(e.name, m.Text); err == nil {
-		plan, err = ed.a.plan(ctx, e, &sources{literal: ed.literal}, m.Values)
+		plan, err = ed.a.plan(ctx, e, &storing{literal: ed.literal}, m.Values)
 	}
 	if err != nil {
 		return nil, plan, err
@@ -197,8 +197,8 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 	if len(faults) > 0 {
 		return dotenv.Refusal(e.name, faults)
 	}
-	t := targets{inPlace: !ed.old.made}
-	file, err := t.prepare(ctx, ed.old, plan.Template)
+	s := storing{inPlace: !ed.old.made}
+	file, err := s.prepare(ctx, ed.old, plan.Template)
 	if err != nil {
 		return err
 	}
@@ -221,5 +221,5 @@ func (ed *edit) save(ctx context.Context, text []byte) error {
 		return nil
 	}
 	a.tellRest(file.name, plan.Template, plan.Stores)
-	return t.commit(a, file, plan.Template)
+	return a.commitTemplate(file, plan.Template)
 }

@@ -19,8 +19,7 @@ import (
 )
 
 func envEncrypt(a *app) *cobra.Command {
-	var t targets
-	var s sources
+	var s storing
 	var names, except []string
 	var all bool
 	cmd := a.remote(&cobra.Command{
@@ -46,12 +45,11 @@ warning, and so are comments: check that none of it is secret.`,
 		if err != nil {
 			return err
 		}
-		if e.stores() && !t.given() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
+		if e.stores() && !s.keepsTemplate() && e.name != "-" && terminal(a.stdout) { // a user who only wants a preview would store the values and leave them in the file
 			return usage("nothing is stored yet: give --in-place to put the template in the place of " + e.name + ", or --template-out FILE")
 		}
-		return a.encrypt(cmd, c, e, &s, &t, values)
+		return a.encrypt(cmd, c, e, &s, values)
 	})
-	t.register(cmd)
 	s.register(a, cmd)
 	cmd.Flags().BoolVar(&all, "all", false, "store all plain values")
 	cmd.Flags().StringSliceVar(&names, "names", nil, "store the plain values of these names; a pattern like 'DB_*' stands for all that match")
@@ -61,7 +59,7 @@ warning, and so are comments: check that none of it is secret.`,
 }
 
 // marked reads the file and, where asked, takes its plain values as enc().
-func (a *app) marked(ctx context.Context, name string, s *sources, all bool, names, except []string) (*envFile, map[string]dsv.Secret, error) {
+func (a *app) marked(ctx context.Context, name string, s *storing, all bool, names, except []string) (*envFile, map[string]dsv.Secret, error) {
 	if !all && len(names) == 0 && len(except) > 0 {
 		return nil, nil, usage("--except needs --all or --names, so nothing was stored or written")
 	}
@@ -211,7 +209,7 @@ func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
 	}
 }
 
-func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *sources, t *targets, values map[string]dsv.Secret) error {
+func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *storing, values map[string]dsv.Secret) error {
 	plan, err := a.plan(cmd.Context(), e, s, values)
 	if err != nil {
 		return err
@@ -229,7 +227,7 @@ func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *sourc
 	if faults := e.unfit(plan.Template, cmd.Flags().Changed("all")); len(faults) > 0 {
 		return dotenv.Refusal(e.name, faults)
 	}
-	file, err := t.prepare(cmd.Context(), e, plan.Template)
+	file, err := s.prepare(cmd.Context(), e, plan.Template)
 	if err != nil {
 		return err
 	}
@@ -248,5 +246,5 @@ func (a *app) encrypt(cmd *cobra.Command, c *client.Client, e *envFile, s *sourc
 	if file == nil {
 		return a.data(plan.Template)
 	}
-	return t.commit(a, file, plan.Template)
+	return a.commitTemplate(file, plan.Template)
 }

@@ -12,7 +12,7 @@ import (
 
 // plan finds the plaintext of every enc() in e: what was handed in, the file
 // itself, the environment where that was asked for, a prompt on a terminal.
-func (a *app) plan(ctx context.Context, e *envFile, s *sources, values map[string]dsv.Secret) (dotenv.Plan, error) {
+func (a *app) plan(ctx context.Context, e *envFile, s *storing, values map[string]dsv.Secret) (dotenv.Plan, error) {
 	plan, faults := e.file.Template(values, s.literal)
 	if len(plan.Missing) > 0 {
 		plan.Wipe() // it is made again

@@ -21,8 +21,7 @@ import (
 )
 
 func envRender(a *app) *cobra.Command {
-	var t targets
-	var s sources
+	var s storing
 	var out outFlags
 	var dialect string
 	cmd := a.remote(&cobra.Command{
@@ -54,19 +53,18 @@ hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 		if a.flags.Output != "" {
 			return usage("-o has no meaning here: --dialect json writes JSON, --out FILE writes a file")
 		}
-		if err := out.check(list[0], t.templateOut); err != nil {
+		if err := out.check(list[0], s.templateOut); err != nil {
 			return err
 		}
 		e, values, err := a.marked(cmd.Context(), list[0], &s, false, nil, nil)
 		if err != nil {
 			return err
 		}
-		if e.stores() && !t.given() {
+		if e.stores() && !s.keepsTemplate() {
 			return usage(e.name + " has enc() left, which a second run would refuse: give --in-place or --template-out FILE")
 		}
-		return a.render(cmd, c, e, &s, &t, values, to, &out)
+		return a.render(cmd, c, e, &s, values, to, &out)
 	})
-	t.register(cmd)
 	s.register(a, cmd)
 	cmd.Flags().StringVar(&out.name, "out", "", "write to this file and not to standard output")
 	cmd.Flags().StringVar(&out.mode, "mode", "", "mode of that file, like 640 (0600 for a new one)")
@@ -77,7 +75,7 @@ hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
 	return cmd
 }
 
-func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *sources, t *targets, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {
+func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storing, values map[string]dsv.Secret, to dotenv.Dialect, out *outFlags) error {
 	plan, err := a.plan(cmd.Context(), e, s, values)
 	if err != nil {
 		return err
@@ -91,10 +89,10 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *source
 		return dotenv.Refusal(e.name, faults)
 	}
 	defer clear(rendered)
-	if err := t.losesNothing(out.name, rendered, plan.Template); err != nil {
+	if err := s.losesNothing(out.name, rendered, plan.Template); err != nil {
 		return err
 	}
-	template, err := t.prepare(cmd.Context(), e, plan.Template)
+	template, err := s.prepare(cmd.Context(), e, plan.Template)
 	if err != nil {
 		return err
 	}
@@ -111,7 +109,7 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *source
 	}
 	if template != nil {
 		a.tellRest(template.name, plan.Template, plan.Stores)
-		if err := t.commit(a, template, plan.Template); err != nil {
+		if err := a.commitTemplate(template, plan.Template); err != nil {
 			return err
 		}
 	}
