@@ -92,11 +92,8 @@ func (a *app) load(cmd *cobra.Command) error {
 	} else {
 		s.TokenFile = cmp.Or(s.TokenFile, a.getenv("DSV_TOKEN_FILE"), file.TokenFile)
 	}
-	s.Timeout = file.Timeout
-	if cmd.Flags().Changed("timeout") {
-		s.Timeout = a.flags.Timeout
-	}
-	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && s.Timeout == 0 {
+	s.Timeout = cmp.Or(a.flags.Timeout, file.Timeout)
+	if s.Timeout < 0 || cmd.Flags().Changed("timeout") && a.flags.Timeout == 0 {
 		return usage("timeout must be more than 0")
 	}
 	if at := cmd.Flags().Lookup("at"); at != nil && at.Changed && terminal(a.stderr) {
