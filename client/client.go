@@ -45,16 +45,12 @@ type Config struct {
 // Client is a client of one cluster, safe for concurrent use. Close it to let
 // idle connections go.
 type Client struct {
+	cfg       Config // with its defaults
 	endpoints []string
 	current   atomic.Uint32 // index of the endpoint that answered last
 	auth      []string
-	agent     []string
 	http      *http.Client
 	trust     trust
-	timeout   time.Duration
-	attempt   time.Duration
-	once      bool
-	waiting   func(error)
 }
 
 // New validates cfg. It reports every fault at once, as one KindInvalid error.
@@ -63,10 +59,8 @@ func New(cfg Config) (*Client, error) {
 	bad := func(name, detail string) {
 		faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: detail})
 	}
-	c := &Client{
-		timeout: cmp.Or(cfg.Timeout, DefaultTimeout), attempt: cmp.Or(cfg.AttemptTimeout, DefaultAttemptTimeout),
-		once: cfg.Once, waiting: cfg.Waiting, agent: []string{cmp.Or(cfg.UserAgent, "dsv-client")},
-	}
+	cfg.Timeout, cfg.AttemptTimeout = cmp.Or(cfg.Timeout, DefaultTimeout), cmp.Or(cfg.AttemptTimeout, DefaultAttemptTimeout)
+	c := &Client{cfg: cfg}
 	if len(cfg.Endpoints) == 0 {
 		bad("endpoints", "is empty: give at least one https://host:port")
 	}

@@ -26,7 +26,7 @@ func (c *Client) command(ctx context.Context, q *call, sign Signer) error {
 	if err != nil {
 		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node does not tell the id of its store")
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	endpoint := c.endpoints[0]
 	conf := c.trust.transport().TLSClientConfig.Clone()

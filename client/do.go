@@ -73,7 +73,7 @@ func (a *Answered) Error() string {
 
 // try sends q to one node.
 func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *dsv.Error) {
-	ctx, cancel := context.WithTimeout(ctx, c.attempt)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.AttemptTimeout)
 	defer cancel()
 	sent := false
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{

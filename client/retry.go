@@ -24,10 +24,10 @@ const (
 // do sends q to the current endpoint and, where that is harmless, to the others,
 // in rounds until one answers or the time is over.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.timeout)
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
 	q.header["Authorization"] = c.auth // nil sends no such header
-	q.header["User-Agent"] = c.agent
+	q.header.Set("User-Agent", cmp.Or(c.cfg.UserAgent, "dsv-client"))
 	failed := failures{unkept: q.op == "env"}
 	for rest := firstRest; ; rest = min(2*rest, longRest) {
 		begin := time.Now()
@@ -35,11 +35,11 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 		if a != nil {
 			return a, nil
 		}
-		if !more || c.once || q.once {
+		if !more || c.cfg.Once || q.once {
 			return nil, failed.err()
 		}
-		if c.waiting != nil {
-			c.waiting(failed.err())
+		if c.cfg.Waiting != nil {
+			c.cfg.Waiting(failed.err())
 		}
 		need := time.Since(begin)
 		if q.read {

@@ -89,7 +89,7 @@ func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOpti
 func (c *Client) meta(q *call, o *WriteOptions) {
 	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
-	if key == "" && !c.once {
+	if key == "" && !c.cfg.Once {
 		key = rand.Text()
 	}
 	if key != "" {
