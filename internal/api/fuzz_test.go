@@ -54,6 +54,7 @@ func FuzzRequest(f *testing.F) {
 		f.Add(s[0], s[1], s[2])
 	}
 	s := api.New(api.Config{State: func() (bool, string) { return false, "" }, Log: slog.New(slog.DiscardHandler),
+		Checks:   func(context.Context) []api.Check { return nil },
 		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {

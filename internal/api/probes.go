@@ -50,10 +50,7 @@ func (c *call) checks() []Check {
 	if c.s.draining.Load() {
 		checks = append(checks, Check{Name: "running", Reason: "the node is stopping"})
 	}
-	if c.s.cfg.Checks != nil {
-		checks = append(checks, c.s.cfg.Checks(c.ctx)...)
-	}
-	return checks
+	return append(checks, c.s.cfg.Checks(c.ctx)...)
 }
 
 // showMetrics is GET /metrics, in Prometheus' text form.

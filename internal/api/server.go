@@ -35,7 +35,7 @@ type Config struct {
 	// State reports whether the node is sealed and why; it is asked on every
 	// request and must not block.
 	State func() (sealed bool, reason string)
-	// Checks are the named checks behind /readyz; nil has none but the seal.
+	// Checks are the named checks behind /readyz, beside the seal.
 	Checks func(ctx context.Context) []Check
 	Gauges []Gauge      // shown by /metrics
 	Log    *slog.Logger // access at debug, internal errors at error
