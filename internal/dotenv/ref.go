@@ -31,15 +31,15 @@ type Ref struct {
 	Line         int // where it stands, from 1
 	NS           dsv.Namespace
 	Key          dsv.Key
-	Version      uint64    // 0: not asked for
-	At           time.Time // UTC, zero: not asked for
-	Encoded      bool      // urlencode(...): its value as it stands in a URL
-	HasDefault   bool      // it has a value also if the secret does not exist
-	fallback     string    // that value
-	filter       string    // "b64", "json" or "": applied before Encoded
-	ownNS, ownAt bool      // In has set NS, At
-	at           span      // in the text
-	name         string    // of a variable, which has no Key
+	Version      uint64     // 0: not asked for
+	At           time.Time  // UTC, zero: not asked for
+	Encoded      bool       // urlencode(...): its value as it stands in a URL
+	HasDefault   bool       // it has a value also if the secret does not exist
+	fallback     string     // that value
+	filter       string     // "b64", "json" or "": applied before Encoded
+	ownNS, ownAt bool       // In has set NS, At
+	at           span       // in the text
+	value        dsv.Secret // of a variable, which has no Key
 }
 
 // ID is the canonical form of what is named: "ns:KEY@3", without the parts that
@@ -72,8 +72,6 @@ func (r Ref) String() string {
 		return encodes + r.ID() + ")"
 	case r.Kind == Secret:
 		return "secret(" + r.ID() + r.filters() + ")"
-	case r.Kind == varRef:
-		return "${" + r.name + "}"
 	}
 	return "enc(" + r.ID() + ")"
 }

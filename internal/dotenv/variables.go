@@ -26,10 +26,10 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 	if len(faults) > 0 {
 		return f, lookup
 	}
-	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[int]dsv.Secret{}, map[string]int{}, maxFilled}
+	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[string]int{}, maxFilled}
 	all := func(r Ref) (dsv.Secret, bool) {
-		if value, ok := v.made[r.at.from]; ok && r.Kind == varRef {
-			return value, true
+		if r.Kind == varRef {
+			return r.value, true
 		}
 		return lookup(r)
 	}
@@ -110,11 +110,10 @@ func (f *File) variables(it *item) [][][]byte {
 type variables struct {
 	*File
 	getenv func(string) (string, bool)
-	above  map[string][]byte  // values of the lines before; nil: one that is not filled in
-	refs   map[string]Ref     // of those that are one secret
-	made   map[int]dsv.Secret // by place in the text
-	seen   map[string]int     // lines before, by name
-	left   int                // of maxFilled
+	above  map[string][]byte // values of the lines before; nil: one that is not filled in
+	refs   map[string]Ref    // of those that are one secret
+	seen   map[string]int    // lines before, by name
+	left   int               // of maxFilled
 }
 
 // find returns a reference for each variable of it. It is not ok if one has no value.
@@ -142,8 +141,7 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 			return nil, false
 		}
 		if ref.Kind == 0 {
-			ref = Ref{Kind: varRef, name: name}
-			v.made[at.from] = dsv.SecretOf(bytes.Clone(value))
+			ref = Ref{Kind: varRef, value: dsv.SecretOf(bytes.Clone(value))}
 		}
 		ref.Line, ref.at = it.line, at
 		found = append(found, ref)
