@@ -17,18 +17,13 @@ type edit struct {
 // apply returns text with the edits made. They must not overlap.
 func apply(text []byte, edits []edit) []byte {
 	slices.SortFunc(edits, func(a, b edit) int { return cmp.Compare(a.from, b.from) })
-	size := len(text)
-	for _, e := range edits {
-		size += len(e.with) - (e.to - e.from)
-	}
-	out := make([]byte, 0, size) // exactly: growing would leave copies behind
+	pieces := make([][]byte, 0, 2*len(edits)+1)
 	at := 0
 	for _, e := range edits {
-		out = append(out, text[at:e.from]...)
-		out = append(out, e.with...)
+		pieces = append(pieces, text[at:e.from], e.with)
 		at = e.to
 	}
-	return append(out, text[at:]...)
+	return bytes.Join(append(pieces, text[at:]), nil) // it allocates once: growing would leave copies behind
 }
 
 func byLine(faults []dsv.Fault) []dsv.Fault {
