@@ -99,17 +99,16 @@ func (a *app) input(ctx context.Context, name, expected string, most int) (dsv.S
 		}
 		return b, err
 	})
-	if err == nil && b.Len() > most {
+	switch {
+	case err != nil:
+	case b.Len() > most:
 		err = usage(fmt.Sprintf("%s is larger than %d MiB", from, most>>20))
-	}
-	if err == nil && terminal(in) && slices.ContainsFunc(bytes.Split(b.Reveal(), []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 }) {
+	case terminal(in) && slices.ContainsFunc(bytes.Split(b.Reveal(), []byte("\n")), func(line []byte) bool { return len(line) >= maxTyped-1 }):
 		err = usage(from + " is a terminal, which cuts off a line at 4 KiB: use a file or a pipe")
-	}
-	if err == nil {
-		err = a.notEmpty(b.Reveal(), from, expected)
-	}
-	if err == nil && !a.exact && isUTF16(b.Reveal()) {
+	case !a.exact && isUTF16(b.Reveal()):
 		err = usage(from + " is text in UTF-16, as PowerShell writes it, which other programs do not read: save it as UTF-8")
+	default:
+		err = a.notEmpty(b.Reveal(), from, expected)
 	}
 	if err != nil {
 		b.Wipe()
