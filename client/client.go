@@ -88,8 +88,8 @@ func New(cfg Config) (*Client, error) {
 	if detail != "" {
 		bad("ca", detail)
 	}
-	if err := faultsOf(faults); err != nil {
-		return nil, err
+	if len(faults) > 0 {
+		return nil, faultsOf(faults)
 	}
 	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
 	c.http = &http.Client{Transport: &c.trust, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
@@ -204,12 +204,9 @@ func rootsOf(cfg Config) (*x509.CertPool, string) {
 	return pool, ""
 }
 
-// faultsOf is one error for all faults, nil for none.
+// faultsOf is one error for all faults.
 func faultsOf(faults []dsv.Fault) error {
-	switch len(faults) {
-	case 0:
-		return nil
-	case 1:
+	if len(faults) == 1 {
 		return dsv.Invalid(faults[0].Name, faults[0].Detail)
 	}
 	all := lists.Map(faults, func(f dsv.Fault) string { return f.Name + " " + f.Detail })
