@@ -72,16 +72,10 @@ func (m *material) own() End {
 // and the fault, what was in use stays in use: a file that cannot be read, a key that
 // does not fit yet, a certificate of another ID, or an expired one that ends before the current one.
 func (i *Identity) Reload() (changed bool, err error) {
-	s := i.source
-	if s.read == nil {
+	if i.source.read == nil {
 		return false, nil
 	}
-	id, m, err := s.read()
-	if err == nil {
-		changed, err = s.replace(i.id, id, m)
-	}
-	s.refused.Store(err != nil)
-	return changed, err
+	return i.take(i.source.read())
 }
 
 // Trusts tells the authorities in use from others, like "2 authorities, 1a2b3c4d".
@@ -90,16 +84,22 @@ func (i *Identity) Trusts() string { return i.source.now.Load().trusts }
 // Refuses reports whether the files had a fault when they were last read.
 func (i *Identity) Refuses() bool { return i.source.refused.Load() }
 
-func (s *source) replace(own, id ID, m *material) (bool, error) {
+// take puts in use what was read just now, or notes that it is refused.
+func (i *Identity) take(id ID, m *material, unread error) (changed bool, err error) {
+	s := i.source
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	defer func() { s.refused.Store(err != nil) }()
+	if unread != nil {
+		return false, unread
+	}
 	old := s.now.Load()
 	end := m.own().At
 	switch {
 	case m.sum == old.sum:
 		return false, nil
-	case id != own:
-		return false, fmt.Errorf("identity: the new certificate is of %s: this process is %s", id, own)
+	case id != i.id:
+		return false, fmt.Errorf("identity: the new certificate is of %s: this process is %s", id, i.id)
 	case time.Now().After(end) && end.Before(old.own().At):
 		return false, fmt.Errorf("identity: the new certificate ended at %s, before the one in use", end.Format(time.RFC3339))
 	}

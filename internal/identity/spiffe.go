@@ -60,16 +60,11 @@ func (w *follower) OnX509ContextWatchError(err error) {
 
 func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
 	id, m, err := w.read(x)
-	switch {
-	case err != nil:
-	case w.own == nil:
+	if w.own != nil {
+		_, err = w.own.take(id, m, err)
+	} else if err == nil {
 		w.own = newIdentity(id, nil, m)
 		w.first <- w.own
-	default:
-		_, err = w.own.source.replace(w.own.id, id, m)
-	}
-	if w.own != nil {
-		w.own.source.refused.Store(err != nil)
 	}
 	if err != nil {
 		w.log.Error("what the SPIFFE Workload API says is refused; what was in use stays in use", "err", err)
