@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // Names of the files of a saved CA inside its directory.
@@ -57,10 +59,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 
 // certify draws a key and makes its certificate from t. If by is nil, the key signs it itself.
 func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, nil, err
-	}
+	key := crypt.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	by = cmp.Or(by, &CA{cert: t, key: key})
 	t.NotBefore, t.BasicConstraintsValid = time.Now().Add(-backdate), true
 	der, err := x509.CreateCertificate(rand.Reader, t, by.cert, key.Public(), by.key)
@@ -128,17 +127,13 @@ func (ca *CA) Issue(role Role, name string, hosts []string, validity time.Durati
 	if err != nil {
 		return nil, nil, fmt.Errorf("identity: issue %s: %w", id, err)
 	}
-	key, err = keyPEM(priv)
-	return certPEM(leaf.Raw), key, err
+	return certPEM(leaf.Raw), keyPEM(priv), nil
 }
 
 // Save writes the CA into an existing directory and replaces one that is there. If it is cut
 // short, LoadCA finds one of the two.
 func (ca *CA) Save(dir string) error {
-	key, err := keyPEM(ca.key)
-	if err != nil {
-		return err
-	}
+	key := keyPEM(ca.key)
 	defer clear(key)
 	return writePair(filepath.Join(dir, CACertFile), ca.PEM(), filepath.Join(dir, CAKeyFile), key)
 }
@@ -168,9 +163,8 @@ func LoadCA(dir string) (*CA, error) {
 	return ca, nil
 }
 
-func keyPEM(key *ecdsa.PrivateKey) ([]byte, error) {
-	der, err := x509.MarshalPKCS8PrivateKey(key)
-	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
+func keyPEM(key *ecdsa.PrivateKey) []byte {
+	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: crypt.Must(x509.MarshalPKCS8PrivateKey(key))})
 }
 
 func certPEM(der []byte) []byte {
