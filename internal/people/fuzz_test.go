@@ -51,9 +51,7 @@ func FuzzFilesOfPeople(f *testing.F) {
 			return
 		}
 		k.Name, k.Cluster = "a", nil
-		if text, err = k.Text(); err == nil {
-			err = os.WriteFile(path, text, 0o600)
-		}
+		err = os.WriteFile(path, k.Text(), 0o600)
 		if again, unread := ReadKey(path); err != nil || unread != nil || !again.Person().SameKey(k.Person()) {
 			t.Fatal(err, unread)
 		}

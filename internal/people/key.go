@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -151,14 +152,8 @@ func NewKey(name string) (*Key, error) {
 	if _, err := dsv.ParseNodeID(name); err != nil {
 		return nil, dsv.Invalid("name", fmt.Sprintf("%q is not 1 to 64 characters of [a-z0-9-]", name))
 	}
-	key, err := kem.GenerateKey()
-	if err != nil {
-		return nil, err
-	}
-	k := &Key{Name: name}
-	if k.Private, err = key.Bytes(); err != nil {
-		return nil, err
-	}
+	key := crypt.Must(kem.GenerateKey())
+	k := &Key{Name: name, Private: crypt.Must(key.Bytes())}
 	return k, k.prepare()
 }
 
@@ -231,14 +226,14 @@ const keyHead = `# The private key of %s for the cluster %s. Together with other
 `
 
 // Text is the file that ReadKey reads. The caller wipes it.
-func (k *Key) Text() ([]byte, error) {
+func (k *Key) Text() []byte {
 	cluster := "that has its public key"
 	if k.Cluster != nil {
 		cluster = k.Cluster.Name
 	}
-	text, err := yaml.Marshal(k)
+	text := crypt.Must(yaml.Marshal(k))
 	defer clear(text)
-	return append(fmt.Appendf(nil, keyHead, k.Name, cluster), text...), err
+	return append(fmt.Appendf(nil, keyHead, k.Name, cluster), text...)
 }
 
 // MakeFiles makes a key and writes NAME.key and NAME.pub into the working directory. It
@@ -248,12 +243,9 @@ func MakeFiles(name string) error {
 	if err != nil {
 		return err
 	}
-	private, err1 := k.Text()
+	private := k.Text()
 	defer clear(private)
-	public, err2 := yaml.Marshal(Group{People: []Person{k.self}})
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
+	public := crypt.Must(yaml.Marshal(Group{People: []Person{k.self}}))
 	if err := identity.WriteNew(name+".key", private, 0o600); err != nil {
 		return err
 	}

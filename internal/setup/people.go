@@ -174,10 +174,7 @@ func (r *Runner) writePeople(g people.Group, fresh []*people.Key) error {
 	}
 	for _, key := range fresh {
 		key.Cluster = c
-		text, err := key.Text()
-		if err != nil {
-			return err
-		}
+		text := key.Text()
 		defer clear(text)
 		if err := r.write(r.lay.PersonKey(key.Name), text, 0o600); err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -170,10 +171,7 @@ func (r *Runner) write(path string, text []byte, mode fs.FileMode) error {
 
 // writeYAML is write for v as YAML, below the comment head.
 func (r *Runner) writeYAML(path, head string, v any) error {
-	text, err := yaml.Marshal(v)
-	if err != nil {
-		return err
-	}
+	text := crypt.Must(yaml.Marshal(v))
 	return r.write(path, append([]byte(head), text...), 0o600)
 }
 
@@ -232,12 +230,7 @@ func (r *Runner) resume(old Topology) error {
 	if asked.Cluster.ID == "" {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
-	a, err1 := yaml.Marshal(asked)
-	b, err2 := yaml.Marshal(old)
-	if err := errors.Join(err1, err2); err != nil {
-		return err
-	}
-	if string(a) != string(b) {
+	if !bytes.Equal(crypt.Must(yaml.Marshal(asked)), crypt.Must(yaml.Marshal(old))) {
 		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: leave the topology out to continue with the one in the file, or use another directory")
 	}
 	return nil
