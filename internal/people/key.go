@@ -128,8 +128,7 @@ type Key struct {
 	Private keyText  `yaml:"key"` // secret
 	Cluster *Cluster `yaml:"cluster,omitempty"`
 
-	key  hpke.PrivateKey
-	self Person
+	key hpke.PrivateKey
 }
 
 // Cluster is what a person has to know of a cluster; nothing in it is secret.
@@ -153,27 +152,19 @@ func NewKey(name string) (*Key, error) {
 		return nil, dsv.Invalid("name", fmt.Sprintf("%q is not 1 to 64 characters of [a-z0-9-]", name))
 	}
 	key := crypt.Must(kem.GenerateKey())
-	k := &Key{Name: name, Private: crypt.Must(key.Bytes())}
-	return k, k.prepare()
-}
-
-func (k *Key) prepare() (err error) {
-	if k.key, err = kem.NewPrivateKey(k.Private); err == nil {
-		k.self = Person{k.Name, k.key.PublicKey().Bytes()}
-	}
-	return err
+	return &Key{Name: name, Private: crypt.Must(key.Bytes()), key: key}, nil
 }
 
 // Person is the public side of the key.
-func (k *Key) Person() Person { return k.self }
+func (k *Key) Person() Person { return Person{k.Name, k.key.PublicKey().Bytes()} }
 
 // ReadKey reads a person's file.
-func ReadKey(path string) (*Key, error) {
-	k := &Key{}
+func ReadKey(path string) (k *Key, err error) {
+	k = &Key{}
 	if err := readYAML(path, k); err != nil {
 		return nil, err
 	}
-	if err := k.prepare(); err != nil {
+	if k.key, err = kem.NewPrivateKey(k.Private); err != nil {
 		return nil, fmt.Errorf("%s: it is not the file of a person's private key", path)
 	}
 	return k, nil
@@ -245,7 +236,7 @@ func MakeFiles(name string) error {
 	}
 	private := k.Text()
 	defer clear(private)
-	public := crypt.Must(yaml.Marshal(Group{People: []Person{k.self}}))
+	public := crypt.Must(yaml.Marshal(Group{People: []Person{k.Person()}}))
 	if err := identity.WriteNew(name+".key", private, 0o600); err != nil {
 		return err
 	}

@@ -97,7 +97,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	said := make([]byte, 0, idSize+shareSize)
-	said = append(append(said, k.self.id()...), share...)[:idSize+shareSize]
+	said = append(append(said, k.Person().id()...), share...)[:idSize+shareSize]
 	defer clear(said)
 	if _, err = conn.Write(said); err == nil {
 		err = json.NewDecoder(io.LimitReader(conn, maxAnswer)).Decode(&a)

@@ -199,7 +199,7 @@ func (s *site) disturb(addr string) {
 		}
 		said := bytes.Repeat([]byte{byte(i)}, idSize+shareSize)
 		if i%3 == 1 {
-			copy(said, s.keys[i%2].self.id())
+			copy(said, s.keys[i%2].Person().id())
 		}
 		if _, err := c.Write(said); err != nil {
 			s.t.Fatal(err)
@@ -243,7 +243,7 @@ func TestSharesStayWhereTheyBelong(t *testing.T) {
 	try("a damaged line", damaged, s.keys[1], "damaged")
 	wrong := *s.keys[0].Cluster
 	wrong.ID = "c2"
-	try("another cluster", damaged, &Key{Name: "a", key: s.keys[0].key, self: s.keys[0].self, Cluster: &wrong}, "another cluster")
+	try("another cluster", damaged, &Key{Name: "a", key: s.keys[0].key, Cluster: &wrong}, "another cluster")
 	if l := s.give(s.keys[0]); !l.Given || l.Missing != 1 {
 		t.Errorf("the line before the damaged one: %+v", l)
 	}
