@@ -207,8 +207,8 @@ func tokenRevoke(a *app) *cobra.Command {
 		Long: "Revoke a token. A write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
-			id, err := auth.ParseID(list[0])
-			if err != nil {
+			id := list[0]
+			if !auth.IsID(id) {
 				return usage("revoke takes a token's id, not its name: dsvctl token list shows them")
 			}
 			s := auth.Revocation(id)

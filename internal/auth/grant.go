@@ -63,7 +63,7 @@ type Grant struct {
 func (g Grant) Validate() error {
 	var faults []error
 	bad := func(field, detail string) { faults = append(faults, dsv.Invalid(field, detail)) }
-	if !wellFormedID(g.ID) {
+	if !IsID(g.ID) {
 		bad("id", "is not 16 characters of [0-9a-f]")
 	}
 	if g.Key == [ed25519.PublicKeySize]byte{} {

@@ -43,7 +43,7 @@ func ParseToken(b []byte) (Token, error) {
 		return Token{}, refused()
 	}
 	id := string(b[len(scheme) : len(scheme)+idSize])
-	if !wellFormedID(id) {
+	if !IsID(id) {
 		return Token{}, refused()
 	}
 	// The decoder skips line ends: the exact length decoded shows them.
@@ -56,16 +56,8 @@ func ParseToken(b []byte) (Token, error) {
 	return Token{ID: id, Secret: dsv.SecretOf(secret[:n])}, nil
 }
 
-// ParseID reports a KindInvalid error (field "token") unless s has the form
-// of a token's id.
-func ParseID(s string) (string, error) {
-	if !wellFormedID(s) {
-		return "", dsv.Invalid("token", "is not a token id: use 16 characters of [0-9a-f]")
-	}
-	return s, nil
-}
-
-func wellFormedID(s string) bool {
+// IsID reports whether s has the form of a token's id.
+func IsID(s string) bool {
 	return len(s) == idSize && strings.Trim(s, "0123456789abcdef") == ""
 }
 

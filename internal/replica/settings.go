@@ -174,7 +174,7 @@ func judgeSetting(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (
 
 // checkSetting refuses a setting that neither makes nor removes a token.
 func checkSetting(s *metapb.Setting) error {
-	if _, err := auth.ParseID(s.GetId()); err != nil || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
+	if !auth.IsID(s.GetId()) || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
 		return dsv.Invalid("setting", "is not a token")
 	}
 	if removes := len(s.GetValue()) == 0; removes && s.GetRevision() != 2 || !removes && s.GetRevision() != 1 {
@@ -217,7 +217,7 @@ func judgeSigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) er
 		}
 		return nil
 	}
-	if _, err := auth.ParseID(s.GetAuthor()); err != nil {
+	if !auth.IsID(s.GetAuthor()) {
 		return dsv.Invalid("author", "is not a token id")
 	}
 	author, err := tokens.find(tx, s.GetAuthor())

@@ -281,7 +281,7 @@ func JudgeState(p dsv.Partition, piece *metapb.State, configs []*metapb.Config, 
 		}
 		if id, ok := TokenOfRow(r); ok {
 			t, err := decodeToken(r.GetValue())
-			if _, bad := auth.ParseID(id); err != nil || bad != nil || t.GetId() != id { // nobody could revoke it
+			if err != nil || !auth.IsID(id) || t.GetId() != id { // nobody could revoke it
 				return nil, fmt.Errorf("it has a token under the id %q, which is another's", id)
 			}
 			ids = append(ids, id)
