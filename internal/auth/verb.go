@@ -41,11 +41,8 @@ var verbsOf = map[metapb.OpKind]Verb{
 }
 
 // VerbsOf returns the verbs that an operation of the log needs, all of them;
-// false for one that is not known.
-func VerbsOf(k metapb.OpKind) (Verb, bool) {
-	v, known := verbsOf[k]
-	return v, known
-}
+// none for one that is not known, which no caller is allowed.
+func VerbsOf(k metapb.OpKind) Verb { return verbsOf[k] }
 
 // ParseVerbs returns the set of the named verbs. The error is KindInvalid
 // (field "verbs") and names every unknown verb; Faults holds one entry each.

@@ -87,8 +87,7 @@ func VerbsOf(kind dsv.OpKind) auth.Verb {
 	if kind == dsv.OpGet {
 		return auth.Read
 	}
-	verbs, _ := auth.VerbsOf(logKinds[kind])
-	return verbs
+	return auth.VerbsOf(logKinds[kind])
 }
 
 // CheckWrite refuses a write that the caller may not do or that is incomplete. It looks nothing

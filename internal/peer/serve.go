@@ -88,8 +88,8 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 		return nil, dsv.Invalid("caller", "is not who has signed")
 	}
 	for i, o := range q.Msg.GetOps() {
-		verb, ok := auth.VerbsOf(o.Kind)
-		if !ok {
+		verb := auth.VerbsOf(o.Kind)
+		if verb == 0 {
 			return nil, dsv.Invalid("kind", "is not one this node knows")
 		}
 		if err := p.judge(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
