@@ -205,18 +205,15 @@ func join(host string, port int) string { return net.JoinHostPort(host, strconv.
 
 // ParseNodes reads the value of `dsvctl init --nodes`: ID=HOST or ID=HOST:PORT, separated by
 // commas. PORT is that of the API; the next two are for other nodes and for gossip.
-func ParseNodes(s string) ([]Node, error) {
-	return parseList("nodes", s, func(id dsv.NodeID, host string, port int) Node {
-		return Node{ID: id, Host: host, Ports: Ports{API: port}}
-	})
-}
+func ParseNodes(s string) ([]Node, error) { return parseList("nodes", s) }
 
 // ParseKeepers reads the value of `dsvctl init --keepers`: ID=HOST or ID=HOST:PORT, separated
 // by commas.
 func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
-	return parseList("keepers", s, func(id dsv.NodeID, host string, port int) dsv.KeeperAddress {
-		return dsv.KeeperAddress{Keeper: id, Addr: join(host, cmp.Or(port, defaultKeeperPort))}
-	})
+	list, err := parseList("keepers", s)
+	return lists.Map(list, func(k Node) dsv.KeeperAddress {
+		return dsv.KeeperAddress{Keeper: k.ID, Addr: join(k.Host, cmp.Or(k.Ports.API, defaultKeeperPort))}
+	}), err
 }
 
 // ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. "" is the zero quorum, which
@@ -228,7 +225,7 @@ func ParseQuorum(s string) (q dsv.Quorum, err error) {
 	return q, nil
 }
 
-func parseList[T any](flag, s string, entry func(id dsv.NodeID, host string, port int) T) (out []T, err error) {
+func parseList(flag, s string) (out []Node, err error) {
 	f := &node.Faults{}
 	for i, item := range strings.Split(s, ",") {
 		id, host, ok := strings.Cut(strings.TrimSpace(item), "=")
@@ -242,7 +239,7 @@ func parseList[T any](flag, s string, entry func(id dsv.NodeID, host string, por
 			f.Add(fmt.Sprintf("%s[%d]", flag, i), "%q must be ID=HOST or ID=HOST:PORT", item)
 			continue
 		}
-		out = append(out, entry(dsv.NodeID(id), strings.Trim(host, "[]"), port))
+		out = append(out, Node{ID: dsv.NodeID(id), Host: strings.Trim(host, "[]"), Ports: Ports{API: port}})
 	}
 	return out, f.Err("--"+flag, "")
 }
