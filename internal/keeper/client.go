@@ -54,7 +54,6 @@ type Client struct {
 
 	mu    sync.Mutex
 	split *split // nil before Obtain and after Close
-	next  *split // the same key split for another threshold, nil but while that changes
 	given *split // from people, until Obtain takes it
 
 	// Obtain and Run alone use these, and never at the same time.
@@ -63,6 +62,7 @@ type Client struct {
 	newest   uint64              // highest generation that the keepers showed
 	holders  map[dsv.NodeID]bool // the keepers that were seen with their own share of split
 	changing bool                // reshare is at work
+	next     *split              // the same key split anew, while reshare is at work
 	insist   bool                // put this split over any other: somebody just decided for it
 }
 
@@ -160,9 +160,8 @@ func (c *Client) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.split.wipe()
-	c.next.wipe()
 	c.given.wipe()
-	c.split, c.next, c.given = nil, nil, nil
+	c.split, c.given = nil, nil
 	for _, l := range c.links {
 		l.http.CloseIdleConnections()
 	}

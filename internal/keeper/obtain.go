@@ -97,8 +97,7 @@ func (o *obtain) keep(ctx context.Context, s *split) {
 	}
 	o.mu.Lock()
 	o.split.wipe()
-	o.next.wipe()
-	o.split, o.next = s, nil
+	o.split = s
 	o.setReason("")
 	o.insist, o.holders = true, map[dsv.NodeID]bool{}
 	o.mu.Unlock()

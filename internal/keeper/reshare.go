@@ -48,20 +48,19 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	c.connect(to.Keepers, attemptTimeout)
 	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
-	c.changing = false
+	next := c.next
+	c.next, c.changing = nil, false
 	if err == nil {
 		err = keep()
 	}
-	c.mu.Lock()
 	if err != nil {
-		c.next.wipe()
-		c.next = nil
-		c.mu.Unlock()
+		next.wipe()
 		c.connect(old, attemptTimeout)
 		return err
 	}
+	c.mu.Lock()
 	c.split.wipe()
-	c.split, c.next, c.cfg.Threshold = c.next, nil, to.Threshold
+	c.split, c.cfg.Threshold = next, to.Threshold
 	c.mu.Unlock()
 	clear(c.holders)
 	c.log.Info("the root key is split anew", "generation", c.split.generation, "keepers", len(to.Keepers), "threshold", to.Threshold)
@@ -74,10 +73,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 	if err := c.settle(ctx); err != nil { // all are there, and c.newest counts them in
 		return err
 	}
-	next := c.split.again(c.newest+1, threshold)
-	c.mu.Lock()
-	c.next = next
-	c.mu.Unlock()
+	c.next = c.split.again(c.newest+1, threshold)
 	if err := c.settle(ctx); err != nil {
 		return err
 	}
@@ -89,7 +85,7 @@ func (c *Client) stage(ctx context.Context, threshold int) error {
 			return fmt.Errorf("keeper %s does not answer: %w", l.Keeper, err)
 		}
 		shares, _ := decodeShares(a.body)
-		shares = slices.DeleteFunc(shares, func(s share) bool { return !next.has(s) })
+		shares = slices.DeleteFunc(shares, func(s share) bool { return !c.next.has(s) })
 		if len(shares) != 1 {
 			return fmt.Errorf("keeper %s gives back another share than it was given", l.Keeper)
 		}
