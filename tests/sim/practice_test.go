@@ -13,10 +13,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
 )
@@ -59,6 +57,8 @@ func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 				withPartitions(t, 2, func(w *world) {
 					ctx := context.Background()
 					w.put(0, simPath("K1"), "v")
+					top, err := setup.LoadTopology(w.lay.Topology())
+					w.must(err)
 					cfg := w.logConfig("thief", 1)
 					said := &hook{on: "has closed the log", f: func() {
 						l, err := commitlog.Open(ctx, cfg)

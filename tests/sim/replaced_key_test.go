@@ -11,12 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
