@@ -75,22 +75,16 @@ func (c Config) Confirmed(p dsv.Partition, r *metapb.Confirm) bool {
 
 // ReadCheckpoint returns the checkpoints of a partition, nil if there are none.
 func ReadCheckpoint(tx store.Txn, p dsv.Partition) (*metapb.CheckpointRow, error) {
-	row := new(metapb.CheckpointRow)
-	if b, err := get(tx, checkpointKey(p), row); err != nil || b == nil {
+	row, b, err := get[metapb.CheckpointRow](tx, checkpointKey(p))
+	if err != nil || b == nil {
 		return nil, err
 	}
 	return row, nil
 }
 
-func (m *machine) checkpoint() (row *metapb.CheckpointRow, old []byte, err error) {
-	row = new(metapb.CheckpointRow)
-	old, err = get(m.tx, checkpointKey(m.p), row)
-	return row, old, err
-}
-
 // mark applies a MARK. It names the one before, so of two nodes that ask at the same time one succeeds.
 func (m *machine) mark(c Config, r *metapb.Mark) error {
-	row, old, err := m.checkpoint()
+	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil {
 		return err
 	}
@@ -111,7 +105,7 @@ func (m *machine) mark(c Config, r *metapb.Mark) error {
 // confirm applies a CONFIRM. At least k owners of the partition must agree, so that one is honest,
 // and at least n-k+1, so that any k owners include one with the state on its disk. For a stopgap k are enough.
 func (m *machine) confirm(c Config, r *metapb.Confirm) error {
-	row, old, err := m.checkpoint()
+	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil {
 		return err
 	}
@@ -142,7 +136,7 @@ func (c Config) stopgap(row *metapb.CheckpointRow) bool { return c.Level >= 2 &&
 // state applies a piece of a state. Only the next piece of the checkpoint has an effect; the
 // pieces at the start of a log made anew have none here.
 func (m *machine) state(c Config, piece *metapb.State) error {
-	row, old, err := m.checkpoint()
+	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil || len(row.GetWant()) == 0 {
 		return err
 	}
@@ -165,7 +159,7 @@ func (m *machine) state(c Config, piece *metapb.State) error {
 // renewCheckpoint has the members make another checkpoint, because the members or their keys have
 // changed since the newest one.
 func (m *machine) renewCheckpoint() error {
-	row, old, err := m.checkpoint()
+	row, old, err := get[metapb.CheckpointRow](m.tx, checkpointKey(m.p))
 	if err != nil || old == nil {
 		return err
 	}

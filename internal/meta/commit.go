@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // CodeDuplicate rejects a transaction whose idempotency key already has an outcome,
@@ -145,7 +146,7 @@ func (m *machine) readCommit(conf Config, c *metapb.Commit) (_ *transaction, voi
 	case m.head.GetEUs() > p.Tx.T0+MaxSkew:
 		return nil, VoidLate, nil
 	}
-	if old, err := get(m.tx, txKey(p.Tx), nil); err != nil || old != nil {
+	if old, err := store.Value(m.tx, txKey(p.Tx)); err != nil || old != nil {
 		return nil, VoidSeen, err
 	}
 	t := &transaction{Prepare: p.Prepare, config: &conf}
@@ -200,8 +201,8 @@ func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
 // countAcks returns the ranks of the holders that have acknowledged under their current store.
 func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {
 	if m.stores == nil {
-		row := new(metapb.StoresRow)
-		if _, err := get(m.tx, storesKey(m.p), row); err != nil {
+		row, _, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
+		if err != nil {
 			return nil, err
 		}
 		m.stores = row
@@ -274,7 +275,7 @@ func (m *machine) finish(t *transaction, out *metapb.TxRow, states []*opState) (
 // there is of a forgotten transaction.
 func (m *machine) keepAnswer(id dsv.TxID, out *metapb.TxRow) error {
 	key := idemKey(m.p, out.GetNamespace(), out.GetCaller(), out.GetIdempotencyKey())
-	old, err := get(m.tx, key, nil)
+	old, err := store.Value(m.tx, key)
 	if err != nil {
 		return err
 	}

@@ -208,8 +208,7 @@ func PartitionOf(ns dsv.Namespace, partitions int) dsv.Partition {
 
 // ReadConfig returns the CONFIG in force in a partition; false before one.
 func ReadConfig(tx store.Txn, p dsv.Partition) (Config, bool, error) {
-	row := new(metapb.ConfigRow)
-	b, err := get(tx, configKey(p), row)
+	row, b, err := get[metapb.ConfigRow](tx, configKey(p))
 	if err != nil || b == nil {
 		return Config{}, false, err
 	}
@@ -347,8 +346,7 @@ func (m *machine) applyConfig(pb *metapb.Config) error {
 	if void != "" {
 		return m.void(void)
 	}
-	row := new(metapb.ConfigRow)
-	old, err := get(m.tx, configKey(m.p), row)
+	row, old, err := get[metapb.ConfigRow](m.tx, configKey(m.p))
 	if err != nil {
 		return err
 	}

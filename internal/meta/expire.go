@@ -50,13 +50,13 @@ func (m *machine) sweep() error {
 func forgotten(e, t0 int64) bool { return t0 < e-keepFor }
 
 func (m *machine) removeOutcome(id dsv.TxID, it store.Row) error {
-	row := new(metapb.TxRow)
-	if err := unmarshal(it, row); err != nil {
+	row, err := unmarshal[metapb.TxRow](it)
+	if err != nil {
 		return err
 	}
 	if row.GetIdempotencyKey() != "" {
 		key := idemKey(m.p, row.GetNamespace(), row.GetCaller(), row.GetIdempotencyKey())
-		old, err := get(m.tx, key, nil)
+		old, err := store.Value(m.tx, key)
 		if err != nil {
 			return err
 		}

@@ -53,8 +53,7 @@ func (iv Interval) Covers(t int64) bool { return iv.From <= t && (iv.To == 0 || 
 
 // LookupSecret returns a secret; false if it never existed.
 func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (Secret, bool, error) {
-	row := new(metapb.SecretRow)
-	old, err := get(tx, secretKey(p, path), row)
+	row, old, err := get[metapb.SecretRow](tx, secretKey(p, path))
 	if err != nil || old == nil {
 		return Secret{}, false, err
 	}
@@ -86,8 +85,8 @@ func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Versi
 	if !ok {
 		return Version{}, corrupt(it.Key, "not a version")
 	}
-	row := new(metapb.VersionRow)
-	if err := unmarshal(it, row); err != nil {
+	row, err := unmarshal[metapb.VersionRow](it)
+	if err != nil {
 		return Version{}, err
 	}
 	set, err := dsv.ShareSetFromBytes(row.GetShareSet())
@@ -116,8 +115,7 @@ func intervalsOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, row *me
 	if row.GetEarlier() > 0 {
 		prefix := intervalPrefix(p, path, n)
 		err := scan(tx, prefix, store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
-			iv := new(metapb.Interval)
-			err := unmarshal(it, iv)
+			iv, err := unmarshal[metapb.Interval](it)
 			out = append(out, Interval{iv.GetFromUs(), iv.GetToUs(), iv.GetUndeletedBy(), iv.GetDeletedBy()})
 			return true, err
 		})
@@ -207,8 +205,8 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 func ShareSets(tx store.Txn, p dsv.Partition, path dsv.Path, after uint64, limit int) (sets []dsv.ShareSet, err error) {
 	items, _, err := tx.Scan(versionPrefix(p, path), store.Page{After: versionKey(p, path, after), Limit: limit})
 	for _, it := range items {
-		row := new(metapb.VersionRow)
-		if err := unmarshal(it, row); err != nil {
+		row, err := unmarshal[metapb.VersionRow](it)
+		if err != nil {
 			return nil, err
 		}
 		set, err := dsv.ShareSetFromBytes(row.GetShareSet())

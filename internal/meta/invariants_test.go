@@ -167,8 +167,7 @@ func (a *audit) answers() error {
 		if err != nil {
 			return corrupt(it.Key, err)
 		}
-		row := new(metapb.TxRow)
-		b, err := get(a.tx, txKey(id), row)
+		row, b, err := get[metapb.TxRow](a.tx, txKey(id))
 		if err != nil {
 			return err
 		}
@@ -181,8 +180,8 @@ func (a *audit) answers() error {
 }
 
 func (a *audit) stores() error {
-	row := new(metapb.StoresRow)
-	if _, err := get(a.tx, storesKey(a.p), row); err != nil {
+	row, _, err := get[metapb.StoresRow](a.tx, storesKey(a.p))
+	if err != nil {
 		return err
 	}
 	for i, e := range row.GetStores() {

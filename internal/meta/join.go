@@ -60,8 +60,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 	if member < 0 {
 		return m.void(VoidMember)
 	}
-	stores := new(metapb.StoresRow)
-	old, err := get(m.tx, storesKey(m.p), stores)
+	stores, old, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
 	if err != nil {
 		return err
 	}
@@ -96,8 +95,7 @@ func (m *machine) join(c Config, j *metapb.Join) error {
 // A new log that gives the members new keys is a restore from backups. It forgets the old stores. They cannot
 // talk to the new nodes, so they answer no read, and nobody has to wait for them.
 func (m *machine) endStores(before, now Config) error {
-	stores := new(metapb.StoresRow)
-	old, err := get(m.tx, storesKey(m.p), stores)
+	stores, old, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
 	if err != nil || old == nil {
 		return err
 	}
@@ -137,8 +135,8 @@ func storeOf(row *metapb.StoresRow, node string) []byte {
 
 // Stores returns the newest stores of all nodes that have joined.
 func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
-	row := new(metapb.StoresRow)
-	if _, err := get(tx, storesKey(p), row); err != nil {
+	row, _, err := get[metapb.StoresRow](tx, storesKey(p))
+	if err != nil {
 		return nil, err
 	}
 	out := make(map[dsv.NodeID]Store, len(row.GetStores()))

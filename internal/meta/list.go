@@ -41,8 +41,8 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 		return nil, false, err
 	}
 	err = scan(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
-		row := new(metapb.SecretRow)
-		if err := unmarshal(it, row); err != nil {
+		row, err := unmarshal[metapb.SecretRow](it)
+		if err != nil {
 			return false, err
 		}
 		key, err := dsv.ParseKey(string(it.Key[len(base):]))

@@ -1,8 +1,6 @@
 package meta
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -67,8 +65,8 @@ func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 	if forgotten(h.E, id.T0) {
 		return TxStatus{State: TxForgotten}, nil
 	}
-	key, row := txKey(id), new(metapb.TxRow)
-	old, err := get(tx, key, row)
+	key := txKey(id)
+	row, old, err := get[metapb.TxRow](tx, key)
 	if err != nil {
 		return TxStatus{}, err
 	}
@@ -118,7 +116,7 @@ func LookupIdempotencyKey(tx store.Txn, p dsv.Partition, ns dsv.Namespace, calle
 // kept returns the outcome that is kept under an idempotency key at e, nil if none.
 func kept(tx store.Txn, p dsv.Partition, e int64, ns, caller, key string) (dsv.TxID, *metapb.TxRow, error) {
 	ik := idemKey(p, ns, caller, key)
-	b, err := get(tx, ik, nil)
+	b, err := store.Value(tx, ik)
 	if err != nil || b == nil {
 		return dsv.TxID{}, nil, err
 	}
@@ -129,16 +127,9 @@ func kept(tx store.Txn, p dsv.Partition, e int64, ns, caller, key string) (dsv.T
 	if forgotten(e, id.T0) {
 		return id, nil, nil
 	}
-	row := new(metapb.TxRow)
-	if b, err = get(tx, txKey(id), row); err == nil && b == nil {
+	row, b, err := get[metapb.TxRow](tx, txKey(id))
+	if err == nil && b == nil {
 		err = corrupt(txKey(id), "missing")
 	}
 	return id, row, err
-}
-
-func unmarshal(it store.Row, msg proto.Message) error {
-	if err := proto.Unmarshal(it.Value, msg); err != nil {
-		return corrupt(it.Key, err)
-	}
-	return nil
 }

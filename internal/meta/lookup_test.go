@@ -144,7 +144,7 @@ func TestAssertInvariantsBites(t *testing.T) {
 		return func(t *testing.T, m *machine) { edit(t, m, versionKey(0, path("A"), n), new(metapb.VersionRow), f) }
 	}
 	drop := func(key []byte) func(*testing.T, *machine) {
-		return func(t *testing.T, m *machine) { must(0, m.remove(key, must(get(m.tx, key, nil))(t)))(t) }
+		return func(t *testing.T, m *machine) { must(0, m.remove(key, must(store.Value(m.tx, key))(t)))(t) }
 	}
 	for name, spoil := range map[string]func(*testing.T, *machine){
 		"fewer versions":   secret(func(s *metapb.SecretRow) { s.LastVersion = 2 }),
@@ -167,8 +167,8 @@ func TestAssertInvariantsBites(t *testing.T) {
 		"never swept":          func(_ *testing.T, m *machine) { m.head.ClearedUs += hour },
 		"answer leads nowhere": func(t *testing.T, m *machine) { must(0, m.putRaw(idemKey(0, "a", "b", "c"), nil, make([]byte, 26)))(t) },
 		"store without number": func(t *testing.T, m *machine) {
-			row := new(metapb.StoresRow)
-			old := must(get(m.tx, storesKey(0), row))(t)
+			row, old, err := get[metapb.StoresRow](m.tx, storesKey(0))
+			must(0, err)(t)
 			row.Stores[2].Number = 0
 			must(0, m.put(storesKey(0), old, row))(t)
 		},
@@ -198,7 +198,8 @@ func TestAssertInvariantsBites(t *testing.T) {
 // edit changes a row and the running digest with it.
 func edit[M proto.Message](t *testing.T, m *machine, key []byte, row M, f func(M)) {
 	t.Helper()
-	old := must(get(m.tx, key, row))(t)
+	old := must(store.Value(m.tx, key))(t)
+	must(0, proto.Unmarshal(old, row))(t)
 	f(row)
 	must(0, m.put(key, old, row))(t)
 }

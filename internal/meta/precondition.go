@@ -62,8 +62,7 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 func (m *machine) loadOp(path dsv.Path, op *metapb.Op) (s *opState, err error) {
 	s = &opState{op: op, path: path}
 	s.secret.key = secretKey(m.p, path)
-	s.secret.row = new(metapb.SecretRow)
-	s.secret.old, err = get(m.tx, s.secret.key, s.secret.row)
+	s.secret.row, s.secret.old, err = get[metapb.SecretRow](m.tx, s.secret.key)
 	return s, err
 }
 
@@ -153,10 +152,9 @@ func ifVersionHolds(s *opState) bool {
 }
 
 // version reads a version; a missing one is ErrCorrupt.
-func (m *machine) version(path dsv.Path, n uint64) (*versionState, error) {
-	v := &versionState{n: n, key: versionKey(m.p, path, n), row: new(metapb.VersionRow)}
-	var err error
-	v.old, err = get(m.tx, v.key, v.row)
+func (m *machine) version(path dsv.Path, n uint64) (v *versionState, err error) {
+	v = &versionState{n: n, key: versionKey(m.p, path, n)}
+	v.row, v.old, err = get[metapb.VersionRow](m.tx, v.key)
 	if err == nil && v.old == nil {
 		err = corrupt(v.key, "missing")
 	}

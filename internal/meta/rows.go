@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -22,14 +23,25 @@ func corrupt(key []byte, what any) error {
 	return fmt.Errorf("%w %x: %v", ErrCorrupt, key, what)
 }
 
-// get reads a row into msg (if msg is not nil) and returns its bytes, nil if
-// there is none.
-func get(tx store.Txn, key []byte, msg proto.Message) ([]byte, error) {
+// message is a pointer to a message of metapb.
+type message[T any] interface {
+	*T
+	proto.Message
+}
+
+// get returns a row and its bytes; an empty row and nil if there is none.
+func get[T any, P message[T]](tx store.Txn, key []byte) (P, []byte, error) {
 	value, err := store.Value(tx, key)
-	if err != nil || value == nil || msg == nil {
-		return value, err
+	row, bad := unmarshal[T, P](store.Row{Key: key, Value: value})
+	return row, value, cmp.Or(err, bad)
+}
+
+func unmarshal[T any, P message[T]](it store.Row) (P, error) {
+	row := P(new(T))
+	if err := proto.Unmarshal(it.Value, row); err != nil {
+		return row, corrupt(it.Key, err)
 	}
-	return value, unmarshal(store.Row{Key: key, Value: value}, msg)
+	return row, nil
 }
 
 // Scan calls visit with every row under prefix, until it returns an error.
@@ -71,12 +83,12 @@ type machine struct {
 
 // loadHead reads the head; before the first record it makes one at offset -1.
 func (m *machine) loadHead() (found bool, err error) {
-	m.head = new(metapb.HeadRow)
 	key := headKey(m.p)
-	old, err := get(m.tx, key, m.head)
+	head, old, err := get[metapb.HeadRow](m.tx, key)
 	if err != nil {
 		return false, err
 	}
+	m.head = head
 	if old == nil {
 		m.head.Offset, m.head.ClearedUs = -1, -MaxSkew
 		return false, nil

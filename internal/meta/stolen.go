@@ -17,8 +17,7 @@ import (
 type thefts []int64
 
 func theftsOf(tx store.Txn, p dsv.Partition) (thefts, error) {
-	row := new(metapb.ConfigRow)
-	_, err := get(tx, configKey(p), row)
+	row, _, err := get[metapb.ConfigRow](tx, configKey(p))
 	return row.GetStolen(), err
 }
 
@@ -43,8 +42,8 @@ func (t thefts) of(tx store.Txn, p dsv.Partition, path dsv.Path, s *metapb.Secre
 	if t == nil || s.GetLastVersion() <= s.GetDestroyedTo() {
 		return 0, nil
 	}
-	v := new(metapb.VersionRow)
-	if _, err := get(tx, versionKey(p, path, s.GetLastVersion()), v); err != nil || v.GetDestroyed() {
+	v, _, err := get[metapb.VersionRow](tx, versionKey(p, path, s.GetLastVersion()))
+	if err != nil || v.GetDestroyed() {
 		return 0, err
 	}
 	return lists.Count(t, func(place int64) bool { return v.GetCommittedOffset() < place }), nil
@@ -69,8 +68,8 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 		return nil, theft, nil
 	}
 	err = Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
-		row := new(metapb.SecretRow)
-		if err := unmarshal(it, row); err != nil {
+		row, err := unmarshal[metapb.SecretRow](it)
+		if err != nil {
 			return err
 		}
 		path, ok := pathOf(it.Key[prefixLen:])
