@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -241,7 +242,7 @@ func TestKeep(t *testing.T) {
 	if got := w.ok(keep, "A", keeping(1), ifv(1)); got != want {
 		t.Fatalf("got %+v", got)
 	}
-	if w.secret("A") != before {
+	if !proto.Equal(w.secret("A"), before) {
 		t.Fatal("it changed something")
 	}
 }

@@ -21,7 +21,7 @@ func HasConfigRow(p dsv.Partition, piece *metapb.State) bool {
 type Kept struct {
 	Sets      map[string]dsv.Path // the secret of each, by its share set
 	Committed map[string]bool     // ids of the transactions that have taken effect lately
-	destroyed map[dsv.Path]uint64 // Secret.DestroyedTo
+	destroyed map[dsv.Path]uint64 // SecretRow.DestroyedTo
 }
 
 // Add takes the next piece.
@@ -49,7 +49,7 @@ func (k *Kept) Add(piece *metapb.State) error {
 // is merely behind the base has none. Give it all pieces of the base first. The zero Diff is ready.
 type Diff struct {
 	base      map[[sha256.Size]byte]bool // its facts
-	destroyed map[dsv.Path]uint64        // Secret.DestroyedTo there
+	destroyed map[dsv.Path]uint64        // SecretRow.DestroyedTo there
 }
 
 // Base takes a piece of the base.

@@ -9,15 +9,6 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Secret is the state of a secret as a whole.
-type Secret struct {
-	LastVersion   uint64 // versions 1 to this exist
-	Live          bool   // an interval, of LastVersion, is open
-	Boundary      int64  // the latest valid_from or valid_to, µs
-	ChangedOffset int64  // of the record that decided its newest change, of any kind
-	DestroyedTo   uint64 // versions up to this one are destroyed; later ones may be, too
-}
-
 // Version is one version of a secret.
 type Version struct {
 	Path            dsv.Path
@@ -51,13 +42,13 @@ func (v Version) Live() bool {
 // Covers reports whether an instant lies in the interval.
 func (iv Interval) Covers(t int64) bool { return iv.From <= t && (iv.To == 0 || t < iv.To) }
 
-// LookupSecret returns a secret; false if it never existed.
-func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (Secret, bool, error) {
-	row, old, err := get[metapb.SecretRow](tx, secretKey(p, path))
-	if err != nil || old == nil {
-		return Secret{}, false, err
+// LookupSecret returns the state of a secret as a whole; an empty one and false if it never existed.
+func LookupSecret(tx store.Txn, p dsv.Partition, path dsv.Path) (*metapb.SecretRow, bool, error) {
+	s, old, err := get[metapb.SecretRow](tx, secretKey(p, path))
+	if err != nil {
+		return nil, false, err
 	}
-	return Secret{row.GetLastVersion(), row.GetLive(), row.GetBoundaryUs(), row.GetChangedOffset(), row.GetDestroyedTo()}, true, nil
+	return s, old != nil, nil
 }
 
 // LookupVersion returns a version, also a destroyed one; false if it never
@@ -67,20 +58,20 @@ func LookupVersion(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Vers
 	if err != nil || !ok {
 		return Version{}, false, err
 	}
-	return s.version(tx, p, path, n)
+	return versionOf(s, tx, p, path, n)
 }
 
-func (s Secret) version(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
+func versionOf(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, path dsv.Path, n uint64) (Version, bool, error) {
 	key := versionKey(p, path, n)
 	value, err := store.Value(tx, key)
 	if err != nil || value == nil {
 		return Version{}, false, err
 	}
-	v, err := s.versionOfRow(tx, p, store.Row{Key: key, Value: value})
+	v, err := versionOfRow(s, tx, p, store.Row{Key: key, Value: value})
 	return v, err == nil, err
 }
 
-func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
+func versionOfRow(s *metapb.SecretRow, tx store.Txn, p dsv.Partition, it store.Row) (Version, error) {
 	path, n, ok := versionOfKey(it.Key)
 	if !ok {
 		return Version{}, corrupt(it.Key, "not a version")
@@ -99,7 +90,7 @@ func (s Secret) versionOfRow(tx store.Txn, p dsv.Partition, it store.Row) (Versi
 		CommittedOffset: row.GetCommittedOffset(), ShareSetE: row.GetShareSetEUs(), Holders: row.GetHolders(),
 		Destruction: row.GetDestruction(), ofAll: row.GetDestructionOfAll(),
 	}
-	if n <= s.DestroyedTo {
+	if n <= s.GetDestroyedTo() {
 		v.Destroyed, v.Digests, v.Holders = true, nil, nil
 	}
 	if v.Intervals, err = intervalsOf(tx, p, path, n, row); err != nil {
@@ -138,7 +129,7 @@ func Newest(tx store.Txn, p dsv.Partition, path dsv.Path) (Version, bool, error)
 	if err != nil || !ok || !s.Live {
 		return Version{}, false, err
 	}
-	v, ok, err := s.version(tx, p, path, s.LastVersion)
+	v, ok, err := versionOf(s, tx, p, path, s.LastVersion)
 	if err == nil && !ok {
 		err = corrupt(versionKey(p, path, s.LastVersion), "missing")
 	}
@@ -159,7 +150,7 @@ func AsOf(tx store.Txn, p dsv.Partition, path dsv.Path, t int64) (Version, bool,
 	lo, hi := uint64(0), s.LastVersion
 	for lo < hi {
 		mid := lo + (hi-lo+1)/2
-		v, ok, err := s.version(tx, p, path, mid)
+		v, ok, err := versionOf(s, tx, p, path, mid)
 		if err == nil && (!ok || len(v.Intervals) == 0) {
 			err = corrupt(versionKey(p, path, mid), "no version or interval")
 		}
@@ -186,7 +177,7 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 		return nil, err
 	}
 	err = scan(tx, versionPrefix(p, path), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
-		v, err := s.versionOfRow(tx, p, it)
+		v, err := versionOfRow(s, tx, p, it)
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)
 		}

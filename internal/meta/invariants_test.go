@@ -94,7 +94,7 @@ func (a *audit) secrets() error {
 	return err
 }
 
-func (a *audit) secret(path dsv.Path, s Secret, vs []Version) error {
+func (a *audit) secret(path dsv.Path, s *metapb.SecretRow, vs []Version) error {
 	if s.LastVersion == 0 || s.LastVersion != uint64(len(vs)) {
 		return broken("%s: last version %d, but %d versions", path, s.LastVersion, len(vs))
 	}
@@ -127,7 +127,7 @@ func (a *audit) secret(path dsv.Path, s Secret, vs []Version) error {
 }
 
 // boundary compares the secret's row with its last version.
-func (a *audit) boundary(path dsv.Path, s Secret, last Version) error {
+func (a *audit) boundary(path dsv.Path, s *metapb.SecretRow, last Version) error {
 	iv := last.Intervals[len(last.Intervals)-1]
 	want := iv.To
 	if iv.To == 0 {
@@ -138,8 +138,8 @@ func (a *audit) boundary(path dsv.Path, s Secret, last Version) error {
 		return broken("%s: live %v, but its last interval is %v", path, s.Live, iv)
 	case s.Live && last.Destroyed:
 		return broken("%s: live and destroyed", path)
-	case s.Boundary != want:
-		return broken("%s: boundary %d, but its last interval is %v", path, s.Boundary, iv)
+	case s.BoundaryUs != want:
+		return broken("%s: boundary %d, but its last interval is %v", path, s.BoundaryUs, iv)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Vers
 		return nil, nil, err
 	}
 	var of dsv.Path
-	var s Secret
+	var s *metapb.SecretRow
 	tx = InOrder(tx)
 	for _, it := range items {
 		if path, _, _ := versionOfKey(it.Key); path != of {
@@ -98,7 +98,7 @@ func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Vers
 			}
 			of = path
 		}
-		v, err := s.versionOfRow(tx, p, it)
+		v, err := versionOfRow(s, tx, p, it)
 		if err != nil {
 			return nil, nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -132,7 +133,7 @@ func TestIntervals(t *testing.T) {
 	e := w.now
 	want(3, Interval{From: b + 1, To: b + 2}, Interval{From: b + 3, To: c}, Interval{From: d, To: e})
 	want(4, Interval{From: e, To: 0})
-	if s := w.secret("A"); s != (Secret{LastVersion: 4, Live: true, Boundary: e, ChangedOffset: w.off}) {
+	if s := w.secret("A"); !proto.Equal(s, &metapb.SecretRow{LastVersion: 4, Live: true, BoundaryUs: e, ChangedOffset: w.off}) {
 		t.Fatalf("secret %+v", s)
 	}
 	w.read(func(tx store.Txn) {
@@ -213,7 +214,7 @@ func TestDestroy(t *testing.T) {
 	if d := gone(sets(3), named(1, 3)); d.Status.Results[0].ValidTo != w.now || d.Ops[0].Version != 3 {
 		t.Fatalf("naming the live one: %+v", d.Status.Results)
 	}
-	if s := w.secret("A"); s.Live || s.Boundary != w.now {
+	if s := w.secret("A"); s.Live || s.BoundaryUs != w.now {
 		t.Fatalf("secret %+v", s)
 	}
 	for _, want := range [][2]uint64{{0, 3}, {3, 3}, {3, 4}} { // the second time there is nothing left

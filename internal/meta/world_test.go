@@ -318,7 +318,7 @@ func (w *world) status(id dsv.TxID) (s TxStatus) {
 	return s
 }
 
-func (w *world) secret(key string) (s Secret) {
+func (w *world) secret(key string) (s *metapb.SecretRow) {
 	w.t.Helper()
 	w.read(func(tx store.Txn) {
 		var err error

@@ -107,9 +107,9 @@ func (r *Replica) lacksVersion(q StageRequest) (lacks bool) {
 
 // LastVersion returns the number of a secret's last version here, 0 if it has none or that cannot be read.
 func (r *Replica) LastVersion(path dsv.Path) uint64 {
-	p, s := r.PartitionOf(path.NS), meta.Secret{}
+	p, s := r.PartitionOf(path.NS), new(metapb.SecretRow)
 	_ = r.View(func(tx store.Txn) (err error) { s, _, err = meta.LookupSecret(tx, p, path); return err })
-	return s.LastVersion
+	return s.GetLastVersion()
 }
 
 // maxRecordsWait is how long a stage waits for records at most.
