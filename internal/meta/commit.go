@@ -1,6 +1,7 @@
 package meta
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/ed25519"
 	"encoding/binary"
@@ -199,6 +200,7 @@ func askedKind(op *metapb.Op) metapb.OpKind {
 func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
 
 // countAcks returns the ranks of the holders that have acknowledged under their current store.
+// A store that has ended has no id, and ReadCommit keeps no acknowledgement without one.
 func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32, error) {
 	if m.stores == nil {
 		row, _, err := get[metapb.StoresRow](m.tx, storesKey(m.p))
@@ -213,7 +215,7 @@ func (m *machine) countAcks(holders []dsv.NodeID, acks []*metapb.Ack) ([]uint32,
 		if int(r) >= len(holders) {
 			continue
 		}
-		if id := storeOf(m.stores, string(holders[r])); id != nil && string(id) == string(a.GetStoreId()) {
+		if i, ok := findStore(m.stores, string(holders[r])); ok && bytes.Equal(m.stores.Stores[i].GetStoreId(), a.GetStoreId()) {
 			out = append(out, r)
 		}
 	}

@@ -125,14 +125,6 @@ func findStore(row *metapb.StoresRow, node string) (int, bool) {
 	})
 }
 
-// storeOf is the current id of a node's store, nil before its first JOIN.
-func storeOf(row *metapb.StoresRow, node string) []byte {
-	if i, ok := findStore(row, node); ok {
-		return row.GetStores()[i].GetStoreId()
-	}
-	return nil
-}
-
 // Stores returns the newest stores of all nodes that have joined.
 func Stores(tx store.Txn, p dsv.Partition) (map[dsv.NodeID]Store, error) {
 	row, _, err := get[metapb.StoresRow](tx, storesKey(p))
