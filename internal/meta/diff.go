@@ -37,8 +37,7 @@ func (k *Kept) Add(piece *metapb.State) error {
 			}
 		} else if path, to, _ := facts(r); to > 0 {
 			k.destroyed[path] = to
-		} else if id, ok := txOfKey(0, key); ok && key[prefixLen-1] == kindTx {
-			id.Partition = dsv.Partition(key[1])<<8 | dsv.Partition(key[2])
+		} else if id, ok := txOfKey(key); ok && key[prefixLen-1] == kindTx {
 			k.Committed[id.String()] = proto.Unmarshal(r.GetValue(), tx) == nil && TxState(tx.GetState()) == TxCommitted
 		}
 	}

@@ -30,7 +30,7 @@ func (m *machine) sweep() error {
 	}
 	h.ClearedUs = h.GetEUs() - MaxSkew
 	for i, it := range items {
-		id, ok := txOfKey(m.p, it.Key)
+		id, ok := txOfKey(it.Key)
 		if !ok {
 			return corrupt(it.Key, "not a txid")
 		}

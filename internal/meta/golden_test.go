@@ -305,7 +305,7 @@ func (s *script) rows() {
 			case kindStores:
 				s.row("stores", it, new(metapb.StoresRow))
 			case kindTx:
-				id, _ := txOfKey(s.p, it.Key)
+				id, _ := txOfKey(it.Key)
 				s.row("tx "+s.name(id), it, new(metapb.TxRow))
 			case kindSecret:
 				s.row("secret "+strings.ReplaceAll(key, "\x00", " "), it, new(metapb.SecretRow))

@@ -150,7 +150,7 @@ func (a *audit) transactions() error {
 		return err
 	}
 	return a.rows(kindTx, func(it store.Row) error {
-		id, ok := txOfKey(a.p, it.Key)
+		id, ok := txOfKey(it.Key)
 		if !ok {
 			return corrupt(it.Key, "not a txid")
 		}

@@ -50,11 +50,11 @@ func txKey(id dsv.TxID) []byte {
 }
 
 // txOfKey is the inverse of txKey.
-func txOfKey(p dsv.Partition, key []byte) (dsv.TxID, bool) {
+func txOfKey(key []byte) (dsv.TxID, bool) {
 	if len(key) != prefixLen+24 {
 		return dsv.TxID{}, false
 	}
-	id := dsv.TxID{Partition: p, T0: int64(binary.BigEndian.Uint64(key[prefixLen:]) ^ signBit)}
+	id := dsv.TxID{Partition: dsv.Partition(binary.BigEndian.Uint16(key[1:])), T0: int64(binary.BigEndian.Uint64(key[prefixLen:]) ^ signBit)}
 	copy(id.Nonce[:], key[prefixLen+8:])
 	return id, true
 }
