@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -31,7 +32,7 @@ type Gathering struct {
 	queue   []int // ranks not asked yet, in the order of asking
 	open    int   // holders that were asked and have not replied
 	replies chan Reply
-	giveUp  map[debt]GiveUp
+	giveUp  map[string]GiveUp // by debt
 	closed  atomic.Bool
 }
 
@@ -43,32 +44,18 @@ const (
 	answerSize = 1 << 10 // counted for each answer, beside its shard
 )
 
-type debt struct {
-	holder dsv.NodeID
-	caller string
-}
-
-func (g *Gathering) debt(rank int) debt {
+// debt names what the holder of a rank owes this caller, in Peers.owed. A node id has no space.
+func (g *Gathering) debt(rank int) string {
 	if g.proof.Caller == nil {
-		return debt{holder: g.holders[rank]}
+		return string(g.holders[rank])
 	}
-	return debt{g.holders[rank], g.proof.Caller.ID}
-}
-
-// owe adds to a debt, and returns it.
-func (p *Peers) owe(d debt, bytes int) int {
-	p.owedMu.Lock()
-	defer p.owedMu.Unlock()
-	if p.owed[d] += bytes; p.owed[d] == 0 {
-		delete(p.owed, d)
-	}
-	return p.owed[d]
+	return string(g.holders[rank]) + " " + g.proof.Caller.ID
 }
 
 // Gather prepares to ask holders: this node first if it is one, then holders that are
 // connected and have all their shards, then the rest, each in rank order. More asks them.
 func (p *Peers) Gather(ctx context.Context, holders []dsv.NodeID, q replica.FetchRequest, proof Proof) *Gathering {
-	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: map[debt]GiveUp{},
+	g := &Gathering{peers: p, ctx: ctx, req: q, proof: proof, holders: holders, giveUp: map[string]GiveUp{},
 		replies: make(chan Reply, len(holders)), queue: make([]int, 0, len(holders))}
 	var rest []int
 	for i, h := range holders {
@@ -108,7 +95,7 @@ func (g *Gathering) Prefer(f func(rank int) bool) {
 func (g *Gathering) More(n int) {
 	now := make([]int, 0, n)
 	g.queue = slices.DeleteFunc(g.queue, func(rank int) bool {
-		if len(now) < n && (g.req.Probe || g.peers.owe(g.debt(rank), 0) <= maxOwed) {
+		if len(now) < n && (g.req.Probe || g.peers.owed.Of(g.debt(rank)) <= maxOwed) {
 			now = append(now, rank)
 		}
 		return slices.Contains(now, rank)
@@ -194,10 +181,10 @@ func (g *Gathering) wipe() {
 
 // Close gives up the requests that are outstanding. A reply that still comes is wiped.
 func (g *Gathering) Close() {
-	p, size := g.peers, answerSize+g.ShardSize // g must not stay in memory: it has the caller's key
+	p, size := g.peers, int64(answerSize+g.ShardSize) // g must not stay in memory: it has the caller's key
 	for d, giveUp := range g.giveUp {
-		p.owe(d, size)
-		giveUp(func() { p.owe(d, -size) })
+		p.owed.Take(d, size, math.MaxInt64) // it is on its way, so it cannot be refused
+		giveUp(func() { p.owed.Give(d, size) })
 	}
 	clear(g.giveUp)
 	g.closed.Store(true)

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
@@ -16,9 +17,6 @@ import (
 // Peers sends requests to the members of the cluster and serves theirs. Requests
 // to this node itself go to the replica directly.
 type Peers struct {
-	owedMu sync.Mutex
-	owed   map[debt]int // bytes: see maxOwed
-
 	// Describe adds to the answer of Info what the replica does not know. Set it before Open;
 	// nil adds nothing.
 	Describe func(*wire.Info)
@@ -27,6 +25,7 @@ type Peers struct {
 
 	self    dsv.NodeID
 	pool    *Pool
+	owed    crowd.Share // bytes: see maxOwed
 	rep     atomic.Pointer[replica.Replica]
 	reading sync.Map                        // dsv.NodeID -> *sync.Mutex, held while a PREPARE of it is read: a false one takes much time and memory
 	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
@@ -35,7 +34,7 @@ type Peers struct {
 
 // NewPeers makes the Peers of a node. Its pool is set by Use, because the pool's
 // Handler is Serve.
-func NewPeers(self dsv.NodeID) *Peers { return &Peers{owed: map[debt]int{}, self: self} }
+func NewPeers(self dsv.NodeID) *Peers { return &Peers{self: self} }
 
 // Use sets the pool, before the first request.
 func (p *Peers) Use(pool *Pool) { p.pool = pool }
