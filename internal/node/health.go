@@ -161,8 +161,7 @@ func (n *Node) gauges() []api.Gauge {
 		{Name: "dsv_log_misconfigured", Help: "1 if somebody has changed the topics, or this node's rights on them.", Value: open(func(o *opened) int64 { return is(o.log.Wrong() != "") })},
 		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
 		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
-			s := o.repair.Stats()
-			return s.Done + s.Failed
+			return o.repair.Done.Load() + o.repair.Failed.Load()
 		})},
 		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: open(func(o *opened) (sum int64) {
 			for _, p := range o.rep.Stats().Partitions {

@@ -95,8 +95,8 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	}
 	jobs = append(jobs, failed...)
 	made = all - len(jobs)
-	r.stats.done.Add(int64(made))
-	r.stats.failed.Add(int64(len(jobs)))
+	r.Done.Add(int64(made))
+	r.Failed.Add(int64(len(jobs)))
 	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
 		return made
 	}

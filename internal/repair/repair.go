@@ -36,8 +36,8 @@ type Repairer struct {
 
 	slow atomic.Int32 // how often the size of a question is halved: see pace
 
-	stats      struct{ done, failed atomic.Int64 }
-	unreadable []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
+	Done, Failed atomic.Int64   // shards of this node, since its start
+	unreadable   []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
 }
 
 const (
@@ -63,14 +63,6 @@ func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
-
-// Stats counts shards of this node since its start.
-type Stats struct{ Done, Failed int64 }
-
-// Stats returns counters.
-func (r *Repairer) Stats() Stats {
-	return Stats{Done: r.stats.done.Load(), Failed: r.stats.failed.Load()}
-}
 
 // Unreadable counts the holes that all holders which answer could not fill together: nobody can read these versions now.
 func (r *Repairer) Unreadable() (n int64) {

@@ -30,7 +30,7 @@ func BenchmarkLostDirectory(b *testing.B) {
 		c.Nodes[3].Wipe()
 		c.Nodes[3].Start()
 		var began time.Time
-		for made := int64(0); made < batches*dsv.MaxBatchOps; made = c.Nodes[3].Repair.Stats().Done {
+		for made := int64(0); made < batches*dsv.MaxBatchOps; made = c.Nodes[3].Repair.Done.Load() {
 			if made > 0 && began.IsZero() {
 				began = time.Now()
 			}

@@ -69,7 +69,7 @@ func settle(c *core.Cluster) {
 // done is how many shards all nodes have made again.
 func done(c *core.Cluster) (n int64) {
 	for _, x := range c.Nodes {
-		n += x.Repair.Stats().Done
+		n += x.Repair.Done.Load()
 	}
 	return n
 }

@@ -103,9 +103,9 @@ func TestHolesThatStay(t *testing.T) {
 		victim.Stop()
 		victim.Start()
 		time.Sleep(20 * time.Second)
-		tried := victim.Repair.Stats().Failed // its first try may come before it reaches all others
+		tried := victim.Repair.Failed.Load() // its first try may come before it reaches all others
 		time.Sleep(time.Minute)
-		if later := victim.Repair.Stats().Failed; tried < 2 || later != tried {
+		if later := victim.Repair.Failed.Load(); tried < 2 || later != tried {
 			t.Errorf("after a restart it tries %d times, and a minute later has tried %d times", tried, later)
 		}
 		for _, key := range keys {

@@ -153,7 +153,7 @@ func TestNoReasonToRepair(t *testing.T) {
 			t.Errorf("%d records for reads of a healthy cluster", n)
 		}
 		for _, n := range c.Nodes[:4] {
-			late -= n.Repair.Stats().Done
+			late -= n.Repair.Done.Load()
 		}
 		if late < 0 {
 			t.Errorf("%d repairs", -late)
