@@ -149,7 +149,7 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 		if err := shard.Check(r.cfg.Quorum, q.Shards[i], set, rank, o.GetDigests()[rank]); err != nil {
 			return nil, nil, dsv.Invalid("shard", "does not belong to this holder: "+err.Error())
 		}
-		if s, _ := shard.Parse(q.Shards[i]); s.PaddedSize() != int(o.GetPaddedSize()) { // a repair goes by this size
+		if s, _ := shard.Parse(q.Shards[i]); s.PaddedSize != int(o.GetPaddedSize()) { // a repair goes by this size
 			return nil, nil, dsv.Invalid("padded_size", "does not match the size of the shard")
 		}
 		row := r.seal.seal(q.Path(i), set, rank, q.Shards[i])

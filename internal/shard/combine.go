@@ -58,10 +58,10 @@ func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (
 // the shards of all other ranks, and checks them against their digests. Otherwise the writer of the
 // version could make different sets of k holders give different values.
 func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
-	set, padded := good[0].Set, good[0].padded
+	set, padded := good[0].Set, good[0].PaddedSize
 	given := make([][]byte, q.N)
 	for _, s := range good {
-		if s.padded != padded {
+		if s.PaddedSize != padded {
 			return nil, fmt.Errorf("%w: two padded sizes", ErrCorrupt)
 		}
 		given[s.Rank] = s.Fragment

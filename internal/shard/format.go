@@ -37,16 +37,13 @@ func Digest(encoded []byte) [32]byte { return sha256.Sum256(encoded) }
 // Shard is one decoded shard. It shares the memory it was parsed from. It says
 // what the bytes claim; only Check says that they are right.
 type Shard struct {
-	Set      dsv.ShareSet
-	Rank     int // of its holder, 0 to n-1
-	k, n     int
-	padded   int
-	KeyShare []byte // 32 bytes: secret
-	Fragment []byte // of the ciphertext
+	Set        dsv.ShareSet
+	Rank       int // of its holder, 0 to n-1
+	k, n       int
+	PaddedSize int    // bytes of the value with its padding
+	KeyShare   []byte // 32 bytes: secret
+	Fragment   []byte // of the ciphertext
 }
-
-// PaddedSize is the size of the value with its padding, in bytes.
-func (s Shard) PaddedSize() int { return s.padded }
 
 // placeOf is the x at which a holder's key share lies. It follows from the rank,
 // so nobody can ask for the one at 0, which is the key.
@@ -54,7 +51,7 @@ func placeOf(rank int) byte { return byte(rank + 1) }
 
 // Format prints everything but the key share and the fragment.
 func (s Shard) Format(w fmt.State, _ rune) {
-	_, _ = fmt.Fprintf(w, "shard %d of %d (%d needed) of %s, padded size %d", s.Rank, s.n, s.k, s.Set, s.padded)
+	_, _ = fmt.Fprintf(w, "shard %d of %d (%d needed) of %s, padded size %d", s.Rank, s.n, s.k, s.Set, s.PaddedSize)
 }
 
 // putHeader writes everything before the key share.
@@ -91,7 +88,7 @@ func Parse(encoded []byte) (Shard, error) {
 	case padded > uint32(maxPadded) || bucket(int(padded)) != int(padded) || len(s.Fragment) != fragmentSize(int(padded), s.k):
 		return Shard{}, fmt.Errorf("%w: its size is none that Seal makes", ErrDamaged)
 	}
-	s.padded = int(padded)
+	s.PaddedSize = int(padded)
 	return s, nil
 }
 

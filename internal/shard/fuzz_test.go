@@ -37,7 +37,7 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		out := make([]byte, headerSize)
-		putHeader(out, s.Set, s.Rank, dsv.Quorum{K: s.k, N: s.n}, s.padded)
+		putHeader(out, s.Set, s.Rank, dsv.Quorum{K: s.k, N: s.n}, s.PaddedSize)
 		copy(out[offKeyShare:], s.KeyShare)
 		if !bytes.Equal(append(out, s.Fragment...), in) {
 			t.Fatal("a second encoding")

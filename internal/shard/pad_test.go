@@ -27,7 +27,7 @@ func TestSizes(t *testing.T) {
 		for r, e := range s.Shards {
 			p, err := Parse(e)
 			if err != nil || p.Set != b.Set || p.Rank != r || p.k != q.K || p.n != q.N ||
-				p.padded != s.PaddedSize || len(e) != EncodedSize(s.PaddedSize, q.K) {
+				p.PaddedSize != s.PaddedSize || len(e) != EncodedSize(s.PaddedSize, q.K) {
 				t.Fatalf("%d bytes, rank %d: %v %v", n, r, p, err)
 			}
 		}
