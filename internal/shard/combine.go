@@ -84,7 +84,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 		copy(other[offKeyShare:], share)
 		clear(share)
 		copy(other[headerSize:], fragment)
-		if sum := Digest(other); !bytes.Equal(sum[:], digests[rank]) {
+		if !bytes.Equal(Digest(other), digests[rank]) {
 			return nil, fmt.Errorf("%w: the shard of rank %d was made of something else", ErrCorrupt, rank)
 		}
 	}

@@ -32,7 +32,7 @@ func EncodedSize(paddedSize, k int) int { return headerSize + fragmentSize(padde
 func fragmentSize(padded, k int) int { return (padded + tagSize + k - 1) / k }
 
 // Digest is the SHA-256 of one encoded shard, as the metadata keeps it.
-func Digest(encoded []byte) [32]byte { return sha256.Sum256(encoded) }
+func Digest(encoded []byte) []byte { return new(sha256.Sum256(encoded))[:] }
 
 // Shard is one decoded shard. It shares the memory it was parsed from. It says
 // what the bytes claim; only Check says that they are right.
@@ -111,7 +111,7 @@ func check(q dsv.Quorum, encoded []byte, set dsv.ShareSet, rank int, digest []by
 	if s.k != q.K || s.n != q.N {
 		return Shard{}, fmt.Errorf("%w: it is of a split %d of %d", ErrForeign, s.k, s.n)
 	}
-	if sum := Digest(encoded); !bytes.Equal(sum[:], digest) {
+	if !bytes.Equal(Digest(encoded), digest) {
 		return Shard{}, fmt.Errorf("%w: its digest is not that of the metadata", ErrDamaged)
 	}
 	return s, nil

@@ -102,7 +102,7 @@ func (h *Helpers) Remake(set dsv.ShareSet, padded int, digest []byte, parts map[
 	if err := codeOf(h.q).ReconstructSome(rows, want); err != nil && len(h.ranks) > 1 {
 		return nil, fmt.Errorf("shard: decode: %w", err)
 	}
-	if sum := Digest(out); !bytes.Equal(sum[:], digest) {
+	if !bytes.Equal(Digest(out), digest) {
 		clear(out)
 		return nil, fmt.Errorf("%w: what the helpers gave does not fit its digest", ErrDamaged)
 	}

@@ -50,9 +50,9 @@ func (b Binding) aad() []byte {
 
 // Sealed is one version, split.
 type Sealed struct {
-	Shards     [][]byte   // n encoded shards in rank order; they share one allocation
-	Digests    [][32]byte // of each
-	PaddedSize int        // bytes
+	Shards     [][]byte // n encoded shards in rank order; they share one allocation
+	Digests    [][]byte // of each
+	PaddedSize int      // bytes
 }
 
 // Seal makes the n shards of value under a fresh data key. The value is only
@@ -99,7 +99,7 @@ func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) 
 func spread(q dsv.Quorum, set dsv.ShareSet, keyShares [][]byte, text []byte, padded int) (Sealed, error) {
 	size := EncodedSize(padded, q.K)
 	all := make([]byte, q.N*size)
-	out := Sealed{Shards: make([][]byte, q.N), Digests: make([][32]byte, q.N), PaddedSize: padded}
+	out := Sealed{Shards: make([][]byte, q.N), Digests: make([][]byte, q.N), PaddedSize: padded}
 	fragments := make([][]byte, q.N)
 	for rank := range q.N {
 		b := all[rank*size : (rank+1)*size : (rank+1)*size]

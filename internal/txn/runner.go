@@ -138,10 +138,7 @@ func (a *attempt) seal(conf *meta.Config) error {
 			if err != nil {
 				return err
 			}
-			a.shards[i], op.PaddedSize = s.Shards, uint32(s.PaddedSize)
-			for j := range s.Digests {
-				op.Digests = append(op.Digests, s.Digests[j][:])
-			}
+			a.shards[i], op.Digests, op.PaddedSize = s.Shards, s.Digests, uint32(s.PaddedSize)
 		}
 		p.Ops = append(p.Ops, op)
 	}
