@@ -25,10 +25,7 @@ import (
 //
 // The shards are only read. The caller owns the value and wipes it.
 func Combine(q dsv.Quorum, b Binding, digests [][]byte, shards map[int][]byte) (value dsv.Secret, err error) {
-	if err := q.Validate(); err != nil {
-		return dsv.Secret{}, err
-	}
-	if err := b.validate(); err != nil {
+	if err := b.validate(q); err != nil {
 		return dsv.Secret{}, err
 	}
 	if len(digests) != q.N {

@@ -22,8 +22,11 @@ type Binding struct {
 	Set       dsv.ShareSet
 }
 
-func (b Binding) validate() error {
-	switch {
+// validate tells what is wrong with b, or with the quorum that its value is split by.
+func (b Binding) validate(q dsv.Quorum) error {
+	switch err := q.Validate(); {
+	case err != nil:
+		return err
 	case b.ClusterID == "" || len(b.ClusterID) > 1<<16-1:
 		return dsv.Invalid("cluster id", "is empty or too long")
 	case b.Path.NS.IsZero() || b.Path.Key.IsZero():
@@ -69,10 +72,7 @@ type sealer struct {
 }
 
 func (s sealer) seal(q dsv.Quorum, b Binding, value dsv.Secret) (Sealed, error) {
-	if err := q.Validate(); err != nil {
-		return Sealed{}, err
-	}
-	if err := b.validate(); err != nil {
+	if err := b.validate(q); err != nil {
 		return Sealed{}, err
 	}
 	if value.Len() > dsv.MaxValue {
