@@ -28,9 +28,9 @@ type Badger struct {
 	cache     *cache
 	turn      chan struct{} // has an element while a transaction that may write is open
 
-	open    sync.RWMutex // held to read by each operation of a transaction
-	closed  bool
-	done    chan struct{} // closed with the store
+	open    sync.RWMutex    // held to read by each operation of a transaction
+	life    context.Context // ends with Close, under open
+	end     context.CancelFunc
 	ballast sync.WaitGroup
 
 	wal      *wal
@@ -137,8 +137,9 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 	s := &Badger{
 		db: db, opt: opt, floor: floor{opt: opt}, cache: newCache(newest), durable: newest,
 		snapshots: snapshots{newest: newest, open: map[uint64]int{}},
-		turn:      make(chan struct{}, 1), done: make(chan struct{}),
+		turn:      make(chan struct{}, 1),
 	}
+	s.life, s.end = context.WithCancel(context.Background())
 	s.synced = sync.NewCond(&s.syncing)
 	return s
 }
@@ -160,7 +161,7 @@ func (s *Badger) Begin(ctx context.Context, mode Mode) (Txn, error) {
 	if mode != ReadOnly {
 		select {
 		case s.turn <- struct{}{}:
-		case <-s.done:
+		case <-s.life.Done():
 			return nil, ErrClosed
 		case <-ctx.Done():
 			return nil, ctx.Err()
@@ -184,13 +185,12 @@ func (s *Badger) Begin(ctx context.Context, mode Mode) (Txn, error) {
 // Close closes the store. If there was no error, the next Whole returns what it returns now.
 func (s *Badger) Close() error {
 	s.open.Lock()
-	closed := s.closed
-	s.closed = true
+	closed := s.life.Err() != nil
+	s.end()
 	s.open.Unlock()
 	if closed {
 		return nil
 	}
-	close(s.done)
 	s.ballast.Wait()
 	err := s.sync(s.snapshots.last())
 	ended := error(ErrClosed)

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // floor refuses writes while the free space is low. Badger writes through memory maps of
@@ -99,16 +101,11 @@ const (
 func (s *Badger) keepBallast() {
 	for {
 		ok, err := writeBallast(s.opt)
-		if ok {
-			return
-		}
 		if err != nil {
 			s.opt.Logger.Warn("the ballast could not be written; this node tries again", "err", err)
 		}
-		select {
-		case <-s.done:
+		if ok || !sleep.For(s.life, ballastEvery) {
 			return
-		case <-time.After(ballastEvery):
 		}
 	}
 }

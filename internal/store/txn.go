@@ -36,7 +36,7 @@ func (t *txn) enter(writes bool) error {
 	err := t.over
 	switch {
 	case err != nil:
-	case t.s.closed:
+	case t.s.life.Err() != nil:
 		err = ErrClosed
 		t.end(err)
 	case writes && t.mode == ReadOnly:
