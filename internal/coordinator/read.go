@@ -133,8 +133,12 @@ func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead 
 		shards: make(map[int][]byte, 4), states: make(map[int]replica.ShardState, 5), staged: map[dsv.TxID]struct{}{}, confirmed: q.fresh}
 }
 
+// close gives up the requests, and wipes the shards: k of them are the value.
 func (r *quorumRead) close() {
-	r.dropShards()
+	for _, s := range r.shards {
+		clear(s)
+	}
+	clear(r.shards)
 	if r.gathering != nil {
 		r.gathering.Close()
 	}

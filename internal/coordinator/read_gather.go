@@ -33,14 +33,6 @@ func (r *quorumRead) ask(ctx context.Context) {
 	r.gathering.More(r.k + 1)
 }
 
-// dropShards wipes the shards: k of them are the value.
-func (r *quorumRead) dropShards() {
-	for _, s := range r.shards {
-		clear(s)
-	}
-	clear(r.shards)
-}
-
 // next waits for one more reply and asks more holders where it takes too long.
 func (r *quorumRead) next(ctx context.Context) error {
 	reply, ok := r.gathering.Next(ctx, hedgeAfter)
