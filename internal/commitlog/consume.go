@@ -63,13 +63,12 @@ const (
 // consumer is the reading half of a Log.
 type consumer struct {
 	mu       sync.Mutex
-	started  bool
 	suspects map[dsv.Partition]string // why each has stopped; guard judges whether it diverged or its topic is gone
 	diverged map[dsv.Partition]bool
 	fresh    []Divergence // of them, not yet returned by Poll
 	wake     func()       // ends the wait of the Poll under way
 
-	// Used by Poll only.
+	// Filled by Start, then used by Poll only.
 	parts map[dsv.Partition]*reading
 }
 
@@ -102,10 +101,9 @@ func (l *Log) Start(from map[dsv.Partition]Cursor) error {
 	switch {
 	case l.life.Err() != nil:
 		return ErrClosed
-	case c.started:
+	case len(c.parts) > 0:
 		return errors.New("commitlog: started before")
 	}
-	c.started = true
 	check, found := map[dsv.Partition]Cursor{}, maps.Clone(l.ids)
 	for _, p := range l.cfg.all() {
 		cur := from[p]
