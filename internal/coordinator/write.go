@@ -135,10 +135,10 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
-		out[i] = dsv.Written{Version: r.Version, ValidFrom: dsv.TimeOf(r.ValidFrom), PreviousValidTo: dsv.TimeOf(r.ValidTo),
+		out[i] = dsv.Written{Version: r.Version, ValidFrom: dsv.TimeOf(r.ValidFromUs), PreviousValidTo: dsv.TimeOf(r.ValidToUs),
 			Unchanged: r.Unchanged, Position: pos}
 		if !ns.IsZero() {
-			out[i].Namespace, out[i].Key, out[i].Operation = ns.String(), r.Key.String(), tx.String()
+			out[i].Namespace, out[i].Key, out[i].Operation = ns.String(), r.Key, tx.String()
 		}
 	}
 	return out

@@ -224,7 +224,7 @@ func TestBatchIsOnePointInTheOrder(t *testing.T) {
 	if v := w.version("B", 2); v.ShareSet != d.Ops[1].ShareSet || len(v.Digests) != w.cfg.Q.N {
 		t.Errorf("version %+v", v)
 	}
-	if d.Status.Results[2].ValidTo != w.now || d.Status.Results[0].ValidFrom != w.now {
+	if d.Status.Results[2].ValidToUs != w.now || d.Status.Results[0].ValidFromUs != w.now {
 		t.Errorf("results %+v", d.Status.Results)
 	}
 }
@@ -238,8 +238,8 @@ func TestKeep(t *testing.T) {
 	w.refused(dsv.CodeVersionMismatch, keep, "A", keeping(0))
 	w.refused(dsv.CodeVersionMismatch, keep, "A", keeping(1), ifv(2))
 	before := w.secret("A")
-	want := OpResult{Key: path("A").Key, Kind: update, Version: 1, Unchanged: true}
-	if got := w.ok(keep, "A", keeping(1), ifv(1)); got != want {
+	want := &metapb.OpResult{Key: "A", Kind: update, Version: 1, Unchanged: true}
+	if got := w.ok(keep, "A", keeping(1), ifv(1)); !proto.Equal(got, want) {
 		t.Fatalf("got %+v", got)
 	}
 	if !proto.Equal(w.secret("A"), before) {

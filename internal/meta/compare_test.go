@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -61,7 +62,7 @@ func (r *run) compare(in Input, eff Effects, void bool, x *twinTx) {
 
 func (r *run) sameStatus(s TxStatus, x *twinTx) {
 	if s.State != x.state || s.Code != x.code || s.FailedOp != x.failed || s.DuplicateOf != x.dup ||
-		!cmp.Equal(s.Results, x.results, names) {
+		!slices.EqualFunc(s.Results, x.results, func(a, b *metapb.OpResult) bool { return proto.Equal(a, b) }) {
 		r.fatalf("status %+v\ntwin   %+v", s, x)
 	}
 }

@@ -261,11 +261,11 @@ func (s *script) decision(d Decision) {
 	s.say("%s", line)
 	for _, r := range d.Status.Results {
 		line := fmt.Sprintf("  %s %s version %d", r.Kind, r.Key, r.Version)
-		if r.ValidFrom > 0 {
-			line += " from " + at(r.ValidFrom)
+		if r.ValidFromUs > 0 {
+			line += " from " + at(r.ValidFromUs)
 		}
-		if r.ValidTo > 0 {
-			line += " to " + at(r.ValidTo)
+		if r.ValidToUs > 0 {
+			line += " to " + at(r.ValidToUs)
 		}
 		if r.Unchanged {
 			line += " unchanged"

@@ -35,23 +35,13 @@ func (s TxState) Final() bool { return s >= TxCommitted && s <= TxExpired }
 // TxStatus is the state of a transaction and, once it is decided, its outcome.
 type TxStatus struct {
 	State         TxState
-	Code          dsv.Code          // rejected: why
-	FailedOp      int               // rejected by an operation's precondition: its 1-based number
-	DuplicateOf   dsv.TxID          // rejected for its idempotency key: the transaction that has it
-	Results       []OpResult        // committed: one per operation
-	DecidedOffset int64             // of the record that decided it; 0 if none did
-	Caller        string            // "" if no record decided it
-	Shapes        []*metapb.OpShape // a kept outcome under an idempotency key: the request's shape
-}
-
-// OpResult is the result of one operation.
-type OpResult struct {
-	Key       dsv.Key
-	Kind      metapb.OpKind
-	Version   uint64 // assigned or affected; DESTROY: the highest named
-	ValidFrom int64  // of the interval that it opened, µs; 0 = none
-	ValidTo   int64  // of the interval that a DELETE or DESTROY closed, µs; 0 = none
-	Unchanged bool   // the value was current already
+	Code          dsv.Code           // rejected: why
+	FailedOp      int                // rejected by an operation's precondition: its 1-based number
+	DuplicateOf   dsv.TxID           // rejected for its idempotency key: the transaction that has it
+	Results       []*metapb.OpResult // committed: one per operation. The version of a DESTROY is the highest named
+	DecidedOffset int64              // of the record that decided it; 0 if none did
+	Caller        string             // "" if no record decided it
+	Shapes        []*metapb.OpShape  // a kept outcome under an idempotency key: the request's shape
 }
 
 // LookupTx returns the status of a transaction in the applied prefix of its partition. A
@@ -82,7 +72,7 @@ func LookupTx(tx store.Txn, id dsv.TxID) (TxStatus, error) {
 func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 	s = TxStatus{
 		State: TxState(row.GetState()), Code: dsv.Code(row.GetCode()), FailedOp: int(row.GetFailedOp()),
-		DecidedOffset: row.GetDecidedOffset(), Caller: row.GetCaller(), Shapes: row.GetShapes(),
+		DecidedOffset: row.GetDecidedOffset(), Caller: row.GetCaller(), Results: row.GetResults(), Shapes: row.GetShapes(),
 	}
 	if s.State != TxCommitted && s.State != TxRejected {
 		return s, corrupt(key, "no state")
@@ -92,12 +82,10 @@ func statusOf(key []byte, row *metapb.TxRow) (s TxStatus, err error) {
 			return s, corrupt(key, err)
 		}
 	}
-	for _, r := range row.GetResults() {
-		k, err := dsv.ParseKey(r.GetKey())
-		if err != nil {
+	for _, r := range s.Results {
+		if _, err := dsv.ParseKey(r.GetKey()); err != nil {
 			return s, corrupt(key, err)
 		}
-		s.Results = append(s.Results, OpResult{k, r.GetKind(), r.GetVersion(), r.GetValidFromUs(), r.GetValidToUs(), r.GetUnchanged()})
 	}
 	return s, nil
 }

@@ -33,7 +33,7 @@ type twinTx struct {
 	code    dsv.Code
 	failed  int
 	dup     dsv.TxID
-	results []OpResult
+	results []*metapb.OpResult
 	gone    [][]dsv.ShareSet // per op, committed
 }
 
@@ -275,7 +275,7 @@ func (w *twin) refuses(op *metapb.Op, s *twinSecret) dsv.Code {
 
 func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uint32, off int64) {
 	if op.GetKind() == keep {
-		x.results = append(x.results, OpResult{Key: at.Key, Kind: op.GetAsked(), Version: op.GetKeptVersion(), Unchanged: true})
+		x.results = append(x.results, &metapb.OpResult{Key: at.Key.String(), Kind: op.GetAsked(), Version: op.GetKeptVersion(), Unchanged: true})
 		x.gone = append(x.gone, nil)
 		return
 	}
@@ -292,7 +292,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		}
 	}
 	now := max(boundary+1, w.t)
-	res := OpResult{Key: at.Key, Kind: op.GetKind(), Version: uint64(len(s.versions))}
+	res := &metapb.OpResult{Key: at.Key.String(), Kind: op.GetKind(), Version: uint64(len(s.versions))}
 	set := dsv.ShareSet{Tx: x.id, Op: uint16(i)}
 	var gone []dsv.ShareSet
 	end := func() {
@@ -307,7 +307,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		if s.live() > 0 {
 			end()
 		}
-		res.Version, res.ValidFrom = res.Version+1, now
+		res.Version, res.ValidFromUs = res.Version+1, now
 		s.versions = append(s.versions, &Version{
 			Path: at, Number: res.Version, ShareSet: set, Intervals: []Interval{{From: now}}, RequestedAt: x.p.GetRequestedAtUs(),
 			Author: x.p.GetCaller(), PaddedSize: int(op.GetPaddedSize()), Digests: op.GetDigests(), CommittedOffset: off,
@@ -315,11 +315,11 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 		})
 	case del:
 		end()
-		res.ValidTo = now
+		res.ValidToUs = now
 	case undelete:
 		v := s.versions[len(s.versions)-1]
 		v.Intervals = append(v.Intervals, Interval{From: now, UndeletedBy: x.p.GetCaller()})
-		res.ValidFrom = now
+		res.ValidFromUs = now
 	case destroy:
 		if !op.GetAll() {
 			res.Version = op.GetVersions()[len(op.GetVersions())-1]
@@ -337,7 +337,7 @@ func (w *twin) carryOut(x *twinTx, i int, op *metapb.Op, at dsv.Path, acks []uin
 			}
 			if s.live() == v.Number {
 				end()
-				res.ValidTo, res.Version = now, v.Number
+				res.ValidToUs, res.Version = now, v.Number
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func TestNumbersGoOnAfterDeleteAndDestroy(t *testing.T) {
 	grow(update)
 	w.ok(del, "A")
 	grow(create)
-	if r := w.ok(destroy, "A", all); r.Version != 3 || r.ValidTo == 0 {
+	if r := w.ok(destroy, "A", all); r.Version != 3 || r.ValidToUs == 0 {
 		t.Fatalf("destroy all: %+v", r)
 	}
 	w.refused(dsv.CodeNotFound, update, "A")
@@ -106,7 +106,7 @@ func TestIntervals(t *testing.T) {
 	w.pass(second)
 	r := w.ok(update, "A")
 	b := w.now
-	if want(1, Interval{From: a, To: b}); r.ValidFrom != b || r.ValidTo != 0 {
+	if want(1, Interval{From: a, To: b}); r.ValidFromUs != b || r.ValidToUs != 0 {
 		t.Fatalf("result %+v", r)
 	}
 	want(2, Interval{From: b, To: 0})
@@ -116,7 +116,7 @@ func TestIntervals(t *testing.T) {
 	want(2, Interval{From: b, To: b + 1})
 	w.now = start
 	r = w.ok(del, "A")
-	if want(3, Interval{From: b + 1, To: b + 2}); r.ValidTo != b+2 || r.ValidFrom != 0 || r.Version != 3 {
+	if want(3, Interval{From: b + 1, To: b + 2}); r.ValidToUs != b+2 || r.ValidFromUs != 0 || r.Version != 3 {
 		t.Fatalf("result %+v", r)
 	}
 	w.now = start
@@ -207,11 +207,11 @@ func TestDestroy(t *testing.T) {
 	if v := w.version("A", 1); !v.Destroyed || v.Digests != nil || v.Holders != nil || len(v.Intervals) != 1 || v.Author != "alice" {
 		t.Fatalf("version 1: %+v", v)
 	}
-	if !w.secret("A").Live || d.Ops[0].Version != 1 || d.Status.Results[0].ValidTo != 0 {
+	if !w.secret("A").Live || d.Ops[0].Version != 1 || d.Status.Results[0].ValidToUs != 0 {
 		t.Fatalf("live interval touched: %+v", d)
 	}
 	gone(nil, named(1)) // again
-	if d := gone(sets(3), named(1, 3)); d.Status.Results[0].ValidTo != w.now || d.Ops[0].Version != 3 {
+	if d := gone(sets(3), named(1, 3)); d.Status.Results[0].ValidToUs != w.now || d.Ops[0].Version != 3 {
 		t.Fatalf("naming the live one: %+v", d.Status.Results)
 	}
 	if s := w.secret("A"); s.Live || s.BoundaryUs != w.now {

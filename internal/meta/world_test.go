@@ -259,7 +259,7 @@ func (w *world) one(kind metapb.OpKind, key string, change ...func(*metapb.Op)) 
 }
 
 // ok is one that must commit; it returns its result.
-func (w *world) ok(kind metapb.OpKind, key string, change ...func(*metapb.Op)) OpResult {
+func (w *world) ok(kind metapb.OpKind, key string, change ...func(*metapb.Op)) *metapb.OpResult {
 	w.t.Helper()
 	d := w.one(kind, key, change...)
 	if d.Status.State != TxCommitted || len(d.Status.Results) != 1 {

@@ -157,11 +157,11 @@ const MaxChanges = 64
 func (r *Replica) noteChanges(e Event) {
 	for i, o := range e.Decided.Ops {
 		res := e.Decided.Status.Results[i]
-		if res.Unchanged || o.Kind == metapb.OpKind_DESTROY && res.ValidTo == 0 {
+		if res.Unchanged || o.Kind == metapb.OpKind_DESTROY && res.ValidToUs == 0 {
 			continue // which version is live stays the same
 		}
 		r.changes.Add(o.Path, &wire.Change{Namespace: o.Path.NS.String(), Key: o.Path.Key.String(), Version: res.Version,
-			Live: res.ValidTo == 0, ValidFromUs: res.ValidFrom, ValidToUs: res.ValidTo, Offset: e.Position.Offset})
+			Live: res.ValidToUs == 0, ValidFromUs: res.ValidFromUs, ValidToUs: res.ValidToUs, Offset: e.Position.Offset})
 	}
 }
 

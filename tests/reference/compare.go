@@ -78,12 +78,9 @@ func (m *Machine) differs(want Verdict, got meta.Effects) error {
 	}
 	s, w := got.Decided.Status, want.Outcome
 	row := &metapb.TxRow{State: metapb.TxState(s.State), Code: string(s.Code), FailedOp: uint32(s.FailedOp), DecidedOffset: s.DecidedOffset,
-		Caller: s.Caller, Shapes: s.Shapes, Namespace: got.Decided.NS.String(), IdempotencyKey: w.IdempotencyKey}
+		Caller: s.Caller, Shapes: s.Shapes, Results: s.Results, Namespace: got.Decided.NS.String(), IdempotencyKey: w.IdempotencyKey}
 	if !s.DuplicateOf.IsZero() {
 		row.DuplicateOf = s.DuplicateOf.Bytes()
-	}
-	for _, r := range s.Results {
-		row.Results = append(row.Results, &metapb.OpResult{Key: r.Key.String(), Kind: r.Kind, Version: r.Version, ValidFromUs: r.ValidFrom, ValidToUs: r.ValidTo, Unchanged: r.Unchanged})
 	}
 	if !proto.Equal(row, w) {
 		return fmt.Errorf("meta decides {%v}, the reference {%v}", row, w)
