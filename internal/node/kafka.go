@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -87,7 +88,7 @@ func (n *Node) nextLog() (commitlog.Config, error) {
 // tellNextLog returns the brokers of nextLog, if they answer this node, and the logs that it sees there.
 func (n *Node) tellNextLog() (rescue.Report, error) {
 	lc, err := n.nextLog()
-	if err != nil {
+	if err = cmp.Or(err, n.couldStart()); err != nil { // it has to start again for a new log
 		return rescue.Report{}, err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), connectFor)

@@ -86,6 +86,7 @@ type Source struct {
 type Report struct {
 	Level       uint32             `json:"level"`        // of records that it understands
 	Generation  int                `json:"generation"`   // of the log that it follows
+	Epoch       uint64             `json:"epoch"`        // of the CONFIG that it has read in the control topic
 	Follows     bool               `json:"follows"`      // it reads that log, or may do so again
 	Whole       bool               `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
 	Lacks       int                `json:"lacks"`        // shards that it knows to be missing
@@ -265,8 +266,9 @@ func (s *Source) Report() (r Report, err error) {
 		if r.Lacks, err = replica.Lacks(tx); err != nil {
 			return err
 		}
-		if r.Follows { // a serving node is spared reading its whole state, which nobody needs then
-			return nil
+		control, _, err := meta.ReadConfig(tx, commitlog.Control)
+		if r.Epoch = control.Epoch; err != nil || r.Follows { // a serving node is spared reading its whole state, which nobody needs then
+			return err
 		}
 		if r.Undecided, r.UndecidedIn, r.Unlisted, err = replica.Undecided(tx); err != nil {
 			return err

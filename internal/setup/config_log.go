@@ -96,7 +96,7 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 	look(ctx, nodes, 0, (*rescue.Node).Report)
 	if later := those(nodes, func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
 		return conflict("the log", "is an old one, so nothing was done: "+ids(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+r.lay.Topology())
-	} else if later = those(nodes, func(n *reported) bool { return uint64(len(n.Configs)) > now.Epoch }); len(later) >= now.Q.K {
+	} else if later = those(nodes, func(n *reported) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
 		return conflict("the log", "lacks a change that "+ids(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")

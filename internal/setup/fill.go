@@ -206,7 +206,7 @@ func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, generation
 		}
 	})
 	if all := strings.Join(faults, ""); all != "" && closing {
-		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again:"+all)
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again. Only a node that may be in foreign hands you stop instead, or cut it off from this machine:"+all)
 	} else if all != "" {
 		r.say("WARNING: not all nodes may find the new log:%s", all)
 	}

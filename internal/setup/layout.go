@@ -41,7 +41,7 @@ func (l Layout) People() string        { return filepath.Join(l.Dir, "people", p
 func (l Layout) PeopleCluster() string { return filepath.Join(l.Dir, "people", "cluster.yaml") }
 func (l Layout) known() string         { return filepath.Join(l.Dir, "log.config") }
 func (l Layout) used() string          { return filepath.Join(l.Dir, "log.number") }
-func (l Layout) restored() string      { return filepath.Join(l.Dir, "restored") } // the nodes that dsvctl restore was given backups of
+func (l Layout) restored() string      { return filepath.Join(l.Dir, "restored") } // see Runner.restoredWith
 func (l Layout) progress() string      { return filepath.Join(l.Dir, "log.progress") }
 
 // Folders of the processes and of the operator, a node's configuration file and own key, and a

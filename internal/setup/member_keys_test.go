@@ -79,13 +79,14 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 	noFault(t, err)
 	first, _, err := r.known()
 	noFault(t, err)
+	noFault(t, r.tellRestore()) // the directory once came from a restore
 	for _, id := range r.t.members() {
 		noFault(t, r.ReplaceKey(t.Context(), key, id))
 	}
 	if r.newKeys(first) != nil {
 		t.Error("a node that leaves CONFIGs out makes it a restore")
 	}
-	noFault(t, os.WriteFile(l.restored(), nil, 0o600))
+	noFault(t, r.tellRestore())
 	if r.newKeys(first) == nil {
 		t.Error("the keys of a restore do not count")
 	}

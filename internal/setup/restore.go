@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -121,6 +122,7 @@ func (r *Runner) tellRestore() error {
 	r.say("\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:")
 	var with []byte
 	for _, n := range r.t.Nodes {
+		with = fmt.Appendf(with, "%x\n", r.memberKey(n.ID))
 		if b, ok := r.backups[n.ID]; ok {
 			with = fmt.Appendln(with, n.ID)
 			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, ShellWord(b.File), b.SHA256)
@@ -134,16 +136,18 @@ func (r *Runner) tellRestore() error {
 	return errors.Join(r.tellPeople(), identity.WriteWhole(r.lay.restored(), with, 0o600), identity.WriteWhole(r.lay.progress(), []byte(complete+"\n"), 0o600))
 }
 
+// restoredWith reports whether dsvctl restore has noted a word here: the id of a node with a backup, or a member key that it has made, in hex.
+func (r *Runner) restoredWith(word string) bool {
+	notes, _ := os.ReadFile(r.lay.restored()) // without them, this is no directory of a restore
+	return slices.Contains(strings.Fields(string(notes)), word)
+}
+
 // allBackups refuses while a node has not told of the backup that it was to begin with. Without that one, an
 // older backup might decide what is kept.
 func (r *Runner) allBackups(have []*reported) error {
-	with, err := os.ReadFile(r.lay.restored())
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return local(r.lay.restored(), err)
-	}
-	for id := range strings.FieldsSeq(string(with)) {
-		if !slices.ContainsFunc(have, func(n *reported) bool { return string(n.ID) == id && n.Restored }) {
-			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, id+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. If it has refused the key above, use one that was in force in all the backups. "+
+	for _, id := range r.t.members() {
+		if r.restoredWith(string(id)) && !slices.ContainsFunc(have, func(n *reported) bool { return n.ID == id && n.Restored }) {
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. If it has refused the key above, use one that was in force in all the backups. "+
 				"With --newest the command goes on without it, and the secrets may be older than dsvctl restore has said. "+
 				"With --trust, name the older backups too then: else the newest versions have too few shards")
 		}
@@ -210,7 +214,7 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 func (r *Runner) newKeys(configs []*metapb.Config) (keys [][]byte) {
 	for _, id := range r.t.members() {
 		key := r.memberKey(id)
-		if keys = append(keys, key); key == nil || named(configs, key) || !exists(r.lay.restored()) {
+		if keys = append(keys, key); key == nil || named(configs, key) || !r.restoredWith(hex.EncodeToString(key)) {
 			return nil
 		}
 	}

@@ -108,6 +108,9 @@ func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
 				if why := w.status(1).Members[0].MustRun; (len(why) == 0) != bytes.Equal(key, right) {
 					w.t.Errorf("%s is right: %t, and n2 must run: %q", name, bytes.Equal(key, right), why)
 				}
+				if !bytes.Equal(key, right) && w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}) == nil {
+					w.t.Fatalf("the log was closed, and n2 had to start with a wrong %s", name)
+				}
 			}
 		}
 	})

@@ -145,3 +145,31 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 		}
 	})
 }
+
+// The thief of a key has been first in one partition. His key is replaced all the same, and the operator is told of him.
+func TestAThiefsConfigInOnePartition(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		ctx := context.Background()
+		stolen, err := setup.OperatorKey(w.lay.OperatorKey(2))
+		w.must(err)
+		now := w.nodes[0].replica().Config()
+		next := now
+		next.Salt = make([]byte, 16)
+		pb, err := next.Sign(stolen, now)
+		w.must(err)
+		l, err := commitlog.Open(ctx, w.logConfig("thief", 0))
+		w.must(err)
+		defer l.Close()
+		w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, 0))
+		time.Sleep(10 * time.Second)
+		tool, key := w.openTool(io.Discard)
+		defer tool.Close()
+		if err := tool.ReplaceKey(ctx, key, ""); err == nil || !strings.Contains(err.Error(), "somebody has used a key of the operator") {
+			w.t.Error(err)
+		}
+		time.Sleep(5 * time.Second)
+		if w.nodes[0].replica().ConfigOf(commitlog.Control).HasOperator(stolen) {
+			w.t.Error("the stolen key counts")
+		}
+	})
+}
