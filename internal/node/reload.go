@@ -49,7 +49,7 @@ func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
 		n.keepPeople(root)
 		err := n.couldStart()
 		if was := n.badConfig.Swap(err != nil); err != nil && !was {
-			n.log.Error("this node would not start again", "err", err)
+			n.log.Error("this node might not start again", "err", err)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (n *Node) sameKey(path string, inUse dsv.Secret) error {
 	if err != nil || key.Equal(inUse) || n.isSealed() || n.Replica().Readable() != nil {
 		return nil
 	}
-	return fmt.Errorf("%s has changed since this node started: put the earlier key back. Only if that one was wrong, restart the node, once the others are healthy", path)
+	return fmt.Errorf("%s has changed since this node started. If it has the key that dsvctl nodes new-key has made for this node, or mends a wrong one, restart the node. Else put the earlier key back", path)
 }
 
 func reload(ids ...*identity.Identity) error {

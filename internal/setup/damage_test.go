@@ -226,7 +226,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 func TestRestoreWaitsForAllBackups(t *testing.T) {
 	top, first, _ := signedConfigs(t)
 	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true, trust: []string{"n1", "n2", "n3"},
-		t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 3), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+		t: Topology{Cluster: top.Cluster, Nodes: []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
 		return &reported{source: blank{}, Node: rescue.Node{ID: id}, Report: rescue.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}

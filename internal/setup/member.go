@@ -157,7 +157,7 @@ func (r *Runner) knowsMembers(c meta.Config, ch MemberChange) error {
 	for _, id := range c.Members {
 		if id != ch.New.ID && (id != ch.Old || !ch.Stolen) && !slices.Contains(r.t.members(), id) {
 			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, which is a member, so nothing was done. If another copy of this directory has added it, use that copy. If dsvctl member was interrupted when it added it, run that again. "+
-				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal. If a lost copy has changed the people, set them again", id))
+				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal; then take its successor out, until you run that command again. If a lost copy has changed the people, set them again", id))
 		}
 	}
 	return nil
