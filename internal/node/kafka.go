@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -85,17 +86,24 @@ func (n *Node) nextLog() (commitlog.Config, error) {
 	return n.withKeys(lc), nil
 }
 
-// tellNextLog returns the brokers of nextLog, if they answer this node, and the logs that it sees there.
-func (n *Node) tellNextLog() (rescue.Report, error) {
+// tellNextLog answers rescue.Node.NextLog. This node has to start again for a new log.
+func (n *Node) tellNextLog(generation int) (r rescue.Report, err error) {
 	lc, err := n.nextLog()
-	if err = cmp.Or(err, n.couldStart()); err != nil { // it has to start again for a new log
-		return rescue.Report{}, err
+	if err = cmp.Or(err, n.lookAtFiles()); err != nil {
+		return r, err
+	}
+	if why := n.refusal(); why != "" {
+		return r, errors.New("it " + why)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), connectFor)
 	defer cancel()
-	later, err := commitlog.Generations(ctx, lc)
-	if err != nil {
-		return rescue.Report{}, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
+	if _, err := commitlog.Generations(ctx, lc); err != nil {
+		return r, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
 	}
-	return rescue.Report{Brokers: lc.Brokers, Logs: append(later, 0)}, nil
+	if lc.Generation = generation; generation > 0 {
+		var l *commitlog.Log
+		l, err = commitlog.Open(ctx, lc)
+		_ = l.Close() // it may be nil
+	}
+	return rescue.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, err
 }

@@ -122,6 +122,8 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		switch free, floor := n.disk(); {
 		case other && errors.Is(err, rescue.ErrNoState):
 			n.alarms.set("new log", "the log was made anew, and this node cannot follow it ("+err.Error()+"): run dsvctl log rebuild again")
+		case gone != "" && errors.Is(err, commitlog.ErrRefused):
+			n.alarms.set("new log", "this node cannot look whether the log was made anew: "+err.Error())
 		case err != nil:
 		case !other:
 			n.alarms.set("new log", "")

@@ -47,15 +47,12 @@ func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
 		case <-time.After(identity.LookEvery):
 		}
 		n.keepPeople(root)
-		err := n.couldStart()
-		if was := n.badConfig.Swap(err != nil); err != nil && !was {
-			n.log.Error("this node might not start again", "err", err)
-		}
+		_ = n.lookAtFiles()
 	}
 }
 
-// couldStart reads the files that the next start needs before it opens the store.
-func (n *Node) couldStart() error {
+// lookAtFiles reads the files that the next start needs before it opens the store. It returns their faults, and logs them once.
+func (n *Node) lookAtFiles() error {
 	_, err := n.keepersInForce()
 	if _, bad := keeper.ReadCheck(n.checkFile()); !errors.Is(bad, os.ErrNotExist) {
 		err = errors.Join(err, bad)
@@ -65,7 +62,11 @@ func (n *Node) couldStart() error {
 		n.fileKeepers.Store(&file.Keepers)
 		bad = errors.Join(n.sameKey(file.Keys.Member, n.memberKey), n.sameKey(file.Keys.Log, n.logKey), n.sameKey(file.Keys.Gossip, n.gossipKey))
 	}
-	return errors.Join(err, bad)
+	err = errors.Join(err, bad)
+	if was := n.badConfig.Swap(err != nil); err != nil && !was {
+		n.log.Error("this node might not start again", "err", err)
+	}
+	return err
 }
 
 // sameKey refuses a file with another key than the one with which this node takes part. If it takes none, the file may be the mend.

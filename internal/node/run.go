@@ -46,6 +46,7 @@ func Serve(ctx context.Context, cfg Config, world World) error {
 	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
 			if file, bad := world.Config(); bad == nil {
+				file.Node = cfg.Node // but the store is where it was
 				cfg = file
 			}
 		}

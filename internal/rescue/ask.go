@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -57,15 +56,10 @@ func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 	return n.report(ctx, question{Want: wantReport, Fresh: true})
 }
 
-// NextLog asks a node which Brokers its configuration file names now, and which Logs it sees there. It is an error
-// if the node does not reach them.
-func (n *Node) NextLog(ctx context.Context) (Report, error) {
-	return n.report(ctx, question{Want: wantBrokers})
-}
-
-// Misses reports whether an answer to NextLog lacks a log that was made anew. An earlier version of DSV does not tell.
-func (r *Report) Misses(generation int) bool {
-	return r.Logs != nil && !slices.Contains(r.Logs, generation)
+// NextLog asks a node which Brokers and Topics its configuration file names now. It is an error if the node does not
+// reach them, might not start again, or could not use a generation of the log there. For 0 it tries none.
+func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
+	return n.report(ctx, question{Want: wantBrokers, Generation: generation})
 }
 
 // report asks a question, sends what belongs to it, and reads the answer.
@@ -199,7 +193,7 @@ func (r *Report) clean() {
 			return ' '
 		}, fmt.Sprintf("%.1000s", s))
 	}
-	r.Error = line(r.Error)
+	r.Error, r.Topics = line(r.Error), line(r.Topics)
 	for _, list := range [][]string{r.Undecided, r.Brokers} {
 		for i := range list {
 			list[i] = line(list[i])

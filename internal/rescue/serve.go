@@ -42,6 +42,8 @@ type question struct {
 	Signature []byte        `json:"signature"`
 	Prove     bool          `json:"prove"` // the answer is to begin with a proof.Answer, which is empty while the store is not open
 	Fresh     bool          `json:"fresh"` // see Node.FreshReport
+
+	Generation int `json:"generation"` // see Node.NextLog
 }
 
 const (
@@ -78,8 +80,8 @@ type Source struct {
 	Config       func() meta.Config       // the newest of any partition
 	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
 	Fresh        func(spare bool) bool
-	NextLog      func() (Report, error) // see Node.NextLog
-	LacksKeepers func() int             // see Report; nil if the node waits for a log, and need not restart for it
+	NextLog      func(generation int) (Report, error) // see Node.NextLog
+	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }
 
 // Report is what a node has applied.
@@ -103,7 +105,7 @@ type Report struct {
 	Error       string             `json:"error"`        // why there is no answer
 
 	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
-	Logs         []int    `json:"logs"`          // with it: 0, and the later generations whose topics the node sees there
+	Topics       string   `json:"topics"`        // with it: what their names begin with; earlier versions do not tell
 	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
 }
 
@@ -151,7 +153,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		r.Whole = r.Whole && fresh
 		err = answer(conn, r, fault)
 	case wantBrokers:
-		r, fault := from.NextLog()
+		r, fault := from.NextLog(q.Generation)
 		err = answer(conn, r, fault)
 	case State, Tail, Shards:
 		err = from.Rows(context.Background(), q.Want, q.Partition, func(piece *metapb.State) error {

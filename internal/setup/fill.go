@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -24,7 +23,6 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
-	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -191,21 +189,20 @@ func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, generation
 	defer cancel()
 	faults := make([]string, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
-		has, err := n.NextLog(ctx)
-		for tries := 0; has.Misses(generation) && tries < 5 && sleep.For(ctx, time.Second); tries++ { // a broker may learn of them late
-			has, err = n.NextLog(ctx)
-		}
-		switch {
+		switch has, err := n.NextLog(ctx, generation); {
 		case err != nil:
 			faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
 		case slices.ContainsFunc(has.Brokers, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
 			faults[i] = fmt.Sprintf("\n  %s: its %s names %s, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
 				n.ID, configFile, strings.Join(has.Brokers, ","), strings.Join(r.t.Log.Brokers, ","))
-		case has.Misses(generation):
-			faults[i] = fmt.Sprintf("\n  %s does not see the new topics: give it its ACLs on all topics that begin with %q, and write the topic_prefix of %s into its %s", n.ID, r.t.topics()+".", topologyFile, configFile)
+		case has.Topics != "" && has.Topics != r.t.topics():
+			faults[i] = fmt.Sprintf("\n  %s would look for topics that begin with %q, and the new ones begin with %q. Write the same topic_prefix into %s and into its %s, and restart nothing", n.ID, has.Topics, r.t.topics(), topologyFile, configFile)
 		}
 	})
 	if all := strings.Join(faults, ""); all != "" && closing {
+		if generation > 0 {
+			all += fmt.Sprintf("\nThe next run needs other topics, with a number above %d: give the ACLs for all that begin with %q", generation, r.t.topics()+".")
+		}
 		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again. Only a node that may be in foreign hands you stop instead, or cut it off from this machine:"+all)
 	} else if all != "" {
 		r.say("WARNING: not all nodes may find the new log:%s", all)

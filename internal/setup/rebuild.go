@@ -59,7 +59,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
-	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool { return n.err == nil || how.moving && !l.now.Closed }), 0, how.Close); err != nil {
+	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool {
+		return n.err == nil || how.moving && !l.now.Closed && !errors.Is(n.err, rescue.ErrNew)
+	}), 0, how.Close); err != nil {
 		return err
 	}
 	cfg, err := w.logConfig(ctx)

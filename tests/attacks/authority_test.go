@@ -79,7 +79,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 			must(t, err)
 		}
 		source := &rescue.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: rescue.Backup{Member: member}, Follows: func() bool { return false },
-			NextLog: func() (rescue.Report, error) { return rescue.Report{}, nil }, Outvoted: func(p dsv.Partition) bool { return p != commitlog.Control }}
+			NextLog: func(int) (rescue.Report, error) { return rescue.Report{}, nil }, Outvoted: func(p dsv.Partition) bool { return p != commitlog.Control }}
 		cert, key, err := ca.Issue(identity.RoleNode, string(c.NodeID(i)), nil, time.Hour)
 		must(t, err)
 		pair, err := tls.X509KeyPair(cert, key)

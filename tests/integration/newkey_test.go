@@ -1,6 +1,7 @@
 package integration
 
 import (
+	"bytes"
 	"errors"
 	"os"
 	"path/filepath"
@@ -36,6 +37,13 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 	time.Sleep(5 * time.Second) // the others read that
 	must(errors.Join(w.StopLog(), os.RemoveAll(broker), os.Rename(broker+".old", broker), w.StartLog(t.Context())))
 	time.Sleep(15 * time.Second) // they find the log cut, so none of them closes it
+	// Somebody has prepared the file of n1 for another disk. The start for a new log is not the one that he meant.
+	conf, err := os.ReadFile(lay.NodeConfig("n1"))
+	must(err)
+	must(os.WriteFile(lay.NodeConfig("n1"), bytes.Replace(conf, []byte("n1/data"), []byte("n1/other"), 1), 0o600))
 	ctl("log", "rebuild", "--close", "--newest")
+	if _, err := os.Stat(filepath.Join(lay.Node("n1"), "other")); err == nil || !bytes.Contains(conf, []byte("n1/data")) {
+		t.Fatalf("n1 has left its store, or its file is not as expected:\n%s", conf)
+	}
 	must(errors.Join(w.Node(3).Start(), w.Node(4).Start(), w.WaitReady(t.Context(), 3), w.WaitReady(t.Context(), 4)))
 }

@@ -202,6 +202,28 @@ func TestGuest(t *testing.T) {
 		others.allowAgain(op)
 		put(true)
 	}
+
+	// The nodes may not write to the topics of the next log, and the operator may. The old log must stay open.
+	others.scram("ops", password)
+	for _, acl := range []*kadm.ACLBuilder{acls(kadm.OpAll).Allow("User:ops"), acls(kadm.OpWrite).Topics(prefix + "prod.log.").Deny("User:dsv")} {
+		_, err := others.adm.CreateACLs(ctx, acl)
+		others.check(err)
+	}
+	text, err := os.ReadFile(lay.Topology())
+	others.check(err)
+	file(t, lay.Dir, filepath.Base(lay.Topology()), strings.Replace(string(text), "user: dsv", "user: ops", 1))
+	o.Topology = setup.Topology{} // as in the file
+	says()
+	others.check(nodes[2].Close()) // it knows the broker by another address
+	tool, err := setup.Open(lay.Dir, io.Discard)
+	others.check(err)
+	defer tool.Close()
+	key, err := setup.OperatorKey(lay.OperatorKey(1))
+	others.check(err)
+	err = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true, Newest: true})
+	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Closed() {
+		t.Errorf("log rebuild --close: %v", err)
+	}
 }
 
 func topology(t *testing.T, brokers []string) setup.Topology {

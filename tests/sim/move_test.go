@@ -91,7 +91,7 @@ func TestMoveClosesNothingThatNodesCannotFollow(t *testing.T) {
 		defer w.anotherBroker().Close()
 		const right, wrong = "\nlog:\n", "\nlog:\n    kafka: {topic_prefix: a.}\n"
 		w.edit(w.lay.NodeConfig("n2"), right, wrong)
-		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "n2 does not see the new topics") {
+		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "n2 would look for topics") {
 			w.t.Fatal(err)
 		}
 		w.put(1, simPath("K1"), "v")
