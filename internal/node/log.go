@@ -131,6 +131,8 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
 		case free >= 0 && free < floor/2: // it could store nothing of the new log, and would stop to serve reads
 			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once its disk has room")
+		case n.refusal() != "":
+			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node has to start again for it. It "+n.refusal())
 		default:
 			n.fail(errNewLog)
 		}

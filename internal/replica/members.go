@@ -60,7 +60,7 @@ func (r *Replica) checkConfig(c meta.Config) error {
 	case c.Partitions != r.cfg.Partitions:
 		return bad("log.partitions", c.Partitions, r.cfg.Partitions)
 	case slices.Contains(c.Removed, r.cfg.Node):
-		return fmt.Errorf("%s was removed from the cluster: when dsvctl status says HEALTHY, delete its data directory, and its configuration with the keys. If status still names it after a dsvctl log rebuild, delete the topics of the old log instead, and start it again", r.cfg.Node)
+		return fmt.Errorf("%s was removed from the cluster: when dsvctl status says HEALTHY, delete its data directory, and its configuration with the keys. If status still names it after a dsvctl log rebuild, delete the topics of the old log instead, and start it again; if it still ends then, keep its disk, and run the dsvctl member command again that removed it", r.cfg.Node)
 	}
 	return nil
 }

@@ -182,11 +182,12 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 	return nil
 }
 
-// checkBrokers names the nodes that would not find a new log where this run makes it. If the old one is to be
+// checkNodes names those that have answered and could not follow a new log where this run makes it. If the old one is to be
 // closed, that is an error: writes wait until the nodes follow the new log. generation is that of its topics, 0 before they are made.
-func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, generation int, closing bool) error {
+func (r *Runner) checkNodes(ctx context.Context, nodes []*reported, generation int, closing bool) error {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
+	nodes = those(nodes, func(n *reported) bool { return n.err == nil })
 	faults := make([]string, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
 		switch has, err := n.NextLog(ctx, generation); {
@@ -203,9 +204,9 @@ func (r *Runner) checkBrokers(ctx context.Context, nodes []*reported, generation
 		if generation > 0 {
 			all += fmt.Sprintf("\nThe next run needs other topics, with a number above %d: give the ACLs for all that begin with %q", generation, r.t.topics()+".")
 		}
-		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again. Only a node that may be in foreign hands you stop instead, or cut it off from this machine:"+all)
+		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, "this run has closed no log, since not all nodes could follow the new one. Mend this, and run the command again. Only a node that may be in foreign hands you stop instead, or cut it off from this machine, and add --newest:"+all)
 	} else if all != "" {
-		r.say("WARNING: not all nodes may find the new log:%s", all)
+		r.say("WARNING: not all nodes could follow the new log as they are now:%s", all)
 	}
 	return nil
 }

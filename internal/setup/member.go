@@ -151,13 +151,14 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 	return r.trusted(key, ch)
 }
 
-// knowsMembers refuses a directory whose topology lacks a member of c, but for one that ch adds, or has been stolen. A
-// command would not ask that node, and so misjudge what the cluster has.
+// knowsMembers refuses a directory whose topology lacks a member of c, but for one that ch adds, that was stolen, or that this
+// directory has removed since. A command would not ask that node, and so misjudge what the cluster has.
 func (r *Runner) knowsMembers(c meta.Config, ch MemberChange) error {
+	_, known, _ := r.known() // the caller has read it
 	for _, id := range c.Members {
-		if id != ch.New.ID && (id != ch.Old || !ch.Stolen) && !slices.Contains(r.t.members(), id) {
+		if id != ch.New.ID && (id != ch.Old || !ch.Stolen) && !slices.Contains(known.Removed, id) && !slices.Contains(r.t.members(), id) {
 			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, which is a member, so nothing was done. If another copy of this directory has added it, use that copy. If dsvctl member was interrupted when it added it, run that again. "+
-				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal; then take its successor out, until you run that command again. If a lost copy has changed the people, set them again", id))
+				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal; then take out a successor that has the same address, until you run that command again. If a lost copy has changed the people, set them again", id))
 		}
 	}
 	return nil

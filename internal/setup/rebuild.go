@@ -29,8 +29,8 @@ type Rebuilding struct {
 	moving bool // the topology has new brokers, which its file does not have yet
 }
 
-// MoveLog closes the log and makes it anew on other brokers. It changes nothing unless the file of
-// each node names them, and the node reaches them: writes wait until the nodes follow the new log.
+// MoveLog closes the log and makes it anew on other brokers. It closes nothing unless the file of
+// each node that answers names them, and the node can use them: writes wait until the nodes follow the new log.
 func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string, how Rebuilding) error {
 	r.t.Log.Brokers = brokers
 	if err := r.t.Check(); err != nil {
@@ -59,9 +59,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
-	if err := r.checkBrokers(ctx, those(nodes, func(n *reported) bool {
-		return n.err == nil || how.moving && !l.now.Closed && !errors.Is(n.err, rescue.ErrNew)
-	}), 0, how.Close); err != nil {
+	if err := r.checkNodes(ctx, nodes, 0, how.Close); err != nil {
 		return err
 	}
 	cfg, err := w.logConfig(ctx)
@@ -112,7 +110,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			err = l.begin(ctx, cfg, key) // first: writes wait from the end of the old log on
 		}
 		if err == nil {
-			err = r.checkBrokers(ctx, r.following(nodes), l.cfg.Generation, true)
+			err = r.checkNodes(ctx, nodes, l.cfg.Generation, true)
 		}
 		if err == nil {
 			err = r.closeLog(ctx, nodes, configs, cfg, how)
@@ -266,7 +264,7 @@ func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs
 	case continues(configs, known):
 	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now), newest.Level != now.Level: // nothing here checks that such a change is still safe
 		return nil, now, conflict(r.lay.known(), "has a new log, a higher level, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
-			"If another copy of this directory was used since, use that one. Only if no silent node can have read it, delete the file. That gives up every change that no node has read, also of keys: repeat each of those commands when the new log is there")
+			"If another copy of this directory was used since, use that one. Only if no silent node that will ever serve again can have read it, delete the file. That gives up every change that no node has read, also of keys: repeat each of those commands when the new log is there")
 	case !newest.HasOperator(key):
 		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+" and run this again. That gives up every change that no node has read: repeat each of those commands, also dsvctl nodes new-key")
 	default: // the log was lost, or a command interrupted, before a node had read these

@@ -113,5 +113,19 @@ func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
 				}
 			}
 		}
+
+		// A log that is made without --close does not wait for the node. So the node waits, and goes on with reads.
+		path := filepath.Join(w.lay.Node("n2"), "log.key")
+		right, err1 := os.ReadFile(path)
+		wrong, err2 := os.ReadFile(w.lay.MemberKey("n3"))
+		w.must(errors.Join(err1, err2, os.WriteFile(path, wrong, 0o600), w.broker.Fake().DeleteTopic("sim.log"), w.broker.Fake().DeleteTopic("sim.control")))
+		time.Sleep(15 * time.Second)
+		before := w.nodes[1].get()
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{}); err == nil || w.nodes[1].get() != before {
+			w.t.Fatalf("n2 has started again with a wrong key: %v", err)
+		}
+		w.must(os.WriteFile(path, right, 0o600))
+		w.restartFor(30 * time.Second)
+		w.put(1, simPath("K1"), "v")
 	})
 }

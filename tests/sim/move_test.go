@@ -130,3 +130,19 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 		w.put(4, simPath("K1"), "v")
 	})
 }
+
+// A node has to stay off, since it may be in foreign hands. The log moves only with --newest.
+func TestMoveBeginsWithoutANode(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		defer w.anotherBroker().Close()
+		w.stopNode(1)
+		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "add --newest") {
+			w.t.Fatal(err)
+		}
+		w.put(0, simPath("K1"), "v")
+		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{Newest: true}))
+		w.start(1)
+		w.restartFor(time.Minute)
+		w.put(1, simPath("K2"), "v")
+	})
+}
