@@ -61,6 +61,9 @@ func (n *Node) lookAtFiles() error {
 	if bad == nil {
 		n.fileKeepers.Store(&file.Keepers)
 		bad = errors.Join(n.sameKey(file.Keys.Member, n.memberKey), n.sameKey(file.Keys.Log, n.logKey), n.sameKey(file.Keys.Gossip, n.gossipKey))
+		if !n.isSealed() && (file.Cluster != n.cfg.Cluster || file.Quorum != n.cfg.Quorum || file.Log.Partitions != n.cfg.Log.Partitions || file.Node.ID != n.cfg.Node.ID) {
+			bad = errors.New("the configuration file has another cluster, quorum, log.partitions or node.id than this node has started with. These never change: undo that")
+		}
 	}
 	err = errors.Join(err, bad)
 	if was := n.badConfig.Swap(err != nil); err != nil && !was {

@@ -68,7 +68,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 }
 
 func (r *Runner) errNoRestore() error {
-	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups")
+	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups. If it is that directory, copy the member.key of each node back into it, run the same dsvctl restore once more, and then this command")
 }
 
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It

@@ -113,6 +113,12 @@ func TestAnOverwrittenKeyForbidsARestart(t *testing.T) {
 				}
 			}
 		}
+		w.edit(w.lay.NodeConfig("n2"), "w: 4", "w: 5")
+		time.Sleep(10 * time.Second)
+		if len(w.status(1).Members[0].MustRun) == 0 {
+			w.t.Error("n2 may stop, and would end for its quorum")
+		}
+		w.edit(w.lay.NodeConfig("n2"), "w: 5", "w: 4")
 
 		// A log that is made without --close does not wait for the node. So the node waits, and goes on with reads.
 		path := filepath.Join(w.lay.Node("n2"), "log.key")
