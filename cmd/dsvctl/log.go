@@ -42,7 +42,8 @@ func logCommand(a *app) *cobra.Command {
 		Short: "Move the log to another Kafka while the cluster runs",
 		Long: "Close the log with a last record, so that nothing can be lost, and go on with a new one on other brokers. The nodes\n" +
 			"start again within five seconds: writes wait, and reads can fail for as long as a start takes. First write the brokers into\n" +
-			"log.brokers of each node's dsv.yaml, and restart nothing. The command changes nothing until every node has them there and reaches them.",
+			"log.brokers of each node's dsv.yaml, and restart nothing. The command closes nothing until every node that\n" +
+			"tells its state has them there, and can use them. It names the nodes that it could not check.",
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {

@@ -106,7 +106,11 @@ func (g *Gossip) Start(ctx context.Context) error {
 			return err
 		}
 	}
-	if g.ml, err = memberlist.Create(mc); err != nil {
+	g.ml, err = memberlist.Create(mc)
+	if t, ok := mc.Transport.(*transport); ok { // only now: a forged word about this node could beat its own first one
+		g.wg.Go(t.admit)
+	}
+	if err != nil {
 		return errors.Join(err, mc.Transport.Shutdown())
 	}
 	g.wg.Go(func() { g.repeat(g.rejoin, rejoinEvery) })

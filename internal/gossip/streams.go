@@ -42,7 +42,6 @@ func (g *Gossip) listen(mc *memberlist.Config) error {
 	}
 	t := &transport{NetTransport: n, key: crypt.GCM(mc.SecretKey), streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
 	mc.Transport = t
-	g.wg.Go(t.admit)
 	return nil
 }
 

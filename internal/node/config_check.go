@@ -306,5 +306,5 @@ var dnsName = regexp.MustCompile(`^\w([\w-]{0,61}\w)?(\.\w([\w-]{0,61}\w)?)*$`)
 // IsHost reports whether h is a DNS name or an IP address.
 func IsHost(h string) bool {
 	_, err := netip.ParseAddr(h)
-	return err == nil || len(h) <= 253 && dnsName.MatchString(h)
+	return len(h) <= 253 && (err == nil || dnsName.MatchString(h)) // the zone of an address has no limit of its own
 }

@@ -187,6 +187,9 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 func (r *Runner) checkNodes(ctx context.Context, nodes []*reported, generation int, closing bool) error {
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
+	if unchecked := those(nodes, func(n *reported) bool { return n.err != nil }); len(unchecked) > 0 && generation == 0 {
+		r.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there", ids(unchecked), configFile, strings.Join(r.t.Log.Brokers, ","))
+	}
 	nodes = those(nodes, func(n *reported) bool { return n.err == nil })
 	faults := make([]string, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
