@@ -392,10 +392,3 @@ func ParseConfig(text []byte, dir string, env Env) (Config, error) {
 	c := f.node(text, dir, env)
 	return c, f.Err("config", "")
 }
-
-// Nodes tell each other the addresses of their keepers, in messages of bounded size.
-func TestAHostIsShort(t *testing.T) {
-	if !IsHost("fe80::1%eth0") || IsHost("fe80::1%"+strings.Repeat("x", 300)) {
-		t.Error("the zone of an address counts as a part of it")
-	}
-}

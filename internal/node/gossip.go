@@ -88,13 +88,14 @@ func (n *Node) compareDigests(rep *replica.Replica) {
 // alarms are the problems that there are now, by their causes. Those are a few fixed words.
 type alarms struct{ of sync.Map }
 
-// set says what is wrong with a cause, "" if nothing is.
-func (a *alarms) set(cause, alarm string) {
+// set says what is wrong with a cause, "" if nothing is. It reports whether that is a new alarm.
+func (a *alarms) set(cause, alarm string) (raised bool) {
 	if alarm == "" {
 		a.of.Delete(cause)
-	} else {
-		a.of.Store(cause, alarm)
+		return false
 	}
+	before, _ := a.of.Swap(cause, alarm)
+	return before != alarm
 }
 
 func (a *alarms) has(cause string) bool {

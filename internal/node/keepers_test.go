@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -88,4 +89,11 @@ func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 			stop()
 		}
 	})
+}
+
+// Nodes tell each other the addresses of their keepers, in messages of bounded size.
+func TestAHostIsShort(t *testing.T) {
+	if !IsHost("fe80::1%eth0") || IsHost("fe80::1%"+strings.Repeat("x", 300)) {
+		t.Error("the zone of an address counts as a part of it")
+	}
 }

@@ -119,24 +119,36 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		} else if err == nil && o.rep.Sound() != nil {
 			other, err = rescue.Behind(ctx, o.store, n.logConfig(now))
 		}
-		switch free, floor := n.disk(); {
+		alarm := ""
+		switch why := n.keptBack(); {
 		case other && errors.Is(err, rescue.ErrNoState):
-			n.alarms.set("new log", "the log was made anew, and this node cannot follow it ("+err.Error()+"): run dsvctl log rebuild again")
-		case gone != "" && errors.Is(err, commitlog.ErrRefused):
-			n.alarms.set("new log", "this node cannot look whether the log was made anew: "+err.Error())
+			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() + "): run dsvctl log rebuild again"
+		case (gone != "" || n.alarms.has("log")) && errors.Is(err, commitlog.ErrRefused):
+			alarm = "this node cannot look whether the log was made anew: " + err.Error()
 		case err != nil:
-		case !other:
-			n.alarms.set("new log", "")
-		case n.lacksKeepers() > 0:
-			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once enough keepers hold its root key: start the keepers")
-		case free >= 0 && free < floor/2: // it could store nothing of the new log, and would stop to serve reads
-			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node follows it once its disk has room")
-		case n.refusal() != "":
-			n.alarms.set("new log", "the log was made anew, or trimmed past what this node has, and this node has to start again for it. It "+n.refusal())
-		default:
+			continue
+		case other && why != "":
+			alarm = "the log was made anew, or trimmed past what this node has, and this node " + why
+		case other:
 			n.fail(errNewLog)
 		}
+		if n.alarms.set("new log", alarm) { // it answers no status once k others follow the new log
+			n.log.Error(alarm)
+		}
 	}
+}
+
+// keptBack tells why this node does not start again for a new log now, in words that follow its name; "" if it does.
+func (n *Node) keptBack() string {
+	switch free, floor := n.disk(); {
+	case n.diskless(): // its process may have the last shards of some secrets
+		return `does not start again for it, since it would come back empty: see "A store was deleted" in docs/OPERATIONS.md`
+	case n.lacksKeepers() > 0:
+		return "follows it once enough keepers hold its root key: start the keepers"
+	case free >= 0 && free < floor/2: // it could store nothing of the new log, and would stop to serve reads
+		return "follows it once its disk has room"
+	}
+	return n.refusal()
 }
 
 // inspectEvery is how often a node asks whether somebody has changed the topics: a retention loses

@@ -36,7 +36,7 @@ func (r *Replica) Judging() error {
 // leftBehind returns an error if this node reads a log that k others have left. Nobody else reads what it appends there.
 func (r *Replica) leftBehind() error {
 	if r.oldLog.Load() && r.control.complete.Load() && !r.Lost() {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node: if its disk is full, make room; if that log is on other brokers, correct log.brokers and restart this node"}
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node, whose own log lines say what keeps it back. If they do not, and that log is on other brokers, correct log.brokers and restart this node"}
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
 		for n.Generation < generation {
 			if !sleep.For(ctx, time.Second) {
-				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at its alarms in dsvctl status --addr https://%s, and at what it logs. "+
+				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at what it logs, and at its alarms in dsvctl status --addr https://%s. "+
 					"If it only says that the log is gone, it may not see the new topics: give it its ACLs on them, and the topic_prefix of cluster.yaml", n.ID, n.API))
 			}
 			if now, err := n.Node.Report(ctx); err == nil {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -46,4 +47,27 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 		t.Fatalf("n1 has left its store, or its file is not as expected:\n%s", conf)
 	}
 	must(errors.Join(w.Node(3).Start(), w.Node(4).Start(), w.WaitReady(t.Context(), 3), w.WaitReady(t.Context(), 4)))
+}
+
+// The store of a node is gone, and only its process has the shards. A new log must not end that process.
+func TestADisklessNodeDoesNotRestart(t *testing.T) {
+	w := ownWorld(t, "diskless", 5)
+	dir, lay := filepath.Join(w.DataDir(1), "store"), w.Layout()
+	if err := os.Rename(dir, dir+".away"); err != nil {
+		t.Fatal(err)
+	}
+	rebuild := w.Ctl(t.Context(), "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
+	if err := rebuild.Start(); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "n2 says why it stays with the old log", func() error {
+		if !strings.Contains(w.Node(1).Output(), "would come back empty") {
+			return errors.New("its log does not say so")
+		}
+		return nil
+	})
+	if err := errors.Join(os.Rename(dir+".away", dir), rebuild.Wait()); err != nil {
+		t.Fatal(err)
+	}
+	w.healthy(t)
 }

@@ -42,7 +42,7 @@ var Variants = []Variant{
 		Fixed: &Schedule{"./internal/txn", "TestForeignCommit", "the simulation's hostile node cannot get w acknowledgements"}},
 	// The acknowledgement of a store counts though it is not the one in force.
 	{Name: "replaced-store-counts", Seed: 2, Edits: []Edit{
-		{"internal/meta/commit.go", " && string(id) == string(a.GetStoreId())", ""}}},
+		{"internal/meta/commit.go", "bytes.Equal(m.stores.Stores[i].GetStoreId(), a.GetStoreId())", "!bytes.Equal(m.stores.Stores[i].GetStoreId(), nil)"}}},
 	// Nobody checks the signatures of acknowledgements in a COMMIT.
 	{Name: "unsigned-ack-counts", Seed: 2, Edits: []Edit{
 		{"internal/meta/commit.go", "ok && signed(root)", "ok || signed(root)"}}},
@@ -93,10 +93,10 @@ var Variants = []Variant{
 		{"internal/coordinator/read_gather.go", "r.close()", "if r.gathering != nil { r.gathering.Close() }"}}},
 	// A shard that a holder hands out is not checked against its digest.
 	{Name: "digest-not-checked", Seed: 2, Edits: []Edit{
-		{"internal/shard/format.go", "!bytes.Equal(sum[:], digest)", "false && !bytes.Equal(sum[:], digest)"}}},
+		{"internal/shard/format.go", "!bytes.Equal(Digest(encoded), digest)", "false && !bytes.Equal(Digest(encoded), digest)"}}},
 	// A shard that was made again is not checked against its digest.
 	{Name: "remade-digest-not-checked", Seed: 2, Edits: []Edit{
-		{"internal/shard/helpers.go", "!bytes.Equal(sum[:], digest)", "false && !bytes.Equal(sum[:], digest)"}}},
+		{"internal/shard/helpers.go", "!bytes.Equal(Digest(out), digest)", "false && !bytes.Equal(Digest(out), digest)"}}},
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
 		{"internal/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
