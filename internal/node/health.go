@@ -28,7 +28,7 @@ func (n *Node) checks(context.Context) []api.Check {
 		return nil
 	}
 	check := api.Check{Name: "storage", OK: true}
-	if err := cmp.Or(o.rep.Readable(), o.rep.Judging()); err != nil {
+	if err := cmp.Or(o.rep.Readable(), o.rep.LeftBehind(), o.rep.Judging()); err != nil {
 		check.OK, check.Reason = false, err.Error()
 	} else if err := o.rep.Sound(); err != nil {
 		check.Reason = err.Error()
@@ -109,7 +109,7 @@ func (n *Node) refusal() string {
 	switch free, floor := n.disk(); {
 	case what != nil:
 		return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
-	case n.badConfig.Load():
+	case n.fileFaults.has("start"):
 		return "has a fault in its configuration, or in another file that it needs: its log says which. Mend that before it restarts"
 	case n.staleKeepers() && !n.reshared():
 		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"

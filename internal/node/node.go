@@ -65,7 +65,7 @@ type Node struct {
 	rotating    atomic.Bool   // it is about to give up its store for a new root key
 	stopping    atomic.Bool   // see Drain
 	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
-	badConfig   atomic.Bool   // the node would not start with its files as they are now
+	fileFaults  alarms        // why the node might not start with its files as they are now; status must not quote them
 	people      atomic.Value  // a string: dsv.MemberStatus.People of this node
 	peopleFault string        // what keepPeople has met last
 	hangup      chan struct{} // has an element if watchFiles is to look now

@@ -51,7 +51,7 @@ func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
 	}
 }
 
-// lookAtFiles reads the files that the next start needs before it opens the store. It returns their faults, and logs them once.
+// lookAtFiles reads the files that the next start needs before it opens the store. It returns their faults, and logs them when they change.
 func (n *Node) lookAtFiles() error {
 	_, err := n.keepersInForce()
 	if _, bad := keeper.ReadCheck(n.checkFile()); !errors.Is(bad, os.ErrNotExist) {
@@ -62,11 +62,13 @@ func (n *Node) lookAtFiles() error {
 		n.fileKeepers.Store(&file.Keepers)
 		bad = errors.Join(n.sameKey(file.Keys.Member, n.memberKey), n.sameKey(file.Keys.Log, n.logKey), n.sameKey(file.Keys.Gossip, n.gossipKey))
 		if !n.isSealed() && (file.Cluster != n.cfg.Cluster || file.Quorum != n.cfg.Quorum || file.Log.Partitions != n.cfg.Log.Partitions || file.Node.ID != n.cfg.Node.ID) {
-			bad = errors.New("the configuration file has another cluster, quorum, log.partitions or node.id than this node has started with. These never change: undo that")
+			bad = errors.Join(bad, errors.New("the configuration file has another cluster, quorum, log.partitions or node.id than this node has started with. These never change: undo that"))
 		}
 	}
 	err = errors.Join(err, bad)
-	if was := n.badConfig.Swap(err != nil); err != nil && !was {
+	if err == nil {
+		n.fileFaults.set("start", "")
+	} else if n.fileFaults.set("start", err.Error()) {
 		n.log.Error("this node might not start again", "err", err)
 	}
 	return err

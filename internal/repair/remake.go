@@ -52,13 +52,14 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		return 0
 	}
 	var others, doubted, twin []int                   // twin is the other holder of this rank: the owner or its heir
-	q, away, wait := r.rep.Quorum(), false, unfixable // away: a store that is in force does not answer
+	q, away, wait := r.rep.Quorum(), false, unfixable // away: a holder that may have shards does not answer
+	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.rep.Node():
-		case r.rep.StoreOf(jobs[0].Set.Tx.Partition, h) == dsv.StoreID{}: // as after a theft
+		case r.rep.StoreEnded(p, h): // as after a theft
 			wait = storeless
-		case !r.cfg.Peers.Reachable(h):
+		case !r.cfg.Peers.Reachable(h) || r.rep.StoreOf(p, h) == dsv.StoreID{}: // after a restore, it may bring a backup
 			away = true
 		case i%q.N == own:
 			twin = []int{i}

@@ -26,16 +26,19 @@ func (r *Replica) Judging() error {
 	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K || d == outvoted) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
 	}
-	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
-		return cmp.Or[error](r.leftBehind(), &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"})
+	if err := r.LeftBehind(); err != nil && r.control.complete.Load() && !r.Lost() { // it still reads that log, and nobody else reads what it appends there
+		return err
 	}
-	return r.leftBehind()
+	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
+			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
+	}
+	return nil
 }
 
-// leftBehind returns an error if this node reads a log that k others have left. Nobody else reads what it appends there.
-func (r *Replica) leftBehind() error {
-	if r.oldLog.Load() && r.control.complete.Load() && !r.Lost() {
+// LeftBehind returns an error if k others have left the log of this node for a newer one.
+func (r *Replica) LeftBehind() error {
+	if r.oldLog.Load() {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "the others follow a newer log than this node, whose own log lines say what keeps it back. If they do not, and that log is on other brokers, correct log.brokers and restart this node"}
 	}
 	return nil

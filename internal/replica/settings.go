@@ -277,7 +277,7 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 // settings with it. A setting that would have no effect is not appended: a second revocation
 // succeeds, and any other is refused.
 func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
-	if err := cmp.Or(r.Stuck(), r.leftBehind()); err != nil {
+	if err := cmp.Or(r.Stuck(), r.LeftBehind()); err != nil {
 		return 0, err
 	}
 	if r.Diverged(commitlog.Control) != "" {

@@ -27,6 +27,11 @@ func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
 	return (*r.part(p).stores.Load())[n].ID
 }
 
+// StoreEnded reports whether a node has lost its store in a partition by a new key, and has no other one yet.
+func (r *Replica) StoreEnded(p dsv.Partition, n dsv.NodeID) bool {
+	return (*r.part(p).stores.Load())[n].Ended
+}
+
 // OwnStores returns the stores for which a caller's statement counts here: this one, and the one before it in the
 // same directory, until beforeFor after the JOIN. Whoever has held this node, or its place, has statements for earlier ones.
 func (r *Replica) OwnStores(p dsv.Partition) []dsv.StoreID {

@@ -188,7 +188,7 @@ func (r *Runner) checkNodes(ctx context.Context, nodes []*reported, generation i
 	ctx, cancel := context.WithTimeout(ctx, openTime)
 	defer cancel()
 	if unchecked := those(nodes, func(n *reported) bool { return n.err != nil }); len(unchecked) > 0 && generation == 0 {
-		r.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there", ids(unchecked), configFile, strings.Join(r.t.Log.Brokers, ","))
+		r.say("%s  cannot be checked: see to it yourself that log.brokers in %s is %s there. Writes wait until %d owners follow the new log", ids(unchecked), configFile, strings.Join(r.t.Log.Brokers, ","), r.t.Quorum.W)
 	}
 	nodes = those(nodes, func(n *reported) bool { return n.err == nil })
 	faults := make([]string, len(nodes))

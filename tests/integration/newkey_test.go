@@ -3,6 +3,7 @@ package integration
 import (
 	"bytes"
 	"errors"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,7 +65,11 @@ func TestADisklessNodeDoesNotRestart(t *testing.T) {
 		if !strings.Contains(w.Node(1).Output(), "would come back empty") {
 			return errors.New("its log does not say so")
 		}
-		return nil
+		resp, err := unchecked.Get(w.Endpoint(1) + "/readyz")
+		if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
+			err = errors.New("it says ready, although the others have left its log")
+		}
+		return err
 	})
 	if err := errors.Join(os.Rename(dir+".away", dir), rebuild.Wait()); err != nil {
 		t.Fatal(err)

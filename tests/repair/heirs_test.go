@@ -120,6 +120,28 @@ func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 	})
 }
 
+// A holder has never joined, as after a restore. It may bring shards, so no version counts as lost.
+func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
+	var log advice
+	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		appoint(c, c.Nodes[0], c.Nodes[5])
+		for _, n := range c.Nodes[:3] {
+			n.Wipe()
+		}
+		for _, n := range c.Nodes[:3] {
+			n.Start()
+		}
+		if time.Sleep(time.Minute); log.given.Load() {
+			t.Error("a node advises to destroy the version")
+		}
+		c.Nodes[5].Start()
+		if time.Sleep(time.Minute); !log.given.Load() {
+			t.Error("all holders have answered, and nobody names the version")
+		}
+	})
+}
+
 // advice is a log that notes whether a node has named a version as lost.
 type advice struct{ given atomic.Bool }
 
