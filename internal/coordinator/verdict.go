@@ -29,7 +29,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.State == "stopping":
 			why(dsv.Degraded, "%s is stopping", m.Node)
 		case m.State == "diskless":
-			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: restart it only when dsvctl nodes may-stop says yes. If that says no because several stores are gone, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
+			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: before any other step, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
 		case m.Stopped != nil && m.Node != st.Node:
 			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):

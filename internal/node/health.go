@@ -127,7 +127,8 @@ func (n *Node) settled() bool {
 
 // diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
 func (n *Node) diskless() bool {
-	return !n.world.Memory && n.opened.Load() != nil && !n.rotating.Load() && store.Gone(n.storeDir())
+	o := n.opened.Load()
+	return o != nil && !n.rotating.Load() && o.store.Gone()
 }
 
 // ends tells when certificates end: those of this node, and those that other processes have

@@ -92,7 +92,9 @@ func (n *Node) tellNextLog(generation int) (r rescue.Report, err error) {
 	if err = cmp.Or(err, n.lookAtFiles()); err != nil {
 		return r, err
 	}
-	if why := n.refusal(); why != "" {
+	if n.diskless() {
+		return r, errors.New(`its store is gone: see "A store was deleted" in docs/OPERATIONS.md`)
+	} else if why := n.refusal(); why != "" {
 		return r, errors.New("it " + why)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), connectFor)

@@ -101,6 +101,8 @@ func (r *Replica) Stuck() error {
 	switch {
 	case err == nil:
 		return nil
+	case errors.Is(*err, store.ErrGone):
+		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the store of %s was deleted or moved, so it cannot follow the log; use another node", r.cfg.Node))
 	case errors.Is(*err, store.ErrDiskFull):
 		return r.errFull()
 	case errors.Is(*err, meta.ErrTooOld):

@@ -53,7 +53,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if r.trust = how.Trust; len(those(nodes, r.trusts)) != len(r.trust) {
 		return dsv.Invalid("--trust", "must name some of these nodes, each once: "+ids(nodes))
 	}
-	r.ask(ctx, nodes, !how.Close)
+	if r.ask(ctx, nodes, !how.Close); how.moving && len(r.answered(nodes)) == 0 {
+		return conflict("the log", "cannot move, since no node tells what it has: start the nodes, and run this again")
+	}
 	var l newLog
 	if l.configs, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
 		return err

@@ -68,7 +68,10 @@ func OpenBadger(opt Options) (*Badger, error) {
 		return nil, fmt.Errorf("store: open %s: %w", opt.Dir, errors.Join(err, unlock()))
 	}
 	s.unlock = unlock
-	if s.home, err = home(filepath.Join(opt.Dir, lockName)); err != nil {
+	if s.floor.lock, err = os.Stat(filepath.Join(opt.Dir, lockName)); err == nil {
+		s.home, err = home(filepath.Join(opt.Dir, lockName))
+	}
+	if err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
@@ -15,9 +16,10 @@ import (
 )
 
 // floor refuses writes while the free space is low. Badger writes through memory maps of
-// sparse files, so a full disk would kill the process.
+// sparse files, so a full disk would kill the process. It also refuses them once the store is Gone: no restart would find them.
 type floor struct {
-	opt Options
+	opt  Options
+	lock fs.FileInfo // the store's lock file; nil in memory
 
 	mu     sync.Mutex
 	at     time.Time // of the last look
@@ -39,6 +41,9 @@ func (f *floor) check(size, low int64) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if time.Since(f.at) >= floorEvery {
+		if f.gone() {
+			return ErrGone
+		}
 		if f.free, err = f.opt.free(f.opt.Dir); err != nil {
 			return fmt.Errorf("%w: %w", ErrDiskFull, err)
 		}

@@ -369,3 +369,18 @@ func TestSparseBallast(t *testing.T) {
 		t.Error("it is still empty")
 	}
 }
+
+// A copy takes the place of the open store, as after mv to another file system and back. No restart would find a later write.
+func TestACopyInThePlaceOfTheStore(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "store")
+	s := openTest(t, dir, Options{FreeFloor: 1})
+	put(t, s, "k", "v")
+	must(t, errors.Join(os.Rename(copyDir(t, dir), dir+".copy"), os.Rename(dir, dir+".own"), os.Rename(dir+".copy", dir)))
+	time.Sleep(floorEvery)
+	tx := begin(t, s, ReadWrite)
+	wantErr(t, errors.Join(tx.Put([]byte("k"), []byte("w")), tx.Commit()), ErrGone)
+	same(t, "gone", s.Gone(), true)
+	must(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".own", dir)))
+	put(t, s, "k", "x")
+	must(t, s.Close())
+}

@@ -45,10 +45,15 @@ func home(lock string) (string, error) {
 	return fmt.Sprintf("%s on %s", born(f), bytes.TrimSpace(machine)), f.Close()
 }
 
-// Gone reports whether the files of the open store in dir were deleted or moved.
-func Gone(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, lockName))
-	return errors.Is(err, fs.ErrNotExist)
+// Gone reports whether the files of the open store were deleted or moved, also if a copy has taken their place.
+func (s *Badger) Gone() bool { return s.floor.gone() }
+
+func (f *floor) gone() bool {
+	if f.lock == nil {
+		return false
+	}
+	now, err := os.Stat(filepath.Join(f.opt.Dir, lockName))
+	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.lock)
 }
 
 // writeMark writes the clean mark.

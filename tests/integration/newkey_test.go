@@ -57,8 +57,12 @@ func TestADisklessNodeDoesNotRestart(t *testing.T) {
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		t.Fatal(err)
 	}
-	rebuild := w.Ctl(t.Context(), "log", "rebuild", "--close", "--dir", lay.Dir, "--with", lay.OperatorKey(1))
-	if err := rebuild.Start(); err != nil {
+	args := []string{"log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
+	if out, err := w.Ctl(t.Context(), append(args, "--close")...).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("n2: its store is gone")) {
+		t.Fatalf("the log is closed, and n2 cannot follow: %v\n%s", err, out)
+	}
+	rebuild := w.Ctl(t.Context(), args...)
+	if err := errors.Join(w.LoseLog(t.Context()), rebuild.Start()); err != nil {
 		t.Fatal(err)
 	}
 	until(t, "n2 says why it stays with the old log", func() error {
