@@ -261,6 +261,7 @@ of a namespace below is named sub/namespace:KEY, or a folder with a file for eac
 	})
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also the namespaces below")
 	a.atFlag(cmd, "the values of that time")
+	a.consistencyFlag(cmd)
 	return cmd
 }
 

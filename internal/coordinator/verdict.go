@@ -29,7 +29,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.State == "stopping":
 			why(dsv.Degraded, "%s is stopping", m.Node)
 		case m.State == "diskless":
-			why(dsv.Degraded, "the store of %s was deleted or moved, and only its process has it still: before any other step, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
+			why(dsv.Degraded, "%s says that its store was deleted or moved: before you restart it, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
 		case m.Stopped != nil && m.Node != st.Node:
 			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):
@@ -74,7 +74,9 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	for _, v := range versions(st) {
 		why(dsv.Healthy, "%s", v)
 	}
-	if takes := c.fewest(st, func(m dsv.MemberStatus) bool { return c.answers(m) && !full(m) && !stalled(st, m) }); takes < st.W {
+	if takes := c.fewest(st, func(m dsv.MemberStatus) bool {
+		return c.answers(m) && !full(m) && !stalled(st, m) && m.State != "diskless"
+	}); takes < st.W {
 		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
 	}
 	if !st.Log.Available {

@@ -71,7 +71,7 @@ func (n *Node) keepPeople(root *keeper.Root) {
 }
 
 func (n *Node) renewPeople(root *keeper.Root) error {
-	if n.cfg.Keys.People == "" || n.diskless() { // a new directory would be in the way of the one that was moved
+	if n.cfg.Keys.People == "" {
 		return nil
 	}
 	g, err := readPeople(n.cfg.Keys.People)

@@ -55,11 +55,12 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	q, away, wait := r.rep.Quorum(), false, unfixable // away: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
+		joined := r.rep.StoreOf(p, h) != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.rep.Node():
-		case r.rep.StoreEnded(p, h): // as after a theft
+		case r.rep.StoreEnded(p, h), i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
 			wait = storeless
-		case !r.cfg.Peers.Reachable(h) || r.rep.StoreOf(p, h) == dsv.StoreID{}: // after a restore, it may bring a backup
+		case !joined || !r.cfg.Peers.Reachable(h): // after a restore, an owner may still bring its backup
 			away = true
 		case i%q.N == own:
 			twin = []int{i}

@@ -35,7 +35,7 @@ const floorEvery = 100 * time.Millisecond
 
 // check returns ErrDiskFull if size more bytes would go below low.
 func (f *floor) check(size, low int64) (err error) {
-	if low == 0 {
+	if f.lock == nil && low == 0 {
 		return nil
 	}
 	f.mu.Lock()
@@ -53,7 +53,7 @@ func (f *floor) check(size, low int64) (err error) {
 		f.credit -= size
 		return nil
 	}
-	if f.free-size < low {
+	if f.free-size < low && low > 0 {
 		return fmt.Errorf("%w: %d bytes free, floor %d", ErrDiskFull, f.free, low)
 	}
 	return nil

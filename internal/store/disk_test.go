@@ -373,7 +373,7 @@ func TestSparseBallast(t *testing.T) {
 // A copy takes the place of the open store, as after mv to another file system and back. No restart would find a later write.
 func TestACopyInThePlaceOfTheStore(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
-	s := openTest(t, dir, Options{FreeFloor: 1})
+	s := openTest(t, dir, Options{}) // also without a floor
 	put(t, s, "k", "v")
 	must(t, errors.Join(os.Rename(copyDir(t, dir), dir+".copy"), os.Rename(dir, dir+".own"), os.Rename(dir+".copy", dir)))
 	time.Sleep(floorEvery)

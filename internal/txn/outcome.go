@@ -36,7 +36,7 @@ func (a *attempt) noQuorum(timeout bool) error {
 	err := quorumError(len(a.good), a.need, silent, a.failed)
 	switch {
 	case dsv.KindOf(err) == dsv.KindDiskFull:
-		dsv.AsError(err).Detail = "nothing took effect: no room on the disk of " + strings.Join(a.full, " and of ")
+		dsv.AsError(err).Detail = "nothing took effect: no room, or no store, on the disk of " + strings.Join(a.full, " and of ")
 	case dsv.CodeOf(a.failed) == dsv.CodeNotReady && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
 		dsv.AsError(err).Detail += "; " + string(a.by) + " says: " + dsv.AsError(a.failed).Detail
 	}

@@ -120,16 +120,18 @@ func TestAnOwnerWaitsForItsHeir(t *testing.T) {
 	})
 }
 
-// A holder has never joined, as after a restore. It may bring shards, so no version counts as lost.
+// An owner has never joined, as after a restore. It may bring shards, so no version counts as lost.
 func TestAnOwnerWaitsForAHolderThatNeverJoined(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Disk: true, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
-		appoint(c, c.Nodes[0], c.Nodes[5])
-		for _, n := range c.Nodes[:3] {
+		time.Sleep(time.Second)
+		c.Nodes[0].Stop()
+		next, _, err := c.Invite(c.Nodes[5]).Appoint(c.Nodes[0].ID, c.Nodes[5].ID)
+		c.Must(err)
+		c.Enforce(next.Retire(c.Nodes[0].ID), commitlog.Control, 0)
+		for _, n := range c.Nodes[1:3] {
 			n.Wipe()
-		}
-		for _, n := range c.Nodes[:3] {
 			n.Start()
 		}
 		if time.Sleep(time.Minute); log.given.Load() {
