@@ -23,9 +23,12 @@ func TestExportStaysInItsFolder(t *testing.T) {
 	}
 }
 
-// nodeThatSays starts a node that gives one answer to every request, and returns an environment that names it.
-func nodeThatSays(t *testing.T, answer string) func(string) string {
-	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+// nodeThatSays starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
+func nodeThatSays(t *testing.T, answer string, look ...func(*http.Request)) func(string) string {
+	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		for _, f := range look {
+			f(r)
+		}
 		w.Header().Set("DSV-Code", "ok")
 		io.WriteString(w, answer)
 	}))

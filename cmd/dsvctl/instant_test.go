@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"net/http"
 	"strings"
 	"testing"
 )
@@ -17,5 +18,19 @@ func TestNotFinalIsTold(t *testing.T) {
 		if strings.Count(said.String(), notFinal) != 1 {
 			t.Errorf("%s: %v, and it says\n%s", command, err, said)
 		}
+	}
+}
+
+// An export may be the last chance to save values, when no strict read succeeds any more.
+func TestExportReadsValuesLocally(t *testing.T) {
+	getenv := nodeThatSays(t, `{"names":[{"namespace":"a","key":"K"}],"value":"eA==","version":1}`, func(r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/K") && r.URL.Query().Get("consistency") != "local" {
+			t.Errorf("it asks for %s", r.URL)
+		}
+	})
+	root := newRoot(&app{stdout: io.Discard, stderr: io.Discard, getenv: getenv})
+	root.SetArgs(strings.Fields("secret export - -n a --consistency local"))
+	if err := root.ExecuteContext(t.Context()); err != nil {
+		t.Error(err)
 	}
 }

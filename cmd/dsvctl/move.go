@@ -83,7 +83,7 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 		if err != nil {
 			return dsv.Secret{}, err
 		}
-		found, err := a.get(ctx, c, p, &dsv.ReadOptions{At: a.at.Time})
+		found, err := a.get(ctx, c, p, &dsv.ReadOptions{At: a.at.Time, Consistency: a.how})
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
 		}
