@@ -103,9 +103,11 @@ func (n *Node) tellNextLog(generation int) (r rescue.Report, err error) {
 		return r, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
 	}
 	if lc.Generation = generation; generation > 0 {
-		var l *commitlog.Log
-		l, err = commitlog.Open(ctx, lc)
-		_ = l.Close() // it may be nil
+		l, err := commitlog.Open(ctx, lc)
+		_ = l.Close()                             // it may be nil
+		if errors.Is(err, commitlog.ErrRefused) { // nothing else counts: a broker that hides the topics must not keep the old log open
+			return r, err
+		}
 	}
-	return rescue.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, err
+	return rescue.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, nil
 }

@@ -57,7 +57,7 @@ func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 }
 
 // NextLog asks a node which Brokers and Topics its configuration file names now. It is an error if the node does not
-// reach them, might not start again, or could not use a generation of the log there. For 0 it tries none.
+// reach them, might not start again, or lacks rights on a generation of the log there. For 0 it tries none.
 func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, question{Want: wantBrokers, Generation: generation})
 }
