@@ -52,6 +52,9 @@ func TestANewKeyThatOnlyTheNewLogHas(t *testing.T) {
 
 // The store of a node is gone, and only its process has the shards. A new log must not end that process.
 func TestADisklessNodeDoesNotRestart(t *testing.T) {
+	if onKafka() > 0 {
+		t.Skip("it loses the log by emptying the embedded broker's directory")
+	}
 	w := ownWorld(t, "diskless", 5)
 	dir, lay := filepath.Join(w.DataDir(1), "store"), w.Layout()
 	if err := os.Rename(dir, dir+".away"); err != nil {
