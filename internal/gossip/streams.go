@@ -18,8 +18,8 @@ import (
 
 // Limits of the connections that others make. A member needs one every now and then.
 const (
-	maxStreams = 16      // at a time
-	maxStream  = 1 << 20 // bytes that come over one; a list of 255 members has less than half of it
+	maxStreams = 16        // at a time
+	maxStream  = 128 << 10 // bytes that come over one; a list of 255 members has less than half of it
 )
 
 // transport wraps memberlist's transport, which by itself accepts unlimited connections and any bytes from anybody.

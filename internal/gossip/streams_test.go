@@ -5,14 +5,18 @@ import (
 	"compress/lzw"
 	"crypto/aes"
 	"crypto/cipher"
+	"encoding/binary"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 // survives sends something to a node's gossip on loopback. What must not happen is a panic of memberlist, which ends all tests.
@@ -82,6 +86,27 @@ func TestGossipKeySendsNothing(t *testing.T) {
 		gcm, _ := cipher.NewGCM(block)
 		head, nonce := []byte{10, 0, 0, 0, 1 + 12 + 16}, make([]byte, 12)
 		exchange(t, addr, gcm.Seal(append(append(head[:5:5], 1), nonce...), nonce, nil, head))
+	})
+}
+
+// What a stranger can make a node hold is bounded by the longest message of a member: the list of all, with the longest names.
+func TestTheLongestListFits(t *testing.T) {
+	survives(t, func(g *Gossip, addr string) {
+		members := map[dsv.NodeID]string{}
+		list := []byte("\x06\x81\xa5Nodes\xcc\xfe")
+		for i := range 254 {
+			id := fmt.Sprintf("%064d", i)
+			members[dsv.NodeID(id)] = "127.0.0.1:1"
+			list = fmt.Appendf(list, "\x86\xa4Name\xd9\x40%s\xa4Addr\xb0%s\xa4Port\xcd\xff\xff\xa4Meta\xb0%016d\xabIncarnation\xce\x7f\xff\xff\xff\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00", id, []byte(net.IPv6loopback), i)
+		}
+		g.SetMembers(members)
+		nonce, head := make([]byte, 12), binary.BigEndian.AppendUint32([]byte{sealedType}, uint32(1+12+len(list)+16))
+		message := crypt.GCM(key.Reveal()).Seal(slices.Concat(head, []byte{1}, nonce), nonce, list, head)
+		exchange(t, addr, message)
+		size := len(exchange(t, addr, message)) + 254*len(dsv.Incarnation{}) // its State names each, once they have spoken
+		if n := g.ml.NumMembers(); n != 255 || size > maxStream/2 || size < maxStream/4 {
+			t.Errorf("a list of %d members has %d bytes, and the limit is %d", n, size, maxStream)
+		}
 	})
 }
 
