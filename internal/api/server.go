@@ -134,13 +134,12 @@ func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 func (s *Server) Drain() { s.draining.Store(true) }
 
 // Shutdown stops listening, waits for the requests in flight until ctx ends,
-// then cuts them off. Idempotent.
-func (s *Server) Shutdown(ctx context.Context) error {
-	err := s.http.Shutdown(ctx)
-	if err != nil {
+// then cuts them off. That is no fault of the server: a backup may take hours. Idempotent.
+func (s *Server) Shutdown(ctx context.Context) {
+	if s.http.Shutdown(ctx) != nil {
+		s.cfg.Log.Warn("this node stops, and cuts off the requests and backups that have not ended")
 		_ = s.http.Close()
 	}
-	return err
 }
 
 // registerMetrics makes the metrics of the API. Labels are routes, methods and codes, never a name.

@@ -365,9 +365,9 @@ func (n *Node) Close() (err error) {
 		n.leave() // first: the process may be killed before all requests have ended
 		ctx, cancel := context.WithTimeout(context.Background(), closeFor)
 		defer cancel()
-		err = n.api.Shutdown(ctx)
+		n.api.Shutdown(ctx)
 		if n.gossip != nil {
-			err = errors.Join(err, n.gossip.Close())
+			err = n.gossip.Close()
 		}
 		n.peers.Open(nil)
 		if n.pool != nil {

@@ -121,7 +121,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 				return err
 			}
 			if !current {
-				return answer(w, Report{}, errors.New("the other nodes do not confirm that this one has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
+				return answer(w, Report{}, errors.New("this node cannot store what the log brings, or the other nodes do not confirm that it has the present state, so its backup might lack the newest secrets: back up another node, and look at dsvctl status"))
 			}
 			return s.sendCopy(w, tx, h)
 		})

@@ -77,7 +77,7 @@ func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		defer cancel()
-		_ = s.Shutdown(ctx)
+		s.Shutdown(ctx)
 		if err := <-done; err != nil {
 			t.Error(err)
 		}

@@ -37,6 +37,11 @@ func withQuorum(t *testing.T, q dsv.Quorum, partitions int, f func(*world)) {
 
 // backup asks node i as dsvctl backup does.
 func (w *world) backup(i int) (h rescue.Header, err error) {
+	err = w.askAsAdmin(i).Backup(context.Background(), func(r *rescue.Reader) error { h = r.Header; return r.Copy(io.Discard, nil) })
+	return h, err
+}
+
+func (w *world) askAsAdmin(i int) *rescue.Node {
 	c, err := people.ReadCluster(w.lay.PeopleCluster())
 	w.must(err)
 	text, err := os.ReadFile(w.lay.AdminToken())
@@ -45,9 +50,23 @@ func (w *world) backup(i int) (h rescue.Header, err error) {
 	w.must(err)
 	conf, err := c.TLS(c.Nodes[i].ID, rescue.Protocol)
 	w.must(err)
-	n := rescue.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
-	err = n.Backup(context.Background(), func(r *rescue.Reader) error { h = r.Header; return r.Copy(io.Discard, nil) })
-	return h, err
+	return &rescue.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
+}
+
+// A node that is told to stop cuts off a slow backup, and ends without an error. The backup must not pass for whole.
+func TestStopDuringABackup(t *testing.T) {
+	withTLS(t, func(w *world) {
+		for _, key := range []string{"K1", "K2", "K3"} {
+			w.put(0, simPath(key), strings.Repeat("v", dsv.MaxValue))
+		}
+		err := w.askAsAdmin(0).Backup(context.Background(), func(r *rescue.Reader) error {
+			w.stopNode(0)
+			return r.Copy(io.Discard, nil)
+		})
+		if err == nil {
+			w.t.Error("the backup has no error")
+		}
+	})
 }
 
 // Kafka goes away, for n1 a moment later than for the others. Backups that are made long after lack what n1 has acknowledged.
