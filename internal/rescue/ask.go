@@ -83,6 +83,8 @@ func (n *Node) report(ctx context.Context, q question, with ...[]byte) (r Report
 		return r, err
 	} else if r.Error == ErrNew.Error() {
 		return r, ErrNew
+	} else if r.Error == ErrKey.Error() {
+		return r, ErrKey
 	}
 	return r, errors.New(r.Error)
 }

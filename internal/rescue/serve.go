@@ -123,6 +123,9 @@ var ErrNotOpen = errors.New("the node has not opened its store yet, or cannot: i
 // ErrNew is the answer of a node with an empty disk.
 var ErrNew = errors.New("the node is new and has nothing yet")
 
+// ErrKey is the answer of a node for which the key of the operator was replaced, or is not made yet.
+var ErrKey = errors.New("this is not signed by a key of the operator that is in force on this node: if it was off while that key was made, use the other one")
+
 // Serve answers one question, and closes conn. It calls authorized after the signature is
 // verified. from is nil before the store is open.
 func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
@@ -236,7 +239,7 @@ func (s *Source) judge(conn *tls.Conn, q *question) error {
 		return ErrNew
 	}
 	if !slices.ContainsFunc(conf.Operators, signed) {
-		return errors.New("this is not signed by a key of the operator that is in force on this node: if it was off while that key was made, use the other one")
+		return ErrKey
 	}
 	return nil
 }

@@ -100,6 +100,8 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 		return conflict("the log", "lacks a change that "+ids(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")
+	} else if later = those(nodes, func(n *reported) bool { return errors.Is(n.err, rescue.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
+		return dsv.Invalid("--with", "does not count for "+ids(later)+", so nothing was done: use the key that has replaced it, or the other key of the operator")
 	}
 	return err
 }

@@ -71,27 +71,37 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 // Kafka loses a change that the nodes have read, and the operator has an older copy of his directory. It must not
 // sign a second CONFIG for that epoch: nodes would end up with different ones.
 func TestAnOlderCopySignsNoSecondConfig(t *testing.T) {
-	withPartitions(t, 2, func(w *world) {
-		known := filepath.Join(w.lay.Dir, "log.config")
-		older, err := os.ReadFile(known)
-		w.must(err)
-		lose := w.fork(w.nodes, true)
-		tool, key := w.openTool(io.Discard)
-		defer tool.Close()
-		dial := tool.Dial
-		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
-		}
-		w.must(tool.ReplaceKey(context.Background(), key, "n5"))
-		time.Sleep(5 * time.Second)
-		lose()
-		time.Sleep(10 * time.Second)
-		w.must(os.WriteFile(known, older, 0o600))
-		tool.Dial = dial
-		if err := tool.ReplaceKey(context.Background(), key, "n4"); !strings.Contains(fmt.Sprint(err), "lacks a change that n1, n2, n3, n4") {
-			w.t.Error(err)
-		}
-	})
+	for lost, want := range map[dsv.NodeID]string{"n5": "lacks a change that n1, n2, n3, n4", "": "does not count for n1, n2, n3, n4, n5"} {
+		withPartitions(t, 2, func(w *world) {
+			older := map[string][]byte{filepath.Join(w.lay.Dir, "log.config"): nil, w.lay.Topology(): nil, w.lay.OperatorKey(2): nil}
+			for path := range older {
+				text, err := os.ReadFile(path)
+				w.must(err)
+				older[path] = text
+			}
+			lose := w.fork(w.nodes, true)
+			tool, key := w.openTool(io.Discard)
+			dial := tool.Dial
+			tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				return dial(ctx, network, strings.Replace(addr, brokerHost+":9092", deposedHost+":9092", 1))
+			}
+			w.must(tool.ReplaceKey(context.Background(), key, lost)) // without a node it replaces the second key of the operator
+			tool.Close()
+			time.Sleep(5 * time.Second)
+			lose()
+			time.Sleep(10 * time.Second)
+			for path, text := range older {
+				w.must(os.WriteFile(path, text, 0o600))
+			}
+			tool, _ = w.openTool(io.Discard)
+			defer tool.Close()
+			second, err := setup.OperatorKey(w.lay.OperatorKey(2))
+			w.must(err)
+			if err := tool.ReplaceKey(context.Background(), second, "n4"); !strings.Contains(fmt.Sprint(err), want) {
+				w.t.Errorf("it should say %q: %v", want, err)
+			}
+		})
+	}
 }
 
 // Somebody copies the wrong file over a key. The node would not come back from its next start.
