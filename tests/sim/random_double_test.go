@@ -93,7 +93,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 func (r *run) writeThenRead(writer, reader *slot, ns dsv.Namespace, end time.Time) {
 	key := pathOf(ns.String(), "CORNER").Key
 	r.todo = append(r.todo, func() bool {
-		if r.mending || time.Now().After(end) {
+		if r.mending || time.Now().After(end) || !slices.Contains(*r.asked.Load(), reader) {
 			return true
 		}
 		put := dsv.Op{Kind: dsv.OpPut, Key: key, Value: dsv.SecretOf(fmt.Append(nil, "corner-", rand.Uint64()))}

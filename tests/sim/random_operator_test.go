@@ -60,6 +60,7 @@ func (r *run) change(rnd *rand.Rand, old, fresh *slot, gone bool) {
 	ch := setup.MemberChange{Gone: gone}
 	if old != nil {
 		ch.Old, ch.Stolen, old.leaving = old.id, gone && r.enemy.is(old), true
+		r.publish()
 	}
 	if fresh != nil {
 		ch.New = fresh.described()

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/tests/history"
 )
 
@@ -278,10 +279,14 @@ func (r *run) supervise() {
 }
 
 // publish tells other goroutines which processes there are. Clients do not ask a hostile node: it
-// could tell them anything, and use their token.
+// could tell them anything, and use their token. Nor do they ask processes that were replaced or are
+// being removed, while there are k of them: those can confirm an old state to each other (docs/THREATS.md).
 func (r *run) publish() {
 	all := slices.Concat(r.nodes, r.ghosts)
 	honest := slices.DeleteFunc(slices.Clone(all), r.enemy.is)
+	if former := func(s *slot) bool { return s.leaving || slices.Contains(r.ghosts, s) }; lists.Count(all, former) >= r.quorum.K {
+		honest = slices.DeleteFunc(honest, former)
+	}
 	r.all.Store(&all)
 	r.asked.Store(&honest)
 }
