@@ -23,6 +23,24 @@ func TestExportStaysInItsFolder(t *testing.T) {
 	}
 }
 
+// A shell evaluates a word that it has completed, and scripts loop over lists. A node must not get a command in there.
+func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
+	for name, honest := range map[string]bool{"a/b": true, "a/$(id)": false} {
+		getenv := nodeThatSays(t, `{"namespaces":["`+name+`"],"names":[{"key":"`+name[2:]+`"}]}`)
+		for _, line := range []string{"__complete secret list -n a", "__complete token create --prefix a", "__complete secret get a/", "__complete secret get a:", "ns list", "secret list -r -n a"} {
+			said := new(strings.Builder)
+			root := newRoot(&app{stdout: said, stderr: io.Discard, getenv: getenv})
+			root.SetOut(said)
+			root.SetErr(io.Discard)
+			root.SetArgs(strings.Fields(line))
+			_ = root.ExecuteContext(t.Context())
+			if got := said.String(); strings.Contains(got, "$(") || honest && !strings.Contains(got, "a/b") && !strings.Contains(got, "a:b") {
+				t.Errorf("%s, for %s: %q", line, name, got)
+			}
+		}
+	}
+}
+
 // nodeThatSays starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
 func nodeThatSays(t *testing.T, answer string, look ...func(*http.Request)) func(string) string {
 	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -41,11 +41,17 @@ func nsCommand(a *app) *cobra.Command {
 	return group("ns", "Find namespaces", cmd)
 }
 
+// errBadName keeps a hostile node from choosing the name of a file, or what a shell runs when it completes a word.
+var errBadName = dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a name that no secret can have")
+
 // namespaces reads all pages.
 func namespaces(ctx context.Context, c *client.Client, o dsv.ListOptions) ([]string, error) {
 	o.Limit = dsv.MaxList
 	for all := []string{}; ; {
 		page, err := c.Namespaces(ctx, &o)
+		if slices.ContainsFunc(page.Namespaces, func(ns string) bool { _, bad := dsv.ParseNamespace(ns); return bad != nil }) {
+			return nil, errBadName
+		}
 		if all, o.After = append(all, page.Namespaces...), page.Next; err != nil || o.After == "" {
 			return all, err
 		}
@@ -72,8 +78,8 @@ func (a *app) names(ctx context.Context, c *client.Client, ns string, below bool
 			page, err = c.List(ctx, in, &o)
 		}
 		for _, n := range page.Names {
-			if _, bad := dsv.ParseKey(n.Key); bad != nil { // it may become the name of a file
-				return nil, dsv.E(dsv.KindInternal, dsv.CodeInternal, "the node lists a name that no secret can have")
+			if _, bad := dsv.ParseKey(n.Key); bad != nil {
+				return nil, errBadName
 			}
 			n.Namespace = spaces[0]
 			all = append(all, n)

@@ -45,6 +45,7 @@ func (g jsGrammar) entries(text []byte) (out []entry, _ []dsv.Fault) {
 			e.value = nextDollar.ReplaceAllFunc(e.value, func(m []byte) []byte { return m[1:] }) // a bare $ is lost
 		}
 		if g.fills && quote != '\'' {
+			e.value = bytes.ReplaceAll(e.value, []byte(`\$`), []byte{'$'})
 			var places []int
 			for i, c := range e.value {
 				if c == '$' || c == '`' {

@@ -303,6 +303,10 @@ func TestReadersThatChangeValues(t *testing.T) {
 	if told := Unlike(out); len(told) != 2 || !strings.Contains(told[1].Detail, "dotenvx") {
 		t.Errorf("of %q it tells %v", out, told)
 	}
+	loses := func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(`\$'`)), true } // its back-slash, in all quotes that it fits
+	if out, faults := Render(f, loses, Dialect{d: dotenvx}); len(faults) == 0 {
+		t.Errorf("for dotenvx: %q", out)
+	}
 	if told := UnlikeInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(told) != 2 || told[0].Detail != "docker" || told[1].Detail != "docker, systemd" {
 		t.Errorf("it tells %v", told)
 	}
