@@ -170,7 +170,10 @@ func (n *Node) gauges() []api.Gauge {
 			}
 			return sum
 		})},
-		{Name: "dsv_disk_free_bytes", Help: "Free space where the store lies; -1 if it cannot be read.", Value: func() float64 { free, _ := n.disk(); return float64(free) }},
+		{Name: "dsv_disk_free_bytes", Help: "Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", Value: func() float64 {
+			free, _ := n.disk()
+			return float64(free * is(!n.diskless()))
+		}},
 		{Name: "dsv_disk_floor_bytes", Help: "Free space below which the node takes no new writes.", Value: func() float64 { _, floor := n.disk(); return float64(floor) }},
 		{Name: "dsv_certificate_end_timestamp_seconds", Help: "When the first of the certificates ends that this node shows and sees, in Unix time.",
 			Value: func() float64 {

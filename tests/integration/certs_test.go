@@ -285,6 +285,9 @@ func (w *world) losesItsStore(t *testing.T) {
 			return err
 		})
 	}
+	if got := w.asker(t).do(t, 1, "GET", "/metrics", ""); !strings.Contains(got.body, "\ndsv_disk_free_bytes 0\n") {
+		t.Error("no graph shows it")
+	}
 	if err := os.Rename(dir+".away", dir); err != nil {
 		t.Fatal(err)
 	}
