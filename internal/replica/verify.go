@@ -31,20 +31,20 @@ func (r *Replica) verify() error {
 			return err
 		}
 	}
-	again := false
-	err := r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
+	var g Generation
+	sound := false
+	err := r.View(func(tx store.Txn) error {
 		noted, err := store.Value(tx, settingsDigestKey)
-		if err != nil {
-			return err
+		found, bad := sumOfSettings(tx)
+		if sound = bad == nil && bytes.Equal(found[:], noted); err == nil && !sound {
+			g, err = ReadGeneration(tx)
 		}
-		if found, err := sumOfSettings(tx); err == nil && bytes.Equal(found[:], noted) {
-			return nil
-		}
-		g, err := ReadGeneration(tx)
-		again = g.Number > 0
-		return errors.Join(err, forgetSettings(tx))
+		return err
 	})
-	if err == nil && again {
+	if err == nil && !sound { // the digest goes first, so that a crash in between is noticed
+		err = drop(context.Background(), r.cfg.Store, [][]byte{settingsDigestKey, settingsKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(RemovedTokens)})
+	}
+	if err == nil && g.Number > 0 {
 		err = ErrSettings
 	}
 	return err
@@ -67,14 +67,4 @@ func verifyPartition(tx store.Txn, p dsv.Partition) error {
 		err = fmt.Errorf("%w: partition %d: the rows do not match their digest at offset %d", ErrDamaged, p, h.Offset)
 	}
 	return err
-}
-
-// forgetSettings removes the settings, so that the control topic is read from its start.
-func forgetSettings(tx store.Txn) error {
-	for _, prefix := range [][]byte{settingsKey, settingsDigestKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(RemovedTokens)} {
-		if _, err := tx.DeletePrefix(prefix); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -163,5 +164,25 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		} else if _, err := n.Rep.Book().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}
+	})
+}
+
+// Revoked tokens stay for ever, so one transaction cannot remove them all.
+func TestDamagedSettingsOfManyTokens(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		n.Crash()
+		for i := range 45 {
+			change(c, n, func(tx store.Txn) (err error) {
+				for j := 0; j < 1000 && err == nil; j++ {
+					err = tx.Put(fmt.Appendf(nil, "%s%08d%08d", replica.RemovedTokens, i, j), fmt.Appendf(nil, "\x0a\x10%08d%08d", i, j))
+				}
+				return err
+			})
+		}
+		if err := n.Open(n.Config()); err != nil {
+			t.Fatal(err)
+		}
+		n.Ready()
 	})
 }
