@@ -263,8 +263,11 @@ func (l *Log) guard() {
 	}
 }
 
-// Ends is EndOffset for all partitions at once. It skips those whose leaders do not answer before ctx ends.
+// Ends is EndOffset for all partitions at once. It skips those whose leaders do not answer before ctx ends, and all while the log is Down.
 func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
+	if l.Down() { // the client would wait for a silent broker past any deadline
+		return nil
+	}
 	return l.places(l.adm.ListEndOffsets(ctx, l.cfg.Topics()...))
 }
 

@@ -1,9 +1,13 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -29,23 +34,26 @@ var errNoAnswer = errors.New("commitlog: the broker does not answer for the part
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	for {
 		good := map[string]map[int32]kgo.Offset{}
-		for p, cur := range from {
-			at, reason, err := l.verify(p, cur)
+		ps, cursors := slices.Sorted(maps.Keys(from)), maps.Clone(from)
+		var mu sync.Mutex
+		lists.AtOnce(ps, func(_ int, p dsv.Partition) { // Kafka may be far
+			at, reason, err := l.verify(p, cursors[p])
 			if err != nil {
 				l.health.doubt() // asked again below, unless the topic is gone
-				continue
+				return
 			}
+			mu.Lock()
+			defer mu.Unlock()
 			delete(from, p)
-			topic, part, _ := l.cfg.topic(p)
-			if reason != "" {
+			if topic, part, _ := l.cfg.topic(p); reason != "" {
 				l.suspect(p, reason)
-				continue
+			} else {
+				if good[topic] == nil {
+					good[topic] = map[int32]kgo.Offset{}
+				}
+				good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cursors[p].Epoch)
 			}
-			if good[topic] == nil {
-				good[topic] = map[int32]kgo.Offset{}
-			}
-			good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cur.Epoch)
-		}
+		})
 		l.cl.AddConsumePartitions(good)
 		if len(from) == 0 || l.Gone() != "" || !sleep.For(l.life, retryPause) {
 			return
@@ -135,6 +143,20 @@ func (l *Log) Begin(ctx context.Context, p dsv.Partition) (int64, error) {
 		l.health.begins.Store(p, begin)
 	}
 	return begin, err
+}
+
+// Span is the Begin and the EndOffset of a partition.
+type Span struct{ Begin, End int64 }
+
+// Spans returns that of each of ps, in their order. It asks for all at the same time: there may be a thousand, and Kafka may be far.
+func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
+	spans, errs := make([]Span, len(ps)), make([]error, len(ps))
+	lists.AtOnce(ps, func(i int, p dsv.Partition) {
+		if spans[i].Begin, errs[i] = l.Begin(ctx, p); errs[i] == nil {
+			spans[i].End, errs[i] = l.EndOffset(ctx, p)
+		}
+	})
+	return spans, cmp.Or(errs...)
 }
 
 func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, error) {

@@ -41,6 +41,11 @@ func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition) error {
 	if err != nil {
 		return replica.LogError(err)
 	}
+	return c.waitUpTo(ctx, p, end)
+}
+
+// waitUpTo is waitEnd for an end that a broker has just told.
+func (c *Coordinator) waitUpTo(ctx context.Context, p dsv.Partition, end int64) error {
 	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) && !c.rep.Behind(p) {
 		return err
 	}

@@ -49,14 +49,19 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 	}
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
+	var ends map[dsv.Partition]int64
+	if o.Consistency != dsv.Local {
+		ends = c.rep.Log().Ends(ctx)
+	}
 	for p := range dsv.Partition(c.rep.Partitions()) {
-		if err := c.rep.Usable(p); err != nil {
-			return out, err
+		err := c.rep.Usable(p)
+		if end, told := ends[p]; err == nil && told {
+			err = c.waitUpTo(ctx, p, end)
+		} else if err == nil && o.Consistency != dsv.Local {
+			err = c.waitEnd(ctx, p)
 		}
-		if o.Consistency != dsv.Local {
-			if err := c.waitEnd(ctx, p); err != nil {
-				return out, err
-			}
+		if err != nil {
+			return out, err
 		}
 		for _, root := range roots {
 			var found []string

@@ -50,10 +50,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
 	asking, cancel := context.WithTimeout(ctx, c.cfg.Timeout/4)
 	defer cancel()
-	var ends map[dsv.Partition]int64
-	if !c.rep.Log().Down() { // the client would wait for a silent broker past any deadline
-		ends = c.rep.Log().Ends(asking)
-	}
+	ends := c.rep.Log().Ends(asking)
 	var wrong time.Duration
 	for _, p := range rs.Partitions {
 		wrong = max(wrong, ahead(p.Head.T))
@@ -195,7 +192,7 @@ func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 // askMembers asks every other member about its copy. A member that does not
 // answer in time keeps what it said before, with shards and holes unknown. It returns their warnings.
 func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) []string {
-	ctx, cancel := context.WithTimeout(ctx, 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(ctx, 450*time.Millisecond) // a far node answers in time, and all limits of status stay below that of a request
 	defer cancel()
 	warnings := make([]string, len(members))
 	lists.AtOnce(members, func(i int, _ dsv.MemberStatus) {

@@ -41,7 +41,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case !m.Whole && !st.Log.Available:
 			why(dsv.Degraded, "%s cannot tell yet whether it has everything: it waits for the log", m.Node)
 		case !m.Whole:
-			why(dsv.Degraded, "%s reads the log, checks its disk, or finds a part of the log damaged or unlike what the others have read", m.Node)
+			why(dsv.Degraded, "%s reads the log, checks its disk, is slow to answer, or finds a part of the log damaged or unlike what the others have read", m.Node)
 		}
 		if m.StaleKeepers {
 			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force. If you have changed them, copy keepers.yaml of its data directory into the file; else somebody has an administrator's token", m.Node)

@@ -125,6 +125,8 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() + "): run dsvctl log rebuild again"
 		case (gone != "" || n.alarms.has("log")) && errors.Is(err, commitlog.ErrRefused):
 			alarm = "this node cannot look whether the log was made anew: " + err.Error()
+		case other && err != nil:
+			alarm = "the log was made anew, and this node cannot read the new one yet: " + err.Error()
 		case err != nil:
 			continue
 		case other && why != "":

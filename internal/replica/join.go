@@ -101,16 +101,21 @@ const joinEvery = 200 * time.Millisecond
 // applies the log to its end and appends a JOIN with the next number. If another JOIN came
 // first, this one is void, and it appends a new one.
 func (r *Replica) joinLoop(ctx context.Context) {
-	ends := map[dsv.Partition]int64{}
+	ends := slices.Repeat([]int64{-1}, len(r.all())) // as the log first told them
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinEvery {
+		lists.AtOnce(r.all(), func(i int, p *part) { // Kafka may be far
+			if ends[i] < 0 && p.diverged.Load() == nil {
+				ends[i] = r.endBeyond(ctx, p)
+			}
+		})
 		missing := 0
-		for _, p := range r.all() {
+		for i, p := range r.all() {
 			joined := p == r.control || r.joined(p.id)
 			if joined && p.complete.Load() || p.diverged.Load() != nil {
 				continue
 			}
 			missing++
-			if !r.caughtUp(ctx, p, ends) || !r.isMember(p) {
+			if ends[i] < 0 || p.headNow().Offset < ends[i]-1 || !r.isMember(p) {
 				continue
 			}
 			if err := r.checkMemberKey(r.Config()); err != nil { // the node stays: dsvctl log rebuild may need its state, and a newer log may have its key
@@ -135,18 +140,14 @@ func (r *Replica) joinLoop(ctx context.Context) {
 	}
 }
 
-// caughtUp reports whether a partition is applied up to the end that the log had at the first call. It stays false
-// if the log has lost records that this node has applied, because appending to such a log could hide the loss.
-func (r *Replica) caughtUp(ctx context.Context, p *part, ends map[dsv.Partition]int64) bool {
-	if _, ok := ends[p.id]; !ok {
-		applied := p.headNow().Offset
-		end, err := r.cfg.Log.EndOffset(ctx, p.id)
-		if err != nil || end <= applied {
-			return false
-		}
-		ends[p.id] = end
+// endBeyond asks for the end of a partition. It is -1 if the log does not tell it, or has lost records that this node
+// has applied: appending to such a log could hide the loss.
+func (r *Replica) endBeyond(ctx context.Context, p *part) int64 {
+	applied := p.headNow().Offset
+	if end, err := r.cfg.Log.EndOffset(ctx, p.id); err == nil && end > applied {
+		return end
 	}
-	return p.headNow().Offset >= ends[p.id]-1
+	return -1
 }
 
 func (r *Replica) joinOne(p *part, before meta.Store) {

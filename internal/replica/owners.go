@@ -24,13 +24,13 @@ type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
 const (
 	askAgain   = 50 * time.Millisecond  // while too few others have applied a change: after twice as long each time,
 	askRarely  = time.Second            // up to this
-	askFor     = 300 * time.Millisecond // how long one may take to answer
+	askFor     = 300 * time.Millisecond // one may take this long to answer, and that pause on top: it may be far
 	ownersWait = time.Second            // how long a stage waits for it at most
 )
 
 // ErrOwners refuses to acknowledge a stage.
 var ErrOwners = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-	Detail: "the directory of a node was replaced, and too few of the others have read that yet: start those that are off, or replace them as well"}
+	Detail: "a disk, a member or a key has changed, and too few nodes say that they have read that: dsvctl status shows which are off or slow. Start those, or replace them"}
 
 func (p *part) ownersKnown() bool { return p.headNow().OwnersChangedAt <= p.ownersConfirmedAt.Load() }
 
@@ -56,7 +56,7 @@ func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
 	for pause := askAgain; ; {
 		var again <-chan time.Time
 		if r.ownersUnknown() {
-			if err := r.learnOwners(ctx, ask); err != nil && ctx.Err() == nil {
+			if err := r.learnOwners(ctx, ask, askFor+pause); err != nil && ctx.Err() == nil {
 				r.cfg.Logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
 			}
 			again = time.After(pause)
@@ -83,8 +83,8 @@ type asked struct {
 }
 
 // learnOwners asks all members once, and judges as the answers come.
-func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
-	ctx, cancel := context.WithTimeout(ctx, askFor)
+func (r *Replica) learnOwners(ctx context.Context, ask Ask, limit time.Duration) error {
+	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	about := make([]asked, len(r.parts))
 	for i, p := range r.parts {
@@ -106,7 +106,7 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 			continue
 		}
 		r.tasks.Go(func() {
-			info, err := ask(ctx, m)
+			info, err := ask(asking, m)
 			if err != nil || len(info.GetOwners()) != len(r.parts) {
 				info = nil
 			}
@@ -119,7 +119,7 @@ func (r *Replica) learnOwners(ctx context.Context, ask Ask) error {
 			for i, o := range a.owners {
 				about[i].said[a.node] = o
 			}
-		case <-ctx.Done():
+		case <-asking.Done():
 			return nil
 		}
 		if err := r.judgeOwners(ctx, about); err != nil || !r.ownersUnknown() {

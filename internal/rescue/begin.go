@@ -51,11 +51,8 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		if err != nil {
 			return nil, 0, err
 		}
-		empty := true // except for the control topic, into which others may write
-		for p := range dsv.Partition(cfg.Partitions) {
-			end, e := l.EndOffset(ctx, p)
-			empty, err = empty && end == l.First(), errors.Join(err, e)
-		}
+		spans, err := l.Spans(ctx, l.Partitions()[:cfg.Partitions]...) // not the control topic, into which others may write
+		empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
 		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= max(cfg.Generation, used)+Ahead {
 			unused = g // Kafka's administrator has made its topics for us
 		} else if err == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -15,32 +16,30 @@ import (
 )
 
 // lacking returns the partitions whose next record for a store is not in the log any more, each with
-// the place at which the log begins now.
-func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv.Partition]int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, lackingFor)
+// what the log has of it now.
+func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv.Partition]commitlog.Span, error) {
+	asking, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
-	l, err := commitlog.Open(ctx, cfg)
+	l, err := commitlog.Open(asking, cfg)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = l.Close() }()
-	lacks := map[dsv.Partition]int64{}
-	for p := range dsv.Partition(cfg.Partitions) {
-		begin, err := l.Begin(ctx, p)
-		if err != nil {
-			return nil, err
-		}
-		if err := replica.View(ctx, st, func(tx store.Txn) error {
-			next, err := nextIn(l, tx, p)
-			if next < begin {
-				lacks[p] = begin
-			}
-			return err
-		}); err != nil {
-			return nil, err
-		}
+	spans, err := l.Spans(asking, l.Partitions()[:cfg.Partitions]...)
+	if err != nil {
+		return nil, err
 	}
-	return lacks, nil
+	lacks := map[dsv.Partition]commitlog.Span{}
+	return lacks, replica.View(ctx, st, func(tx store.Txn) error {
+		for p := range dsv.Partition(cfg.Partitions) {
+			if next, err := nextIn(l, tx, p); err != nil {
+				return err
+			} else if next < spans[p].Begin {
+				lacks[p] = spans[p]
+			}
+		}
+		return nil
+	})
 }
 
 // nextIn is the place of the next record for a store.
@@ -49,10 +48,8 @@ func nextIn(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) {
 	return max(h.Offset+1, l.First()), err
 }
 
-const (
-	lackingFor = 10 * time.Second // bounds the question where the log begins
-	searchFor  = time.Minute      // and the search for a state from its last progress on; members may be writing one
-)
+// searchFor bounds the search for a state from its last progress on; members may be writing one.
+const searchFor = time.Minute
 
 // ErrNoState means that records of the log were deleted, and nothing stands in their place.
 var ErrNoState = errors.New("a state is missing")
@@ -78,7 +75,7 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 // checkpoints finds a state for each partition in lacks that is whole in the log, that k members have
 // confirmed, and after which the log has all records. So no member alone can have made it up, and
 // none can bring an old one back.
-func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]int64) error {
+func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]commitlog.Span) error {
 	if len(lacks) == 0 {
 		return nil
 	}
@@ -97,32 +94,27 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	ends := map[dsv.Partition]int64{} // reading up to these offsets counts as progress
-	for p := range lacks {
-		if ends[p], err = l.EndOffset(ctx, p); err != nil {
-			return err
-		}
-	}
+	there := maps.Clone(lacks)                                           // to read that far counts as progress
 	agree := map[string]map[string]bool{}                                // members, by what they confirm
 	next := map[dsv.Partition][]byte{}                                   // sum of the next piece of the state that is read
 	changes := map[dsv.Partition]*meta.Diff{}                            // those that it has
 	compare := t.known.Epoch > 0 && t.known.Generation == cfg.Generation // a new store has none, and a new log may have given some up
 	err = Read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
-		if rec.Offset < ends[p] {
+		if rec.Offset < there[p].End {
 			idle.Reset(searchFor)
 		}
-		begin, ok := lacks[p]
+		span, ok := lacks[p]
 		if !ok {
 			return false, nil
 		}
-		if r := m.GetConfirm(); r != nil && r.GetPlace() >= begin && conf.Confirmed(p, r) {
+		if r := m.GetConfirm(); r != nil && r.GetPlace() >= span.Begin && conf.Confirmed(p, r) {
 			what := fmt.Sprintf("%d %d %x", p, r.GetPlace(), r.GetSum())
 			if agree[what] == nil {
 				agree[what] = map[string]bool{}
 			}
 			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
-				t.want[p], next[p], lacks[p], changes[p] = r.GetSum(), r.GetSum(), r.GetPlace(), new(meta.Diff) // a late CONFIRM of an older MARK must not replace it
+				t.want[p], next[p], lacks[p], changes[p] = r.GetSum(), r.GetSum(), commitlog.Span{Begin: r.GetPlace()}, new(meta.Diff) // a late CONFIRM of an older MARK must not replace it
 			}
 			agree[what][r.GetNode()] = true
 		}
@@ -147,12 +139,12 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 		return len(lacks) == 0, nil
 	})
 	if ctx.Err() != nil && t.ctx.Err() == nil {
-		for p, begin := range lacks {
+		for p, span := range lacks {
 			if next[p] != nil {
-				return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet", ErrNoState, p, begin, conf.Q.K)
+				return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet", ErrNoState, p, span.Begin, conf.Q.K)
 			}
 			return fmt.Errorf("%w: partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
-				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", ErrNoState, p, begin, conf.Q.K)
+				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", ErrNoState, p, span.Begin, conf.Q.K)
 		}
 	}
 	return err

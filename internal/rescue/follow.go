@@ -269,17 +269,17 @@ func (t *taking) plan(cfg commitlog.Config) error {
 	}
 	defer func() { _ = l.Close() }()
 	follows := t.now.Whole && t.now.Number == cfg.Generation
-	lacks := map[dsv.Partition]int64{}
+	spans, err := l.Spans(t.ctx, l.Partitions()...)
+	if err != nil {
+		return err
+	}
+	lacks := map[dsv.Partition]commitlog.Span{}
 	for i, p := range l.Partitions() {
 		var place meta.Place
 		if c.made.Places != nil {
 			place = c.made.Places[i]
 		}
-		begin, err := l.Begin(t.ctx, p)
-		if err != nil {
-			return err
-		}
-		need := t.settings && p == commitlog.Control
+		begin, need := spans[i].Begin, t.settings && p == commitlog.Control
 		if err := replica.View(t.ctx, t.st, func(tx store.Txn) error {
 			if follows {
 				next, err := nextIn(l, tx, p)
@@ -296,13 +296,9 @@ func (t *taking) plan(cfg commitlog.Config) error {
 		case !need:
 			continue
 		case begin > l.First():
-			lacks[p] = begin
+			lacks[p] = spans[i]
 		case c.made.Places != nil:
-			end, err := l.EndOffset(t.ctx, p) // the state may be trimmed away before it is read
-			if err != nil {
-				return err
-			}
-			t.want[p], t.ends[p] = place.Sum[:], end-1
+			t.want[p], t.ends[p] = place.Sum[:], spans[i].End-1 // the state may be trimmed away before it is read
 		}
 		t.drop = append(t.drop, p)
 	}

@@ -245,22 +245,21 @@ func survey(ctx context.Context, l *commitlog.Log, want *metapb.Config, ps []dsv
 // scan calls take with the records of some partitions, up to the end that each has now, or until take has seen
 // enough of it.
 func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(commitlog.Record, *metapb.Record) (enough bool, err error)) error {
+	spans, err := l.Spans(ctx, ps...)
+	if err != nil {
+		return logError("read", err)
+	}
 	left := map[dsv.Partition]int64{} // partitions to read on, and their ends
-	for _, p := range ps {
-		begin, err1 := l.Begin(ctx, p)
-		end, err2 := l.EndOffset(ctx, p)
-		if err := errors.Join(err1, err2); err != nil {
-			return logError("read", err)
-		}
-		if end > begin {
-			left[p] = end
+	for i, s := range spans {
+		if s.End > s.Begin {
+			left[ps[i]] = s.End
 		}
 	}
 	if len(left) == 0 {
 		return nil
 	}
 	var refused error // by take
-	err := rescue.Read(ctx, l, DefaultTimeout, func(rec commitlog.Record, m *metapb.Record) (enough bool, _ error) {
+	err = rescue.Read(ctx, l, DefaultTimeout, func(rec commitlog.Record, m *metapb.Record) (enough bool, _ error) {
 		if end, reading := left[rec.Partition]; reading {
 			if enough, refused = take(rec, m); enough || rec.Offset+1 >= end {
 				delete(left, rec.Partition)
