@@ -114,7 +114,7 @@ func TestMayStopOnlyWhoCanStart(t *testing.T) {
 		n := c.Nodes[0]
 		coord := firstOfFive(n)
 		for want, describe := range map[string]func(*wire.Info){
-			"has not told in time": func(*wire.Info) { time.Sleep(400 * time.Millisecond) },
+			"has not told in time": func(*wire.Info) { time.Sleep(500 * time.Millisecond) },
 			"cannot take its key":  func(i *wire.Info) { i.Warning = "cannot take its key" },
 		} {
 			c.Nodes[1].Peers.Describe = describe
