@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -28,6 +29,9 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	defer cancel()
 	q.header["Authorization"] = c.auth // nil sends no such header
 	q.header.Set("User-Agent", cmp.Or(c.cfg.UserAgent, "dsv-client"))
+	if strings.HasPrefix(q.url, "/v1/ns/-/") { // in a path this name stands for the header
+		q.header.Set("X-DSV-Namespace", "-")
+	}
 	failed := failures{unkept: q.op == "env"}
 	for rest := firstRest; ; rest = min(2*rest, longRest) {
 		begin := time.Now()

@@ -25,7 +25,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 	got, err := c.Env(ctx, cmp.Or(e.ns, refs[0].NS), q, nil)
 	switch failed := dsv.AsError(err); {
 	case err == nil && len(got.References) != len(refs):
-		return got, errOtherFile
+		return dsv.Env{}, errOtherFile
 	case err == nil:
 	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "":
 		return got, a.settle(ctx, c, failed)

@@ -47,18 +47,23 @@ func prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*tar
 }
 
 func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
-	path, process := follow(name)
+	path, process, foreign := follow(name)
 	t := &target{name: name}
-	was, err := os.Stat(name)
+	was, err := os.Lstat(path) // of the file that is written: name may lead elsewhere by now
+	if process {
+		was, err = os.Stat(path)
+	}
 	switch {
+	case foreign || err == nil && !process && planted(path, was):
+		return nil, usage(name + " belongs to another user, in a directory where anybody can make files: name another file")
 	case errors.Is(err, fs.ErrNotExist):
 		was = nil
 	case err != nil:
 		return nil, cannotWrite(name, err)
 	case was.IsDir():
 		return nil, usage(name + " is a directory: name a file")
-	case !process && planted(path, was):
-		return nil, usage(name + " belongs to another user, in a directory where anybody can make files: name another file")
+	case was.Mode()&fs.ModeSymlink != 0:
+		return nil, cannotWrite(name, syscall.ELOOP)
 	case process || !was.Mode().IsRegular():
 		t.size = -1
 		if fd, ok := openHere(path); ok {
@@ -67,7 +72,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 			}
 			return t, cannotWrite(name, err)
 		}
-		t.f, err = await(ctx, func() (*os.File, error) { return os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
+		t.f, err = await(ctx, func() (*os.File, error) { return os.OpenFile(path, os.O_WRONLY|os.O_APPEND, 0) }) // a named pipe waits for its reader
 		return t, cannotWrite(name, err)
 	case mode == 0:
 		mode = was.Mode().Perm()
@@ -87,7 +92,7 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 		}
 	}
 	// It has other names, is a mount of its own, or its directory or owner is not ours.
-	if t.f, err = os.OpenFile(path, os.O_RDWR, 0); err != nil {
+	if t.f, err = os.OpenFile(path, os.O_RDWR|syscall.O_NOFOLLOW, 0); err != nil {
 		return nil, cannotWrite(name, err)
 	}
 	t.size = was.Size()
@@ -97,8 +102,8 @@ func open(ctx context.Context, name string, mode fs.FileMode) (*target, error) {
 	return t, nil
 }
 
-// planted reports whether somebody may have made a file in order to read what is written to it. The rule is that of
-// Linux's fs.protected_regular.
+// planted reports whether somebody may have made a file or link in order to read what is written to it. The rule is that of
+// Linux's fs.protected_regular and fs.protected_symlinks.
 func planted(path string, file fs.FileInfo) bool {
 	dir, err := os.Stat(filepath.Dir(path))
 	owner := file.Sys().(*syscall.Stat_t).Uid
@@ -108,7 +113,7 @@ func planted(path string, file fs.FileInfo) bool {
 // private refuses a file that is there and that others can read: secrets do not
 // belong into it. unless says what allows it.
 func private(name, unless string) error {
-	_, process := follow(name)
+	_, process, _ := follow(name)
 	was, err := os.Stat(name)
 	if err != nil || process || !was.Mode().IsRegular() || was.Mode().Perm()&0o044 == 0 {
 		return nil
@@ -138,8 +143,8 @@ func (t *target) keepOwner(was fs.FileInfo) bool {
 }
 
 // follow returns the path of name with all links resolved, whether or not it exists, and
-// whether that is an open file of a process, like /dev/stdout.
-func follow(name string) (path string, process bool) {
+// whether that is an open file of a process, like /dev/stdout. It is foreign if it, or a link that leads to it, is planted.
+func follow(name string) (path string, process, foreign bool) {
 	path = name
 	if here, err := os.Getwd(); err == nil && !filepath.IsAbs(name) {
 		path = here + "/" + name // not Join: behind a link, .. leads elsewhere than the text says
@@ -150,8 +155,13 @@ func follow(name string) (path string, process bool) {
 			path = filepath.Join(dir, base)
 		}
 		if strings.HasPrefix(path, "/proc/") || strings.HasPrefix(path, "/dev/fd/") {
-			return path, true
+			return path, true, foreign
 		}
+		link, err := os.Lstat(path)
+		if err != nil {
+			break
+		}
+		foreign = foreign || planted(path, link)
 		to, err := os.Readlink(path)
 		if err != nil {
 			break
@@ -161,7 +171,7 @@ func follow(name string) (path string, process bool) {
 		}
 		path = to
 	}
-	return path, false
+	return path, false, foreign
 }
 
 // openHere returns the open file of this process that path stands for. To open it again
@@ -179,8 +189,8 @@ func sameFile(a, b string) bool {
 	if err1 == nil && err2 == nil {
 		return x.Mode().IsRegular() && os.SameFile(x, y)
 	}
-	p, _ := follow(a)
-	q, _ := follow(b)
+	p, _, _ := follow(a)
+	q, _, _ := follow(b)
 	return p == q
 }
 

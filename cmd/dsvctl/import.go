@@ -154,8 +154,8 @@ func (in *importer) readFolder(dir, sub string) error {
 	for _, entry := range entries {
 		file, name := filepath.Join(dir, sub, entry.Name()), nameIn(sub, entry.Name())
 		var b []byte
-		top, _ := follow(dir)
-		target, _ := follow(file)
+		top, _, _ := follow(dir)
+		target, _, _ := follow(file)
 		switch info, bad := os.Stat(file); {
 		case in.skips(name):
 		case strings.HasPrefix(entry.Name(), "."):
