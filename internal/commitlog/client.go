@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -49,6 +50,7 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(maxBatchBytes),
+		kgo.BrokerMaxWriteBytes(1 << 20), // a request must cross a slow line within its time
 		kgo.ProduceRequestTimeout(produceTimeout),
 		kgo.ProducerLinger(maxLinger),
 		kgo.MaxBufferedRecords(2 * maxWaiting), // never reached: Append counts
@@ -130,7 +132,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		conn, err := dial(tcp, network, addr)
 		if err != nil {
 			return nil, dialError{err}
-		} else if cfg.TLS == nil {
+		} else if conn = (&steady{Conn: conn}); cfg.TLS == nil {
 			return conn, nil
 		}
 		host, _, _ := net.SplitHostPort(addr) // the client library has joined it
@@ -144,6 +146,32 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		}
 		return checked(secure, tc), nil
 	}
+}
+
+// steady is a connection whose deadline moves on while bytes come. The client library sets one for a whole answer, so on
+// a slow line it would drop a large one each time.
+type steady struct {
+	net.Conn
+	mu    sync.Mutex
+	until time.Time
+}
+
+func (c *steady) SetReadDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.until = t
+	return c.Conn.SetReadDeadline(t)
+}
+
+func (c *steady) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if left := time.Until(c.until); n > 0 && left > 0 && left < requestTimeout { // one that has passed cancels a request
+		c.until = time.Now().Add(requestTimeout)
+		_ = c.Conn.SetReadDeadline(c.until)
+	}
+	return n, err
 }
 
 // checkEvery is how often a connection that is in use is checked again: certificates

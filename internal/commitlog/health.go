@@ -15,7 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/sleep"
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -45,6 +45,7 @@ type health struct {
 	resumed time.Time // when it last did after a standstill
 
 	refused atomic.Bool            // an ACL or a topic is missing
+	noLogin atomic.Bool            // see OnBrokerConnect
 	gone    atomic.Pointer[string] // as Gone
 	begins  sync.Map               // by partition: int64, as LastBegin
 	doubts  chan struct{}          // for guard; it holds one
@@ -94,9 +95,16 @@ func (h *health) start(st *topicState) {
 	}
 }
 
-// OnBrokerRead notes an answer. It is called by the client library.
-func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, _ int16, _ int, _, _ time.Duration, err error) {
-	if err != nil || meta.NodeID < 0 {
+// OnBrokerConnect notes whether the last login was refused. It is called by the client library.
+func (h *health) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Conn, err error) {
+	if err == nil || errors.Is(err, kerr.SaslAuthenticationFailed) {
+		h.noLogin.Store(err != nil)
+	}
+}
+
+// OnBrokerRead notes an answer, unless it is a step of a login while those are refused. It is called by the client library.
+func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+	if err != nil || meta.NodeID < 0 || h.noLogin.Load() && slices.Contains([]kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate}, kmsg.Key(key)) {
 		return
 	}
 	h.mu.Lock()
@@ -255,35 +263,10 @@ func (l *Log) guard() {
 		l.cl.ResumeFetchTopics(l.cfg.Topics()...)
 		l.health.refused.Store(false)
 		if len(suspects) > 0 {
-			ctx, cancel := context.WithTimeout(l.life, requestTimeout)
-			begins := l.begins(ctx)
-			cancel()
+			begins, _ := l.listOffsets(l.life, earliest, l.cfg.all())
 			l.consumer.diverge(suspects, begins)
 		}
 	}
-}
-
-// Ends is EndOffset for all partitions at once. It skips those whose leaders do not answer before ctx ends, and all while the log is Down.
-func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
-	if l.Down() { // the client would wait for a silent broker past any deadline
-		return nil
-	}
-	return l.places(l.adm.ListEndOffsets(ctx, l.cfg.Topics()...))
-}
-
-// begins is Ends for the first offsets.
-func (l *Log) begins(ctx context.Context) map[dsv.Partition]int64 {
-	return l.places(l.adm.ListStartOffsets(ctx, l.cfg.Topics()...))
-}
-
-func (l *Log) places(found kadm.ListedOffsets, _ error) map[dsv.Partition]int64 {
-	out := map[dsv.Partition]int64{}
-	found.Each(func(o kadm.ListedOffset) {
-		if p, ok := l.cfg.partition(o.Topic, o.Partition); ok && o.Err == nil {
-			out[p] = l.First() + o.Offset
-		}
-	})
-	return out
 }
 
 // lost asks Kafka which topics were deleted or made anew, and reads these no more.

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,27 +32,22 @@ var errNoAnswer = errors.New("commitlog: the broker does not answer for the part
 // for a good sign.
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	for {
-		good := map[string]map[int32]kgo.Offset{}
-		ps, cursors := slices.Sorted(maps.Keys(from)), maps.Clone(from)
-		var mu sync.Mutex
-		lists.AtOnce(ps, func(_ int, p dsv.Partition) { // Kafka may be far
-			at, reason, err := l.verify(p, cursors[p])
-			if err != nil {
+		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
+		verify := l.verifier(from)
+		for p, cur := range from {
+			at, reason, told := verify(p, cur)
+			if !told {
 				l.health.doubt() // asked again below, unless the topic is gone
-				return
+				continue
 			}
-			mu.Lock()
-			defer mu.Unlock()
 			delete(from, p)
 			if topic, part, _ := l.cfg.topic(p); reason != "" {
 				l.suspect(p, reason)
 			} else {
-				if good[topic] == nil {
-					good[topic] = map[int32]kgo.Offset{}
-				}
-				good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cursors[p].Epoch)
+				good[topic][part] = kgo.NewOffset().At(at).WithEpoch(cur.Epoch)
 			}
-		})
+		}
+		maps.DeleteFunc(good, func(_ string, parts map[int32]kgo.Offset) bool { return len(parts) == 0 })
 		l.cl.AddConsumePartitions(good)
 		if len(from) == 0 || l.Gone() != "" || !sleep.For(l.life, retryPause) {
 			return
@@ -61,69 +55,84 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 	}
 }
 
-// verify returns why the place cur is not in p any more, "" if it is, and where to begin to read: one record
-// before, if that is known and still there. A log that lost its end may have grown beyond cur since.
-func (l *Log) verify(p dsv.Partition, cur Cursor) (at int64, reason string, err error) {
-	if cur.Next == Oldest {
-		return cur.Next, "", nil
-	}
-	ctx, cancel := context.WithTimeout(l.life, 3*requestTimeout) // three requests, and perhaps their connections
-	defer cancel()
-	if cur.Next > 0 && cur.Epoch >= 0 {
-		if reason, err := l.verifyEpoch(ctx, p, cur); reason != "" || err != nil {
-			return 0, reason, err
+// verifier asks the leaders about some places. Its result returns why the place cur is not in p any more, "" if it is, and where
+// to begin to read: one record before, if that is known and still there. A log that lost its end may have grown beyond cur since.
+func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur Cursor) (at int64, reason string, told bool) {
+	var ps []dsv.Partition
+	var ask kadm.OffsetForLeaderEpochRequest
+	for p, cur := range from {
+		if cur.Next != Oldest {
+			ps = append(ps, p)
+		}
+		if topic, part, _ := l.cfg.topic(p); cur.Next > 0 && cur.Epoch >= 0 {
+			ask.Add(topic, part, cur.Epoch)
 		}
 	}
-	start, err := l.listOffset(ctx, p, earliest)
-	if err != nil {
-		return 0, "", err
+	var epochs kadm.OffsetsForLeaderEpochs // where the epoch of the last record read ended
+	if len(ask) > 0 {
+		ctx, cancel := context.WithTimeout(l.life, listTimeout)
+		defer cancel()
+		epochs, _ = l.adm.OffsetForLeaderEpoch(ctx, ask)
 	}
-	end, err := l.listOffset(ctx, p, latest)
-	switch {
-	case err != nil:
-		return 0, "", err
-	case cur.Next < start:
-		return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start, cur.Next), nil
-	case cur.Next > end:
-		return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end, cur.Next), nil
-	case cur.Next > start && cur.Time > 0:
-		return cur.Next - 1, "", nil
+	starts, _ := l.listOffsets(l.life, earliest, ps)
+	ends, _ := l.listOffsets(l.life, latest, ps)
+	return func(p dsv.Partition, cur Cursor) (int64, string, bool) {
+		topic, part, _ := l.cfg.topic(p)
+		epoch, answered := epochs[topic][part]
+		start, hasStart := starts[p]
+		end, hasEnd := ends[p]
+		switch asked := cur.Next > 0 && cur.Epoch >= 0; {
+		case cur.Next == Oldest:
+		case asked && (!answered || epoch.Err != nil) || !hasStart || !hasEnd:
+			return 0, "", false
+		case asked && epoch.EndOffset < 0:
+			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), true
+		case asked && epoch.EndOffset < cur.Next:
+			return 0, fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, epoch.EndOffset, cur.Next), true
+		case cur.Next < start-l.First():
+			return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start-l.First(), cur.Next), true
+		case cur.Next > end-l.First():
+			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), true
+		case cur.Next > start-l.First() && cur.Time > 0:
+			return cur.Next - 1, "", true
+		}
+		return cur.Next, "", true
 	}
-	return cur.Next, "", nil
 }
 
-// verifyEpoch asks the leader where the epoch of the last record read ended.
-func (l *Log) verifyEpoch(ctx context.Context, p dsv.Partition, cur Cursor) (string, error) {
-	topic, part, _ := l.cfg.topic(p)
-	ends, err := l.adm.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{topic: {part: cur.Epoch}})
-	switch end, ok := ends[topic][part]; {
-	case !ok:
-		return "", errors.Join(errNoAnswer, err)
-	case end.Err != nil:
-		return "", end.Err
-	case end.EndOffset < 0:
-		return fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), nil
-	case end.EndOffset < cur.Next:
-		return fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, end.EndOffset, cur.Next), nil
-	}
-	return "", nil
-}
+// listTimeout bounds a question about offsets, and perhaps its connection.
+const listTimeout = 2 * requestTimeout
 
-// listOffset asks the leader of p for one of its offsets.
-func (l *Log) listOffset(ctx context.Context, p dsv.Partition, what int64) (int64, error) {
-	topic, part, _ := l.cfg.topic(p)
+// listOffsets asks for one place of each of ps. It leaves out those that are not told, and then returns why. Each leader gets one
+// request: there may be a thousand partitions, and before a request the client library may fetch the metadata of all.
+func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (_ map[dsv.Partition]int64, err error) {
+	places, parts := map[dsv.Partition]int64{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
+	if len(ps) == 0 {
+		return places, nil
+	}
+	for _, p := range ps {
+		topic, part, _ := l.cfg.topic(p)
+		parts[topic] = append(parts[topic], kmsg.ListOffsetsRequestTopicPartition{Partition: part, CurrentLeaderEpoch: -1, Timestamp: what, MaxNumOffsets: 1})
+	}
 	req := kmsg.NewPtrListOffsetsRequest()
-	rp := kmsg.ListOffsetsRequestTopicPartition{Partition: part, CurrentLeaderEpoch: -1, Timestamp: what, MaxNumOffsets: 1}
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{rp}}}
+	for topic, list := range parts {
+		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: list})
+	}
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
 	resp, err := req.RequestWith(ctx, l.cl)
-	if err != nil {
-		return 0, err
+	for _, t := range cmp.Or(resp, new(kmsg.ListOffsetsResponse)).Topics {
+		for _, o := range t.Partitions {
+			if p, ok := l.cfg.partition(t.Topic, o.Partition); ok && o.ErrorCode == 0 {
+				places[p] = l.First() + o.Offset
+			}
+			err = cmp.Or(err, kerr.ErrorForCode(o.ErrorCode))
+		}
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return 0, errNoAnswer
+	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, told := places[p]; return !told }) {
+		err = cmp.Or(err, errNoAnswer)
 	}
-	end := resp.Topics[0].Partitions[0]
-	return end.Offset, kerr.ErrorForCode(end.ErrorCode)
+	return places, err
 }
 
 // EndOffset asks the leader of p for its end: every record acknowledged before
@@ -133,49 +142,55 @@ func (l *Log) listOffset(ctx context.Context, p dsv.Partition, what int64) (int6
 // Errors: ErrPartition, ErrSilent at once, ErrClosed, or that of ctx with the
 // last refusal.
 func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
-	return l.offset(ctx, p, latest)
+	ends, err := l.offsets(ctx, latest, p)
+	return ends[p], err
 }
 
 // Begin is EndOffset for the oldest record that is left in p, or the end if there is none.
 func (l *Log) Begin(ctx context.Context, p dsv.Partition) (int64, error) {
-	begin, err := l.offset(ctx, p, earliest)
+	begins, err := l.offsets(ctx, earliest, p)
 	if err == nil {
-		l.health.begins.Store(p, begin)
+		l.health.begins.Store(p, begins[p])
 	}
-	return begin, err
+	return begins[p], err
 }
 
 // Span is the Begin and the EndOffset of a partition.
 type Span struct{ Begin, End int64 }
 
-// Spans returns that of each of ps, in their order. It asks for all at the same time: there may be a thousand, and Kafka may be far.
+// Spans returns that of each of ps, in their order. It takes two round trips for all of them.
 func (l *Log) Spans(ctx context.Context, ps ...dsv.Partition) ([]Span, error) {
-	spans, errs := make([]Span, len(ps)), make([]error, len(ps))
-	lists.AtOnce(ps, func(i int, p dsv.Partition) {
-		if spans[i].Begin, errs[i] = l.Begin(ctx, p); errs[i] == nil {
-			spans[i].End, errs[i] = l.EndOffset(ctx, p)
-		}
-	})
-	return spans, cmp.Or(errs...)
+	begins, err := l.offsets(ctx, earliest, ps...)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := l.offsets(ctx, latest, ps...)
+	return lists.Map(ps, func(p dsv.Partition) Span { return Span{begins[p], ends[p]} }), err
 }
 
-func (l *Log) offset(ctx context.Context, p dsv.Partition, what int64) (int64, error) {
-	if _, _, ok := l.cfg.topic(p); !ok {
-		return 0, ErrPartition
+// Ends is EndOffset for all partitions, in one try. It skips those that are silent, or whose leaders do not answer before ctx ends.
+func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
+	ends, _ := l.listOffsets(ctx, latest, slices.DeleteFunc(l.cfg.all(), l.Silent)) // the client would wait for a silent broker past any deadline
+	return ends
+}
+
+func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map[dsv.Partition]int64, error) {
+	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, _, ok := l.cfg.topic(p); return !ok }) {
+		return nil, ErrPartition
 	}
 	for {
 		if l.life.Err() != nil {
-			return 0, ErrClosed
+			return nil, ErrClosed
 		}
-		if l.Silent(p) {
-			return 0, ErrSilent
+		if slices.ContainsFunc(ps, l.Silent) {
+			return nil, ErrSilent
 		}
-		at, err := l.listOffset(ctx, p, what)
+		places, err := l.listOffsets(ctx, what, ps)
 		if err == nil {
-			return l.First() + at, nil
+			return places, nil
 		}
 		if !sleep.For(ctx, retryPause/5) {
-			return 0, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
+			return nil, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
 		}
 	}
 }

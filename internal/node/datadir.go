@@ -167,7 +167,7 @@ func (n *Node) damaged(err error) error {
 	}
 	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, replica.ErrDamaged} {
 		if errors.Is(err, cause) {
-			return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, move %s away and start again: the node then reads the log "+
+			return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
 				"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
 		}
 	}

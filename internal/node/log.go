@@ -112,7 +112,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		lc, _ := n.nextLog() // a SIGHUP logs the faults of the file
 		lc.Generation = now.Number
 		newest, err := rescue.Newer(ctx, lc, o.rep.Config())
-		other := newest > now.Number
+		other, blind := newest > now.Number, err != nil
 		if other { // it leaves its log only for one that it can follow
 			lc.Generation = newest
 			_, err = rescue.Behind(ctx, o.store, lc)
@@ -123,10 +123,9 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 		switch why := n.keptBack(); {
 		case other && errors.Is(err, rescue.ErrNoState):
 			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() + "): run dsvctl log rebuild again"
-		case (gone != "" || n.alarms.has("log")) && errors.Is(err, commitlog.ErrRefused):
-			alarm = "this node cannot look whether the log was made anew: " + err.Error()
-		case other && err != nil:
-			alarm = "the log was made anew, and this node cannot read the new one yet: " + err.Error()
+		case ctx.Err() != nil:
+		case err != nil && other, blind && gone != "", n.alarms.has("log") && errors.Is(err, commitlog.ErrRefused):
+			alarm = "this node looks for a log that was made anew, and cannot read it: " + err.Error()
 		case err != nil:
 			continue
 		case other && why != "":

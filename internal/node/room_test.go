@@ -29,7 +29,7 @@ func TestAdviceForAStore(t *testing.T) {
 	}
 	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, replica.ErrDamaged} {
 		s := n.damaged(fmt.Errorf("store: open d: %w", cause)).Error()
-		for _, part := range []string{"only if `dsvctl nodes may-stop` says yes to this node, move /data/store away", "one node at a time", "keep what you moved until"} {
+		for _, part := range []string{"only if `dsvctl nodes may-stop` says yes to this node", "\"A damaged disk\"", "move /data/store away", "one node at a time", "keep what you moved until"} {
 			if !strings.Contains(s, part) {
 				t.Errorf("%v: it does not say %q: %s", cause, part, s)
 			}

@@ -241,7 +241,7 @@ func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration
 	}
 	if slow := r.slow.Load(); slowest > remakeFor/8 {
 		r.slow.Store(min(slow+1, 10))
-	} else if slowest < remakeFor/32 {
+	} else if slowest < remakeFor/20 {
 		r.slow.Store(max(slow-1, 0))
 	}
 }

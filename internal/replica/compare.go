@@ -244,6 +244,7 @@ func (r *Replica) Current() bool {
 func (r *Replica) Fresh(spare bool) bool {
 	ctx, cancel := context.WithTimeout(r.tasks.Ctx, 10*time.Second)
 	defer cancel()
+	ends := r.cfg.Log.Ends(ctx)
 	test := func(p *part) bool {
 		if p != r.control && (!spare || !p.index.empty()) {
 			_, err := r.Barrier(ctx, p.id)
@@ -253,8 +254,8 @@ func (r *Replica) Fresh(spare bool) bool {
 			}
 			return err == nil
 		}
-		end, err := r.cfg.Log.EndOffset(ctx, p.id)
-		return err == nil && r.cfg.Log.Gone() == "" && p.diverged.Load() == nil && r.await(ctx, p, end-1) == nil
+		end, told := ends[p.id]
+		return told && r.cfg.Log.Gone() == "" && p.diverged.Load() == nil && r.await(ctx, p, end-1) == nil
 	}
 	fresh := make([]bool, len(r.all()))
 	lists.AtOnce(r.all(), func(i int, p *part) { fresh[i] = spare && r.Ended(p.id) || test(p) })

@@ -101,21 +101,17 @@ const joinEvery = 200 * time.Millisecond
 // applies the log to its end and appends a JOIN with the next number. If another JOIN came
 // first, this one is void, and it appends a new one.
 func (r *Replica) joinLoop(ctx context.Context) {
-	ends := slices.Repeat([]int64{-1}, len(r.all())) // as the log first told them
+	ends := map[dsv.Partition]int64{} // as the log first told them
 	for wait := time.Duration(0); sleep.For(ctx, wait); wait = joinEvery {
-		lists.AtOnce(r.all(), func(i int, p *part) { // Kafka may be far
-			if ends[i] < 0 && p.diverged.Load() == nil {
-				ends[i] = r.endBeyond(ctx, p)
-			}
-		})
+		r.askEnds(ctx, ends)
 		missing := 0
-		for i, p := range r.all() {
+		for _, p := range r.all() {
 			joined := p == r.control || r.joined(p.id)
 			if joined && p.complete.Load() || p.diverged.Load() != nil {
 				continue
 			}
 			missing++
-			if ends[i] < 0 || p.headNow().Offset < ends[i]-1 || !r.isMember(p) {
+			if end, told := ends[p.id]; !told || p.headNow().Offset < end-1 || !r.isMember(p) {
 				continue
 			}
 			if err := r.checkMemberKey(r.Config()); err != nil { // the node stays: dsvctl log rebuild may need its state, and a newer log may have its key
@@ -140,14 +136,20 @@ func (r *Replica) joinLoop(ctx context.Context) {
 	}
 }
 
-// endBeyond asks for the end of a partition. It is -1 if the log does not tell it, or has lost records that this node
-// has applied: appending to such a log could hide the loss.
-func (r *Replica) endBeyond(ctx context.Context, p *part) int64 {
-	applied := p.headNow().Offset
-	if end, err := r.cfg.Log.EndOffset(ctx, p.id); err == nil && end > applied {
-		return end
+// askEnds adds the ends of the partitions that ends lacks. It leaves one out if the log has lost records that this node has applied,
+// because appending to such a log could hide the loss.
+func (r *Replica) askEnds(ctx context.Context, ends map[dsv.Partition]int64) {
+	lacking := slices.DeleteFunc(slices.Clone(r.all()), func(p *part) bool { _, ok := ends[p.id]; return ok || p.diverged.Load() != nil })
+	if len(lacking) == 0 {
+		return
 	}
-	return -1
+	applied := lists.Map(lacking, func(p *part) int64 { return p.headNow().Offset })
+	told := r.cfg.Log.Ends(ctx)
+	for i, p := range lacking {
+		if end, ok := told[p.id]; ok && end > applied[i] {
+			ends[p.id] = end
+		}
+	}
 }
 
 func (r *Replica) joinOne(p *part, before meta.Store) {

@@ -53,7 +53,7 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 		}
 		if try > 0 {
 			return res, &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Phase: dsv.PhaseOrdering,
-				Detail: "this node is more than 10 s behind in reading the log; nothing took effect", RetryAfter: time.Second}
+				Detail: "this node or some holders are behind in reading the log, and dsvctl status names them; nothing took effect", RetryAfter: time.Second}
 		}
 		if _, err := r.rep.Barrier(ctx, r.rep.PartitionOf(req.NS)); err != nil { // to catch up with the log's clock and CONFIG
 			return res, err
