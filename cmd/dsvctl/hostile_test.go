@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/pem"
 	"io"
 	"net/http"
@@ -38,6 +39,24 @@ func TestANodeChoosesNoWordsForTheShell(t *testing.T) {
 				t.Errorf("%s, for %s: %q", line, name, got)
 			}
 		}
+	}
+}
+
+// A node answers the first question for the template, and then for no lines at all.
+func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "app.dsv")
+	if err := os.WriteFile(file, []byte("A=secret(A)\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := nodeThatSays(t, `{"references":[{"line":1,"state":"found","version":1,"value":"eA=="}]}`)
+	getenv := func(name string) string {
+		return cmp.Or(map[string]string{"EDITOR": "sed -i 1aB=new"}[name], node(name))
+	}
+	said := new(strings.Builder)
+	root := newRoot(&app{stdout: said, stderr: said, getenv: getenv})
+	root.SetArgs([]string{"env", "edit", "-n", "a", file})
+	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(said.String(), "another file") {
+		t.Errorf("%v: %s", err, said)
 	}
 }
 
