@@ -231,7 +231,7 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 }
 
 // untilServing waits until the replica follows the log, or until this node can serve without:
-// the log does not answer or takes no records, or the disk is too full to apply it. Then reads
+// the log does not answer, takes no records or is closed in part, or the disk is too full to apply it. Then reads
 // are answered from what was applied before, as docs/PROTOCOL.md allows.
 func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan struct{}) error {
 	wait := logPatience
@@ -246,7 +246,7 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 		case <-time.After(wait):
 			wait = time.Second
 		}
-		down := o.log.Down()
+		down := o.log.Down() || o.rep.Closed()
 		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) {
 			continue
 		}

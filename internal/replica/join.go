@@ -223,7 +223,7 @@ func (r *Replica) send(ctx context.Context, p dsv.Partition, rec *metapb.Record)
 
 // Reading reports whether the log gives this node records that were in it before the start.
 func (r *Replica) Reading() bool {
-	return slices.ContainsFunc(r.all(), func(p *part) bool { return !p.complete.Load() && !r.cfg.Log.Silent(p.id) })
+	return slices.ContainsFunc(r.all(), func(p *part) bool { return !p.complete.Load() && !r.cfg.Log.Silent(p.id) && !r.Ended(p.id) })
 }
 
 // Ready returns nil when this node has all that it needs: it has read the log, and this store has

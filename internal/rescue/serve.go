@@ -78,8 +78,9 @@ type Source struct {
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
 	Config       func() meta.Config       // the newest of any partition
-	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
+	Current      func() bool              // see replica; this, Fresh and Down: nil before the node reads the log
 	Fresh        func(spare bool) bool
+	Down         func() bool                          // see commitlog
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -348,6 +349,9 @@ func (s *Source) close(conn io.Reader) error {
 	}
 	if !onlyCloses(configs, last) {
 		return errors.New("this CONFIG does more than close the log, or this node has not read the one before it")
+	}
+	if s.Down() && s.Follows() { // to close only some partitions would stop the writes to those as well
+		return errors.New("some partitions of it do not answer, or take no records")
 	}
 	done, sent := make(chan error, (s.Partitions+1)*(len(configs)+1)), 0
 	for p := range s.Partitions + 1 {

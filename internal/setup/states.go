@@ -39,11 +39,12 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		return places, from, false, err
 	}
 	if there := r.following(nodes); len(there) > 0 {
+		const ifOffline = ". Only if Kafka cannot bring a partition back: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
 		todo := "If it is to be made anew all the same, add --close"
 		if _, known, _ := r.known(); known.Closed && !now.Closed {
-			todo = "A command has begun to close it: run that one again, dsvctl log rebuild --close or log move, once the nodes read the log"
+			todo = "A command has begun to close it: run that one again, dsvctl log rebuild --close or log move, once the nodes read the log" + ifOffline
 		} else if now.Closed {
-			todo = "It is closed already, at some nodes at least: run dsvctl log rebuild --close or log move again. A node needs room on its disk to read the log to its end. Only if k others have done so, stop those that stay behind, and run dsvctl log rebuild --newest"
+			todo = "It is closed already, at some nodes at least: run dsvctl log rebuild --close or log move again. A node needs room on its disk to read the log to its end. Only if k others have done so, stop those that stay behind, and run dsvctl log rebuild --newest" + ifOffline
 		}
 		return nil, nil, false, dsv.E(dsv.KindConflict, dsv.CodeExists, fmt.Sprintf("the log is there: %s read it, or will do so again once Kafka answers. No new log was made, because what they write there would be lost. %s", ids(there), todo))
 	}

@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
@@ -35,6 +39,7 @@ func TestAHalfClosedLog(t *testing.T) {
 		ctx := context.Background()
 		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
 		w.must(err)
+		w.put(0, simPath("K1"), "v")
 		open := w.nodes[0].replica().Config()
 		closed := open
 		closed.Closed = true
@@ -43,7 +48,9 @@ func TestAHalfClosedLog(t *testing.T) {
 		l, err := commitlog.Open(ctx, w.logConfig("operator", 0))
 		w.must(err)
 		for p := range dsv.Partition(2) {
-			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
+			for range 5 { // each node appends it
+				w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
+			}
 		}
 		w.must(l.Close())
 		time.Sleep(10 * time.Second)
@@ -53,10 +60,48 @@ func TestAHalfClosedLog(t *testing.T) {
 		if len(w.status(0).Members[0].MustRun) == 0 {
 			w.t.Error("n1 may stop, and might not come back")
 		}
+		w.stopNode(1)
+		w.start(1)
+		w.crash(2, false)
+		w.start(2)
+		time.Sleep(20 * time.Second)
+		for i := range 3 {
+			if c, s, ok := w.session(i); !ok {
+				w.t.Errorf("n%d does not serve", i+1)
+			} else if got, err := c.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); string(got.Value.Reveal()) != "v" {
+				w.t.Errorf("n%d: %v", i+1, err)
+			}
+		}
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 		w.restartFor(30 * time.Second)
 		if st := w.status(0); st.State != dsv.Healthy {
 			w.t.Errorf("afterwards: %q", st.Why)
 		}
+	})
+}
+
+// One partition takes no records, for good. The command must not close the others, and the way that it names must work.
+func TestALogThatCannotBeClosed(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
+		mend := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1}).Remove
+		defer mend()
+		for _, n := range w.nodes {
+			go n.replica().Barrier(context.Background(), other)
+		}
+		time.Sleep(10 * time.Second)
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Closed() {
+			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Closed(), err)
+		}
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		time.Sleep(30 * time.Second)
+		var said strings.Builder
+		if err := w.rebuildLog(&said, setup.Rebuilding{}); err != nil || !strings.Contains(said.String(), "nothing is lost") {
+			w.t.Fatal(&said)
+		}
+		w.restartFor(30 * time.Second)
+		w.put(0, simPath("K1"), "w")
 	})
 }
