@@ -191,10 +191,7 @@ func (st *topicState) err() error {
 // Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a
 // *SettingsError. It also asks where the partitions begin, for LastBegin.
 func (l *Log) Inspect(ctx context.Context) error {
-	begins, _ := l.listOffsets(ctx, earliest, l.cfg.all())
-	for p, begin := range begins {
-		l.health.begins.Store(p, begin)
-	}
+	_, _ = l.listOffsets(ctx, earliest, l.cfg.all())
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {
 		err = st.err()

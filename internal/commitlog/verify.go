@@ -124,7 +124,9 @@ func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (
 	for _, t := range cmp.Or(resp, new(kmsg.ListOffsetsResponse)).Topics {
 		for _, o := range t.Partitions {
 			if p, ok := l.cfg.partition(t.Topic, o.Partition); ok && o.ErrorCode == 0 {
-				places[p] = l.First() + o.Offset
+				if places[p] = l.First() + o.Offset; what == earliest {
+					l.health.begins.Store(p, places[p])
+				}
 			}
 			err = cmp.Or(err, kerr.ErrorForCode(o.ErrorCode))
 		}
@@ -149,9 +151,6 @@ func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
 // Begin is EndOffset for the oldest record that is left in p, or the end if there is none.
 func (l *Log) Begin(ctx context.Context, p dsv.Partition) (int64, error) {
 	begins, err := l.offsets(ctx, earliest, p)
-	if err == nil {
-		l.health.begins.Store(p, begins[p])
-	}
 	return begins[p], err
 }
 
@@ -204,7 +203,7 @@ func (l *Log) FromOldest() map[dsv.Partition]Cursor {
 	return from
 }
 
-// LastBegin is what Inspect or Begin has last heard of where p begins, First before that.
+// LastBegin is what this process has last heard of where p begins, First before that.
 func (l *Log) LastBegin(p dsv.Partition) int64 {
 	if begin, ok := l.health.begins.Load(p); ok {
 		return begin.(int64)

@@ -21,7 +21,7 @@ func (c *Coordinator) waitFresh(ctx context.Context, p dsv.Partition, how dsv.Co
 	case from != nil:
 		return true, c.waitApplied(ctx, *from)
 	case how == dsv.Index:
-		return true, c.waitEnd(ctx, p)
+		return true, c.waitEnd(ctx, p, nil)
 	}
 	return how == dsv.Local, nil
 }
@@ -36,16 +36,14 @@ func (c *Coordinator) waitApplied(ctx context.Context, pos dsv.Position) error {
 }
 
 // waitEnd waits for everything that a broker says is in the log now. It fails if k other nodes have read further.
-func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition) error {
-	end, err := c.rep.Log().EndOffset(ctx, p) // it fails at once if the log is silent
-	if err != nil {
-		return replica.LogError(err)
+// It asks for the end unless ends has it.
+func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv.Partition]int64) (err error) {
+	end, told := ends[p]
+	if !told {
+		if end, err = c.rep.Log().EndOffset(ctx, p); err != nil { // it fails at once if the log is silent
+			return replica.LogError(err)
+		}
 	}
-	return c.waitUpTo(ctx, p, end)
-}
-
-// waitUpTo is waitEnd for an end that a broker has just told.
-func (c *Coordinator) waitUpTo(ctx context.Context, p dsv.Partition, end int64) error {
 	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil || !c.rep.Ended(p) && !c.rep.Behind(p) {
 		return err
 	}

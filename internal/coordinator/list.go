@@ -55,10 +55,8 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 	}
 	for p := range dsv.Partition(c.rep.Partitions()) {
 		err := c.rep.Usable(p)
-		if end, told := ends[p]; err == nil && told {
-			err = c.waitUpTo(ctx, p, end)
-		} else if err == nil && o.Consistency != dsv.Local {
-			err = c.waitEnd(ctx, p)
+		if err == nil && o.Consistency != dsv.Local {
+			err = c.waitEnd(ctx, p, ends)
 		}
 		if err != nil {
 			return out, err

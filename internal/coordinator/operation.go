@@ -25,7 +25,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	}
 	st, err := c.lookupTx(t)
 	if err == nil && !st.State.Final() && st.State != meta.TxForgotten {
-		if err = c.waitEnd(ctx, t.Partition); err == nil {
+		if err = c.waitEnd(ctx, t.Partition, nil); err == nil {
 			st, err = c.lookupTx(t)
 		}
 	}

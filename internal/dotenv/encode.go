@@ -56,6 +56,9 @@ func (d *dialect) append(dst, b []byte, f form, keep []span, crlf bool) ([]byte,
 		case f.quote == '"' && d.lineEnd && c == '\r':
 			dst = append(dst, `\r`...)
 		case f.quote == '"' && !active && strings.IndexByte(d.escapes, c) >= 0:
+			if d == sh && len(dst) > 0 && dst[len(dst)-1] >= utf8.RuneSelf { // in GBK or Big5 that byte and the back-slash are one character
+				dst = append(dst, `""`...)
+			}
 			dst = append(dst, '\\', c)
 		case f.quote != 0 && c == '\n' && d.folds && crlf:
 			dst = append(dst, "\r\n"...)

@@ -16,6 +16,7 @@ type jsGrammar struct {
 }
 
 var nextDollar = regexp.MustCompile(`\\?\$`)
+var lookedUp = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
 
 // jsLine is the expression of dotenv 18 itself.
 var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")

@@ -111,6 +111,8 @@ func (d *dialect) renderItem(f *File, it *item, values [][]byte) (edit, *dsv.Fau
 	defer clear(want.value)
 	if text := d.refuses(it.name, want.value); text != "" {
 		return edit{}, new(cannotWrite(it.line, it.name, d, text))
+	} else if d == dotenvx && len(it.refs) > 0 && lookedUp.Match(want.value) {
+		return edit{}, new(cannotWrite(it.line, it.name, d, "it would decrypt this value, or look it up elsewhere"))
 	}
 	for _, whole := range []bool{false, true} {
 		for _, write := range d.ways(f, it, values, want) {

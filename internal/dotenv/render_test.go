@@ -303,9 +303,17 @@ func TestReadersThatChangeValues(t *testing.T) {
 	if told := Unlike(out); len(told) != 2 || !strings.Contains(told[1].Detail, "dotenvx") {
 		t.Errorf("of %q it tells %v", out, told)
 	}
-	loses := func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(`\$'`)), true } // its back-slash, in all quotes that it fits
-	if out, faults := Render(f, loses, Dialect{d: dotenvx}); len(faults) == 0 {
-		t.Errorf("for dotenvx: %q", out)
+	// dotenvx loses the back-slash, decrypts, or asks 1Password.
+	is := func(value string) func(Ref) (dsv.Secret, bool) {
+		return func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(value)), true }
+	}
+	for _, value := range []string{`\$'`, "encrypted:BJ", "op://a/b"} {
+		if out, faults := Render(f, is(value), Dialect{d: dotenvx}); len(faults) == 0 {
+			t.Errorf("for dotenvx: %q", out)
+		}
+	}
+	if out, faults := Render(f, is("it's 中$(id)"), Dialect{d: sh}); !strings.HasPrefix(string(out), `A="it's 中""\$(id)"`) {
+		t.Errorf("in a Chinese locale, bash overlooks a back-slash right behind 中: %q, %v", out, faults)
 	}
 	if told := UnlikeInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(told) != 2 || told[0].Detail != "docker" || told[1].Detail != "docker, systemd" {
 		t.Errorf("it tells %v", told)

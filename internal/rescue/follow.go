@@ -127,7 +127,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 }
 
 const (
-	answerTime = 10 * time.Second // for each answer of Kafka
+	answerTime = 30 * time.Second // for an answer of Kafka, with the logins at its brokers: each takes seven round trips
 	goneAfter  = 5 * time.Second  // how often Read looks whether the topics that it reads are still there
 	maxMark    = 256              // bytes; marks come before the CONFIGs that tell whose they are
 )
