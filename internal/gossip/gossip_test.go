@@ -261,7 +261,7 @@ func TestRealNetwork(t *testing.T) {
 	defer loud.Close()
 	const encrypted = 10
 	if _, err = loud.Write([]byte{encrypted, 1, 0, 0, 0}); err == nil { // 16 MiB follow
-		_, err = loud.Write(make([]byte, 16*maxStream-1))
+		_, err = loud.Write(make([]byte, 16<<20-1))
 	}
 	if err == nil {
 		t.Error("16 MiB of a stranger were taken")
