@@ -81,12 +81,9 @@ func (n *Node) report(ctx context.Context, q question, with ...[]byte) (r Report
 	r.clean()
 	if err != nil || r.Error == "" {
 		return r, err
-	} else if r.Error == ErrNew.Error() {
-		return r, ErrNew
-	} else if r.Error == ErrKey.Error() {
-		return r, ErrKey
 	}
-	return r, errors.New(r.Error)
+	known := map[string]error{ErrNew.Error(): ErrNew, ErrKey.Error(): ErrKey}
+	return r, cmp.Or(known[r.Error], errors.New(r.Error))
 }
 
 // Close has a node that reads the log close it with a CONFIG.

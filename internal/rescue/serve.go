@@ -80,7 +80,7 @@ type Source struct {
 	Config       func() meta.Config       // the newest of any partition
 	Current      func() bool              // see replica; this, Fresh and Down: nil before the node reads the log
 	Fresh        func(spare bool) bool
-	Down         func() bool                          // see commitlog
+	Down         func() bool                          // a partition that is still to be closed takes no records, as far as this node knows
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }

@@ -33,26 +33,32 @@ func (w *world) logConfig(from string, generation int) commitlog.Config {
 	return cfg
 }
 
+// closeOnly appends the CONFIG that closes the log to some partitions.
+func (w *world) closeOnly(ps ...dsv.Partition) {
+	ctx := context.Background()
+	key, err := setup.OperatorKey(w.lay.OperatorKey(1))
+	w.must(err)
+	open := w.nodes[0].replica().Config()
+	closed := open
+	closed.Closed = true
+	last, err := closed.Sign(key, open)
+	w.must(err)
+	l, err := commitlog.Open(ctx, w.logConfig("operator", 0))
+	w.must(err)
+	for _, p := range ps {
+		for range 5 { // each node appends it
+			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
+		}
+	}
+	w.must(l.Close())
+}
+
 // A command that closes the log breaks off before the control topic. Status names the way on, and that way works.
 func TestAHalfClosedLog(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		ctx := context.Background()
-		key, err := setup.OperatorKey(w.lay.OperatorKey(1))
-		w.must(err)
 		w.put(0, simPath("K1"), "v")
-		open := w.nodes[0].replica().Config()
-		closed := open
-		closed.Closed = true
-		last, err := closed.Sign(key, open)
-		w.must(err)
-		l, err := commitlog.Open(ctx, w.logConfig("operator", 0))
-		w.must(err)
-		for p := range dsv.Partition(2) {
-			for range 5 { // each node appends it
-				w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
-			}
-		}
-		w.must(l.Close())
+		w.closeOnly(0, 1)
 		time.Sleep(10 * time.Second)
 		if alarms := fmt.Sprint(w.status(0).Alarms); !strings.Contains(alarms, "log rebuild --close") {
 			w.t.Errorf("alarms: %s", alarms)
@@ -103,5 +109,20 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 		}
 		w.restartFor(30 * time.Second)
 		w.put(0, simPath("K1"), "w")
+	})
+}
+
+// A partition that is closed already need not take records.
+func TestAClosedPartitionHoldsNothingUp(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		small := func(r kmsg.Request) bool { return len(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records) < 400 } // a CONFIG gets in
+		defer w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{1}, Err: kerr.NotEnoughReplicas, Count: -1, When: small}).Remove()
+		for _, n := range w.nodes {
+			go n.replica().Barrier(context.Background(), 1)
+		}
+		time.Sleep(time.Second)
+		w.closeOnly(1)
+		time.Sleep(15 * time.Second)
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 	})
 }
