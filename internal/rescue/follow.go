@@ -83,11 +83,11 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 		return c, err
 	}
 	defer func() { _ = l.Close() }()
-	begin, err1 := l.Begin(asking, commitlog.Control)
-	end, err2 := l.EndOffset(asking, commitlog.Control)
-	if err := errors.Join(err1, err2); err != nil || end == begin {
+	spans, err := l.Spans(asking, commitlog.Control)
+	if err != nil || spans[0].End == spans[0].Begin {
 		return c, err
 	}
+	begin, end := spans[0].Begin, spans[0].End
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: own}
 	var want []byte
 	filled, logKey := false, named(cfg.Key) // the operator has said so, of a log with this key

@@ -86,16 +86,21 @@ func TestAHalfClosedLog(t *testing.T) {
 	})
 }
 
+// block has a partition refuse the requests that when picks, or all if it is nil. Each node then has a record waiting there.
+func (w *world) block(p dsv.Partition, when func(kmsg.Request) bool) (mend func()) {
+	fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(p)}, Err: kerr.NotEnoughReplicas, Count: -1, When: when})
+	for _, n := range w.nodes {
+		go n.replica().Barrier(context.Background(), p)
+	}
+	return fault.Remove
+}
+
 // One partition takes no records, for good. The command must not close the others, and the way that it names must work.
 func TestALogThatCannotBeClosed(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		w.put(0, simPath("K1"), "v")
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
-		mend := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1}).Remove
-		defer mend()
-		for _, n := range w.nodes {
-			go n.replica().Barrier(context.Background(), other)
-		}
+		defer w.block(other, nil)()
 		time.Sleep(10 * time.Second)
 		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Closed() {
 			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Closed(), err)
@@ -116,10 +121,7 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 func TestAClosedPartitionHoldsNothingUp(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
 		small := func(r kmsg.Request) bool { return len(r.(*kmsg.ProduceRequest).Topics[0].Partitions[0].Records) < 400 } // a CONFIG gets in
-		defer w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{1}, Err: kerr.NotEnoughReplicas, Count: -1, When: small}).Remove()
-		for _, n := range w.nodes {
-			go n.replica().Barrier(context.Background(), 1)
-		}
+		defer w.block(1, small)()
 		time.Sleep(time.Second)
 		w.closeOnly(1)
 		time.Sleep(15 * time.Second)
