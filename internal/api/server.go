@@ -15,6 +15,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/crowd"
 )
 
@@ -156,4 +158,33 @@ func (s *Server) registerMetrics() {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help}, g.Value))
 	}
 	s.metrics = promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+}
+
+// Coordinator is what the API asks of package coordinator. Every method but Authenticate
+// judges the session again by itself, ends by the context's deadline, and
+// returns *dsv.Error where a caller can do something about it.
+//
+// Values handed over belong to the coordinator; values it returns (Found.Value)
+// belong to the API, which wipes them.
+type Coordinator interface {
+	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
+
+	coordinator.Vault
+
+	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
+	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
+	History(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
+	List(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error)
+	Namespaces(ctx context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error)
+	Changes(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error)
+	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
+	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
+	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
+
+	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
+	Rotate(ctx context.Context, m coordinator.Command) error
+
+	SettingScope() (dsv.SettingScope, error)
+	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
+	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)
 }

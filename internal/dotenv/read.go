@@ -131,3 +131,104 @@ func (r *systemdReader) quoted(out []byte) []byte {
 
 // shellName reports a name that a shell and systemd take.
 var shellName = regexp.MustCompile(`^[A-Za-z_]\w*$`).MatchString
+
+// What python-dotenv 1 reads: a blank or comment line, or an assignment.
+var (
+	pyNothing = regexp.MustCompile(`^[^\S\n]*(?:#[^\n]*)?(?:\n|$)`)
+	pyLine    = regexp.MustCompile(`^\s*(?:export[^\S\n]+)?(?:'([^']+)'|([^=#\s]+))[^\S\n]*(=[^\S\n]*(?:'((?:\\'|[^'])*)'|"((?:\\"|[^"])*)"|([^'"\n][^\n]*)?))?(?:[^\S\n]*#[^\n]*)?[^\S\n]*(?:\n|$)`)
+	pyComment = regexp.MustCompile(`\s+#.*`)
+	pyFills   = regexp.MustCompile(`\$\{[^}:]*(?::-[^}]*)?\}`) // in every kind of quotes
+)
+
+// readPython reads as python-dotenv does.
+func readPython(text []byte) ([]entry, []dsv.Fault) {
+	text = unixLines(text)
+	var out []entry
+	for line := 1; len(text) > 0; {
+		size := len(pyNothing.Find(text))
+		if size == 0 {
+			m := pyLine.FindSubmatch(text)
+			if m == nil {
+				return out, []dsv.Fault{invalid(line, "", "it is neither an assignment nor a comment")}
+			}
+			if bytes.HasSuffix(m[4], []byte{'\\'}) || bytes.HasSuffix(m[5], []byte{'\\'}) { // 1.2.2 then reads on into the next lines
+				return out, []dsv.Fault{invalid(line, "", "a back-slash stands before the closing quote")}
+			}
+			size = len(m[0])
+			e := entry{name: string(m[1]) + string(m[2]), line: line, alone: m[3] == nil}
+			switch {
+			case m[4] != nil:
+				e.value, _ = grammar{escapes: `\'`}.decode(m[4], '"') // single quotes work like double ones, with fewer escapes
+			case m[5] != nil:
+				e.value, _ = grammar{escapes: `\'"abfnrtv`}.decode(m[5], '"')
+			default:
+				e.value = bytes.Clone(bytes.TrimSpace(pyComment.ReplaceAll(m[6], nil)))
+			}
+			for _, at := range pyFills.FindAllIndex(e.value, -1) {
+				e.active = append(e.active, span{at[0], at[1]})
+			}
+			out = append(out, e)
+		}
+		line += bytes.Count(text[:size], []byte{'\n'})
+		text = text[size:]
+	}
+	return out, nil
+}
+
+// jsGrammar reads as the npm packages do. util.parseEnv of node agrees on what the
+// dialects write.
+type jsGrammar struct {
+	node  bool // as node itself, to which \r is two characters
+	fills bool // as dotenvx: all but single quotes are looked into for $
+	next  bool // as Next.js: it fills variables in whatever the quotes, and in what it has filled in, but for \$
+}
+
+var nextDollar = regexp.MustCompile(`\\?\$`)
+var lookedUp = regexp.MustCompile(`^(encrypted:|op://|bw://)`) // by dotenvx, which may then run what it finds
+
+// jsLine is the expression of dotenv 18 itself.
+var jsLine = regexp.MustCompile("(?m)^\\s*(?:export\\s+)?([\\w.-]+)(?:\\s*=\\s*?|:\\s+?)(\\s*'(?:\\\\'|[^'])*'|\\s*\"(?:\\\\\"|[^\"])*\"|\\s*`(?:\\\\`|[^`])*`|[^#\\r\\n]+)?\\s*(?:#.*)?$")
+
+func (g jsGrammar) entries(text []byte) (out []entry, _ []dsv.Fault) {
+	text = unixLines(text)
+	line, at := 1, 0
+	for _, m := range jsLine.FindAllSubmatchIndex(text, -1) {
+		line, at = line+bytes.Count(text[at:m[2]], []byte{'\n'}), m[2]
+		e := entry{name: string(text[m[2]:m[3]]), line: line}
+		var raw []byte
+		if m[4] >= 0 {
+			raw = bytes.TrimSpace(text[m[4]:m[5]])
+		}
+		quote := byte(0)
+		if n := len(raw); n > 1 && bytes.IndexByte([]byte("'\"`"), raw[0]) >= 0 && raw[n-1] == raw[0] {
+			quote, raw = raw[0], raw[1:n-1]
+		}
+		e.value = bytes.Clone(raw)
+		if quote == '"' {
+			e.value = bytes.ReplaceAll(e.value, []byte(`\n`), []byte{'\n'})
+		}
+		if quote == '"' && !g.node {
+			e.value = bytes.ReplaceAll(e.value, []byte(`\r`), []byte{'\r'})
+		}
+		if g.next {
+			e.value = nextDollar.ReplaceAllFunc(e.value, func(m []byte) []byte { return m[1:] }) // a bare $ is lost
+		}
+		if g.fills && quote != '\'' {
+			e.value = bytes.ReplaceAll(e.value, []byte(`\$`), []byte{'$'})
+			var places []int
+			for i, c := range e.value {
+				if c == '$' || c == '`' {
+					places = append(places, i)
+				}
+			}
+			e.active = expansions(e.value, places)
+		}
+		out = append(out, e)
+	}
+	return out, nil
+}
+
+// unixLines is text with LF for every line end.
+func unixLines(text []byte) []byte {
+	return bytes.ReplaceAll(bytes.ReplaceAll(text, []byte("\r\n"), []byte{'\n'}), []byte{'\r'}, []byte{'\n'})
+}

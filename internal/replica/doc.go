@@ -7,7 +7,7 @@
 //
 // Keys begin with 'r', but those of tokens with 'd' (tokens.go); integers are big endian.
 //
-//	'r' 's' share-set(28)                     a shard, encrypted (seal.go)
+//	'r' 's' share-set(28)                     a shard, encrypted (rows.go)
 //	'r' 'x' txid(26)                          a staged transaction: what it will change here
 //	'r' 'h' share-set(28)                     a hole
 //	'r' 'a' share-set(28)                     when its shard was first found to belong to no version(8)
