@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 )
@@ -42,6 +43,31 @@ var ErrSilent = errors.New("does not answer")
 var ErrUnproven = errors.New("does not prove the member key that this directory has for it, or it has none, so its word does not count. If it runs an older version, upgrade it. " +
 	"If it got a new key, carry its member.key to where that is missing: to the node, which then needs a restart, or to nodes/ID/ here. Else somebody has its certificate or ca.key")
 
+// Report is what a node has applied.
+type Report struct {
+	Level       uint32             `json:"level"`        // of records that it understands
+	Generation  int                `json:"generation"`   // of the log that it follows
+	Epoch       uint64             `json:"epoch"`        // of the CONFIG that it has read in the control topic
+	Follows     bool               `json:"follows"`      // it reads that log, or may do so again
+	Whole       bool               `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
+	Lacks       int                `json:"lacks"`        // shards that it knows to be missing
+	Restored    bool               `json:"restored"`     // it was made from a backup and waits for a log
+	Ended       []int              `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
+	Places      []meta.Place       `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
+	Undecided   []string           `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
+	UndecidedIn []string           `json:"undecided_in"` // the transaction of each
+	Unlisted    int                `json:"unlisted"`     // how many more such changes it has
+	Configs     [][]byte           `json:"configs"`      // each CONFIG that has counted
+	Damaged     []int              `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
+	Outvoted    map[int]meta.Place `json:"outvoted"`     // by index of Places, where these have none: k others have contradicted this state
+	Unopened    []int              `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
+	Error       string             `json:"error"`        // why there is no answer
+
+	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
+	Topics       string   `json:"topics"`        // with it: what their names begin with; earlier versions do not tell
+	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
+}
+
 // reportTime bounds the wait for a node's Report: it reads all of its metadata for it.
 const reportTime = 3 * time.Minute
 
@@ -60,6 +86,12 @@ func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 // reach them, might not start again, or lacks rights on a generation of the log there. For 0 it tries none.
 func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, question{Want: wantBrokers, Generation: generation})
+}
+
+// MayClose returns an error unless each partition that is still open takes a record from the node. Earlier versions test nothing.
+func (n *Node) MayClose(ctx context.Context) error {
+	_, err := n.report(ctx, question{Want: wantReport, Closing: true})
+	return err
 }
 
 // report asks a question, sends what belongs to it, and reads the answer.

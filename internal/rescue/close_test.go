@@ -36,7 +36,7 @@ func closeLog(c *core.Cluster, n *core.Node, changes ...func(*meta.Config)) erro
 	c.Must(err)
 	var sent bytes.Buffer
 	c.Must(rescue.WriteFrame(&sent, b))
-	s := rescue.Source{Store: n.Store, ClusterID: now.ClusterID, Partitions: now.Partitions, Append: n.Rep.Append, Down: n.Rep.Log().Down, Follows: func() bool { return !n.Rep.Lost() }}
+	s := rescue.Source{Store: n.Store, ClusterID: now.ClusterID, Partitions: now.Partitions, Append: n.Rep.Append, Follows: func() bool { return !n.Rep.Lost() }}
 	return s.CloseLog(&sent)
 }
 

@@ -1,6 +1,7 @@
 package rescue
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -18,6 +19,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -43,7 +45,8 @@ type question struct {
 	Prove     bool          `json:"prove"` // the answer is to begin with a proof.Answer, which is empty while the store is not open
 	Fresh     bool          `json:"fresh"` // see Node.FreshReport
 
-	Generation int `json:"generation"` // see Node.NextLog
+	Generation int  `json:"generation"` // see Node.NextLog
+	Closing    bool `json:"closing"`    // see Node.MayClose
 }
 
 const (
@@ -78,36 +81,10 @@ type Source struct {
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
 	Config       func() meta.Config       // the newest of any partition
-	Current      func() bool              // see replica; this, Fresh and Down: nil before the node reads the log
+	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
 	Fresh        func(spare bool) bool
-	Down         func() bool                          // a partition that is still to be closed takes no records, as far as this node knows
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
-}
-
-// Report is what a node has applied.
-type Report struct {
-	Level       uint32             `json:"level"`        // of records that it understands
-	Generation  int                `json:"generation"`   // of the log that it follows
-	Epoch       uint64             `json:"epoch"`        // of the CONFIG that it has read in the control topic
-	Follows     bool               `json:"follows"`      // it reads that log, or may do so again
-	Whole       bool               `json:"whole"`        // it has all its shards, as far as it has read the log: see Node.FreshReport
-	Lacks       int                `json:"lacks"`        // shards that it knows to be missing
-	Restored    bool               `json:"restored"`     // it was made from a backup and waits for a log
-	Ended       []int              `json:"ends"`         // indexes of Places: it has read them to the end of a closed log
-	Places      []meta.Place       `json:"places"`       // of each partition, and after them of the control topic; nil if it reads the log
-	Undecided   []string           `json:"undecided"`    // secrets with a change that it has staged and whose outcome it does not know
-	UndecidedIn []string           `json:"undecided_in"` // the transaction of each
-	Unlisted    int                `json:"unlisted"`     // how many more such changes it has
-	Configs     [][]byte           `json:"configs"`      // each CONFIG that has counted
-	Damaged     []int              `json:"damaged"`      // indexes of Places: the log has lost records that the node has applied
-	Outvoted    map[int]meta.Place `json:"outvoted"`     // by index of Places, where these have none: k others have contradicted this state
-	Unopened    []int              `json:"unopened"`     // indexes of Places: it has not read the CONFIG with which its log begins
-	Error       string             `json:"error"`        // why there is no answer
-
-	Brokers      []string `json:"brokers"`       // the answer to wantBrokers
-	Topics       string   `json:"topics"`        // with it: what their names begin with; earlier versions do not tell
-	LacksKeepers int      `json:"lacks_keepers"` // how many more must hold its root key before it restarts for a new log
 }
 
 // PartitionAt returns the partition at an index of Report.Places.
@@ -154,7 +131,9 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	case wantReport:
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)
 		r, fault := from.Report()
-		r.Whole = r.Whole && fresh
+		if r.Whole = r.Whole && fresh; q.Closing {
+			fault = from.spread(10*time.Second, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+		}
 		err = answer(conn, r, fault)
 	case wantBrokers:
 		r, fault := from.NextLog(q.Generation)
@@ -340,9 +319,6 @@ func (s *Source) close(conn io.Reader) error {
 	if err := readMessage(conn, last); err != nil {
 		return err
 	}
-	if s.Append == nil {
-		return ErrNotOpen
-	}
 	var configs []*metapb.Config
 	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) { configs, err = replica.Configs(tx); return err }); err != nil {
 		return err
@@ -350,14 +326,20 @@ func (s *Source) close(conn io.Reader) error {
 	if !onlyCloses(configs, last) {
 		return errors.New("this CONFIG does more than close the log, or this node has not read the one before it")
 	}
-	if s.Down() && s.Follows() { // to close only some partitions would stop the writes to those as well
-		return errors.New("some partitions of it do not answer, or take no records")
+	record := func(c *metapb.Config) *metapb.Record { return &metapb.Record{Body: &metapb.Record_Config{Config: c}} }
+	return s.spread(talkTime, lists.Map(append(configs, last), record)...) // a CONFIG that a partition has already is void there
+}
+
+// spread appends records to each partition that this node still reads, and waits for the log's answers.
+func (s *Source) spread(wait time.Duration, records ...*metapb.Record) error {
+	if s.Append == nil {
+		return ErrNotOpen
 	}
-	done, sent := make(chan error, (s.Partitions+1)*(len(configs)+1)), 0
+	done, sent := make(chan error, (s.Partitions+1)*len(records)), 0
 	for p := range s.Partitions + 1 {
 		id := PartitionAt(p, s.Partitions)
-		for _, c := range append(configs, last) { // a CONFIG that a partition has already is void there
-			err := s.Append(id, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, func(_ int64, err error) { done <- err })
+		for _, rec := range records {
+			err := s.Append(id, rec, func(_ int64, err error) { done <- err })
 			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, replica.ErrEnded) {
 				break // this node reads it no more, and others close it if they do
 			}
@@ -365,16 +347,21 @@ func (s *Source) close(conn io.Reader) error {
 				return nil
 			}
 			if err != nil {
-				return fmt.Errorf("close partition %d of the log: %w", p, err)
+				return fmt.Errorf("%s: %w", replica.Name(id), err)
 			}
 			sent++
 		}
 	}
-	var errs []error
-	for range sent {
-		errs = append(errs, <-done)
+	var first error
+	for late := time.After(wait); sent > 0; sent-- {
+		select {
+		case err := <-done:
+			first = cmp.Or(first, err)
+		case <-late:
+			return errors.New("some partitions take no records")
+		}
 	}
-	return errors.Join(errs...)
+	return first
 }
 
 // onlyCloses reports whether last follows the newest open one of configs, closes the log, and changes nothing

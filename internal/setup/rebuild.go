@@ -223,7 +223,8 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		return nil
 	}
 	follow := r.following(nodes)
-	unread := len(follow) > 0 && !r.closed(r.answered(nodes)) && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
+	open, errs := len(follow) > 0 && !r.closed(r.answered(nodes)), make([]error, len(follow))
+	unread := open && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
 	var old *commitlog.Log
 	if unread { // nodes append no CONFIG that changes anything
 		_, now, _ := newestChain(follow, r.t.Cluster.ID)
@@ -234,6 +235,11 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 				"Only if that leads back here, stop all writers and each node that may be in foreign hands, delete both topics of the old log, and run dsvctl log rebuild: that keeps all new keys")
 		}
 		defer func() { _ = old.Close() }()
+	} else if open { // to close only some partitions would stop the writes to those as well
+		lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
+		if !slices.Contains(errs, nil) {
+			return conflict("the old log", fmt.Sprintf("cannot be closed by any node, so this run has closed nothing (%s: %v). Mend Kafka, and run this again%s", follow[0].ID, errs[0], ifOffline))
+		}
 	}
 	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions
 		return err
@@ -241,7 +247,6 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 	if unread {
 		return appendConfigs(ctx, old, old.Partitions(), configs...)
 	}
-	errs := make([]error, len(follow))
 	// All at once: if this run broke off, one alone could have it and keep it for later.
 	lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range follow {

@@ -14,6 +14,8 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
+const ifOffline = ". Only if Kafka cannot bring a partition back: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
+
 // answered are the nodes that have told what they have.
 func (r *Runner) answered(nodes []*reported) []*reported {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool {
@@ -39,7 +41,6 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		return places, from, false, err
 	}
 	if there := r.following(nodes); len(there) > 0 {
-		const ifOffline = ". Only if Kafka cannot bring a partition back: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
 		todo := "If it is to be made anew all the same, add --close"
 		if _, known, _ := r.known(); known.Closed && !now.Closed {
 			todo = "A command has begun to close it: run that one again, dsvctl log rebuild --close or log move, once the nodes read the log" + ifOffline

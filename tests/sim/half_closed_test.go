@@ -117,6 +117,23 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 	})
 }
 
+// A partition takes no records for a while, and no node knows that yet. The command must leave the log, and the directory, as they were.
+func TestARefusedCloseLeavesNothing(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
+		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Topic: "sim.log", Partitions: []int32{int32(other)}, Err: kerr.NotEnoughReplicas, Count: -1})
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
+			w.t.Errorf("it says: %v", err)
+		}
+		fault.Remove()
+		time.Sleep(20 * time.Second)
+		w.put(0, simPath("K1"), "v")
+		tool, key := w.openTool(io.Discard)
+		defer tool.Close()
+		w.must(tool.UpgradeLog(context.Background(), key))
+	})
+}
+
 // A partition that is closed already need not take records.
 func TestAClosedPartitionHoldsNothingUp(t *testing.T) {
 	withPartitions(t, 2, func(w *world) {
