@@ -35,7 +35,7 @@ Dialects: smart, for most programs; node (--env-file), dotenv and dotenvx (npm),
 (Next.js), python (python-dotenv), docker (--env-file), compose, systemd
 (EnvironmentFile=), sh, fish, powershell, json, yaml, k8s (a Secret; k8s:NAME names it),
 github (for $GITHUB_ENV).
-sh exports nothing by itself: read it with set -a; . FILE.
+sh exports nothing by itself: read it with set -a; . FILE. Never in a locale like zh_CN.GB18030, where a value can end its quotes.
 For programs that fill in no variables, "${APP_NAME}" becomes its value.
 Beside other text a secret has only letters, digits and . _ - and begins with no . or -.
 In a URL, urlencode(NAME) takes any other, with %40 for @ and the like. That is the same as

@@ -107,7 +107,9 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 			s.holds, s.own, s.other = true, sh.x == place, [32]byte{}
 			return
 		}
-		s.other = sh.check
+		if sh.key != c.split.key || sh.generation >= c.split.generation { // an earlier split is no successor's
+			s.other = sh.check
+		}
 	}
 	_, s.foreign = read(answer{body: body}, &c.cfg, &check)
 	if s.foreign == "" && !c.changing && slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation }) {
@@ -212,6 +214,7 @@ func (c *Client) yields(began time.Time, seen []sight) bool {
 	}
 	for i, s := range seen {
 		if s.err != nil || s.other == [32]byte{} {
+			c.note(c.links[i], dsv.KeeperStatus{Reachable: s.err == nil, Holds: s.holds, Generation: s.generation})
 			continue
 		}
 		c.note(c.links[i], dsv.KeeperStatus{Reachable: true, Generation: s.generation, Problem: "holds the share of another process of " + string(c.cfg.Node)})

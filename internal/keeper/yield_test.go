@@ -1,9 +1,13 @@
 package keeper
 
 import (
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv"
 )
 
 // A process was paused; meanwhile its keepers lost everything, or all but one of them,
@@ -78,4 +82,52 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 			}
 		})
 	}
+}
+
+// k3 is cut off while people open the node. Afterwards k1 shows the share that it had before: with k3's, these are
+// two of another split. The node must go on refilling.
+func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var cut, lie atomic.Bool
+		var old []byte
+		w := &world{memNet: newMemNet(), t: t, logs: &logBuffer{}}
+		w.wrap = func(id dsv.NodeID, h http.Handler) http.Handler {
+			return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
+				switch {
+				case id == "k3" && cut.Load():
+					panic(http.ErrAbortHandler)
+				case id == "k1" && lie.Load():
+					rw.Header().Set(headGeneration, "1")
+					rw.Header().Set(headClaimed, "0")
+					rw.Header().Set(headDigest, digestOf(old))
+					_, _ = rw.Write(old)
+				default:
+					h.ServeHTTP(rw, r)
+				}
+			})
+		}
+		for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
+			w.k = append(w.k, w.start(t, id))
+		}
+		check, _, shares := w.dayZero()
+		old = shares[0]
+		root, _ := w.obtain(w.client("n1"), w.old(check))
+		people, _ := root.Split(2, 3)
+		cut.Store(true)
+		w.restart(0)
+		c := w.client("n1")
+		w.sealed(c, w.old(check), time.Minute)
+		if err := c.Unseal(people[:2], check); err != nil {
+			t.Fatal(err)
+		}
+		w.obtain(c, w.old(check))
+		w.run(c)
+		for _, step := range []func(){func() { lie.Store(true) }, func() { cut.Store(false) }, func() { w.restart(1) }, func() {}} {
+			time.Sleep(time.Minute)
+			step()
+		}
+		if len(w.k[1].share("n1")) == 0 {
+			t.Errorf("k2 stays empty: %q", c.Alarms())
+		}
+	})
 }
