@@ -87,7 +87,7 @@ func (r *run) start(ctx context.Context) (err error) {
 		o.Data = filepath.Join(r.dir, "disks")
 		k := &disk.Volume{Image: filepath.Join(r.dir, name(i)+".image"), At: filepath.Join(o.Data, name(i))}
 		r.volumes = append(r.volumes, k)
-		if err := k.Make(1 << 30); err != nil {
+		if err := k.Make(3 << 29); err != nil { // nodes warn if less than 1 GiB is free
 			return err
 		}
 	}
