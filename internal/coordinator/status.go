@@ -103,7 +103,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
 	if t, ok := c.rep.Overdue(); ok {
-		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. If other nodes keep saying so while Kafka answers, and the log is not gone or closed, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
+		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. After an outage, or with a new log, that ends by itself within a minute. If other nodes say so for longer while Kafka answers, and the log is not gone or closed, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
 	}
 	return st, ctx.Err()
 }

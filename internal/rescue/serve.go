@@ -327,7 +327,7 @@ func (s *Source) close(conn io.Reader) error {
 		return errors.New("this CONFIG does more than close the log, or this node has not read the one before it")
 	}
 	record := func(c *metapb.Config) *metapb.Record { return &metapb.Record{Body: &metapb.Record_Config{Config: c}} }
-	return s.spread(talkTime, lists.Map(append(configs, last), record)...) // a CONFIG that a partition has already is void there
+	return s.spread(time.Minute, lists.Map(append(configs, last), record)...) // a CONFIG that a partition has already is void there
 }
 
 // spread appends records to each partition that this node still reads, and waits for the log's answers.

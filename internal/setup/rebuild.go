@@ -251,7 +251,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 	lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
 	for i, n := range follow {
 		if errs[i] != nil {
-			r.say("%s  has not closed the log: %v", n.ID, errs[i])
+			r.say("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
 		} else {
 			r.say("%s  has closed the log: writes wait for the new one", n.ID)
 		}
