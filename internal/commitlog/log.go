@@ -199,6 +199,13 @@ func (e *SettingsError) Missing() string {
 	return ""
 }
 
+// Lost reports whether a topic is missing, or lacks partitions and so was made anew. No setting mends that.
+func (e *SettingsError) Lost() bool {
+	return e.Missing() != "" || slices.ContainsFunc(e.Settings, func(s Setting) bool { return s.Name == partitionCount })
+}
+
+const partitionCount = "the number of partitions"
+
 func (e *SettingsError) Error() string {
 	return "commitlog: wrong topic settings: " + strings.Join(lists.Map(e.Settings, Setting.String), "; ")
 }

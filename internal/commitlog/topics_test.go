@@ -120,7 +120,7 @@ func (w *world) replicated() bool {
 	return len(bs) > 1
 }
 
-// Another number of partitions cannot be mended, and is not.
+// Too few partitions are not mended. More do no harm.
 func TestPartitionCount(t *testing.T) {
 	w := newWorld(t)
 	more := w.cfg
@@ -139,9 +139,9 @@ func TestPartitionCount(t *testing.T) {
 	if rs, err := w.admin().CreatePartitions(ctx(t), 1, w.cfg.Cluster+".log"); err != nil || rs.Error() != nil {
 		t.Fatal(err, rs.Error())
 	}
-	eventually(t, "a new Log tells", 10*time.Second, func() bool { return w.tryOpen() != nil })
-	if diff := cmp.Diff([]string{"log:the number of partitions=5"}, names(t, w.tryOpen())); diff != "" {
-		t.Error(diff)
+	eventually(t, "the partition is there", 10*time.Second, func() bool { return commitlog.Init(ctx(t), more) == nil })
+	if err := w.tryOpen(); err != nil {
+		t.Error(err)
 	}
 	a.append(3, "still here")
 	a.waitCount(3, 1)

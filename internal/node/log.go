@@ -203,7 +203,7 @@ func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
 		err := l.Connect(attempt)
 		cancel()
 		s, wrong := errors.AsType[*commitlog.SettingsError](err)
-		n.noLog.Store(wrong && s.Missing() != "")
+		n.noLog.Store(wrong && s.Lost())
 		if err == nil {
 			n.alarms.set("log", "")
 			return nil

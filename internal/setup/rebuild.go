@@ -238,7 +238,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 	} else if open { // to close only some partitions would stop the writes to those as well
 		lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
 		if !slices.Contains(errs, nil) {
-			return conflict("the old log", fmt.Sprintf("cannot be closed by any node, so this run has closed nothing (%s: %v). Mend Kafka, and run this again%s", follow[0].ID, errs[0], ifOffline))
+			return conflict("the old log", fmt.Sprintf("cannot be closed by any node, so this run has closed nothing (%s: %v). Mend what dsvctl status names, and run this again%s", follow[0].ID, errs[0], ifOffline))
 		}
 	}
 	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions

@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 )
 
-const ifOffline = ". Only if Kafka cannot bring a partition back: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
+const ifOffline = ". Only if the old topics cannot be mended: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
 
 // answered are the nodes that have told what they have.
 func (r *Runner) answered(nodes []*reported) []*reported {

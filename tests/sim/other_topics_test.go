@@ -1,0 +1,60 @@
+package sim
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// kafkaAdmin is somebody who changes topics with Kafka's own tools.
+func (w *world) kafkaAdmin(do func(*kadm.Client)) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(w.broker.Addrs()...), kgo.Dialer(w.net.DialFrom("kafka-admin")))
+	w.must(err)
+	defer cl.Close()
+	do(kadm.NewClient(cl))
+}
+
+func TestAnAddedPartitionDoesNoHarm(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		w.kafkaAdmin(func(a *kadm.Client) {
+			done, err := a.CreatePartitions(context.Background(), 1, "sim.log")
+			w.must(err)
+			w.must(done.Error())
+		})
+		for i := range w.nodes {
+			w.stopNode(i)
+			w.start(i)
+		}
+		w.restartFor(20 * time.Second)
+		w.put(0, simPath("K1"), "v")
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+	})
+}
+
+// Both topics are deleted, and Kafka makes them again with its defaults. A node that restarts then must not say that it reads the log.
+func TestTopicsComeBackWithOnePartition(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		time.Sleep(time.Second)
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		w.kafkaAdmin(func(a *kadm.Client) {
+			done, err := a.CreateTopics(context.Background(), 1, 1, nil, "sim.log", "sim.control")
+			w.must(err)
+			w.must(done.Error())
+		})
+		time.Sleep(10 * time.Second)
+		w.stopNode(0)
+		w.start(0)
+		w.restartFor(6 * time.Second)
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.restartFor(10 * time.Second)
+		w.put(0, simPath("K1"), "w")
+	})
+}
