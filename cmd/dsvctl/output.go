@@ -45,6 +45,7 @@ func shown(s string) string {
 func (a *app) print(v any, table func(w io.Writer)) error {
 	if a.set.Output == "json" || a.set.Output == "yaml" {
 		b, err := json.MarshalIndent(v, "", "  ")
+		b = controls.ReplaceAllFunc(b, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, c[len(c)-1]) })
 		if b = append(b, '\n'); err == nil && a.set.Output == "yaml" {
 			b, err = yamlOf(b)
 		}
@@ -59,6 +60,9 @@ func (a *app) print(v any, table func(w io.Writer)) error {
 	_ = w.Flush() // a bytes.Buffer takes everything
 	return a.data(padding.ReplaceAll(b.Bytes(), nil))
 }
+
+// controls are the control characters that package json lets through. The last byte of each is its number.
+var controls = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
 
 // padding is the blanks that columns leave at line ends.
 var padding = regexp.MustCompile(`(?m) +$`)

@@ -2,8 +2,11 @@ package main
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
 )
@@ -35,6 +38,21 @@ func TestDays(t *testing.T) {
 		var got days
 		if err := got.Set(text); (err != nil) != (want < 0) || err == nil && time.Duration(got) != want {
 			t.Errorf("%s: %v, %v", text, time.Duration(got), err)
+		}
+	}
+}
+
+func TestJSONHasNoControlCharacters(t *testing.T) {
+	for _, form := range []string{"json", "yaml"} {
+		var out strings.Builder
+		a := &app{stdout: &out}
+		a.set.Output = form
+		const text = "a\u009b2J\x7f\u0085é"
+		var back string
+		if err := a.print(text, nil); err != nil || shown(out.String()) != out.String() {
+			t.Errorf("%s: %q, %v", form, &out, err)
+		} else if err := yaml.Unmarshal([]byte(out.String()), &back); back != text {
+			t.Errorf("%s is read back as %q, %v", form, back, err)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
@@ -183,6 +184,8 @@ func (d *dialect) refuses(name string, value []byte) string {
 		return "its reader would take a character in it for the end of the line; dsvctl run passes it"
 	case d.utf8 && !utf8.Valid(value):
 		return "it is not UTF-8"
+	case d == systemd && bytes.ContainsFunc(value, func(r rune) bool { return unicode.Is(unicode.Noncharacter_Code_Point, r) }):
+		return "it has a noncharacter of Unicode, for which systemd refuses the whole file"
 	}
 	return ""
 }

@@ -315,6 +315,9 @@ func TestReadersThatChangeValues(t *testing.T) {
 	if out, faults := Render(f, is("it's 中$(id)"), Dialect{d: sh}); !strings.HasPrefix(string(out), `A="it's 中""\$(id)"`) {
 		t.Errorf("in a Chinese locale, bash overlooks a back-slash right behind 中: %q, %v", out, faults)
 	}
+	if out, faults := Render(f, is("a\uffff"), Dialect{d: systemd}); len(faults) == 0 {
+		t.Errorf("systemd refuses the whole of %q", out)
+	}
 	if told := UnlikeInServices([]byte("A=1\nB='x!'\nC=80 # web\n")); len(told) != 2 || told[0].Detail != "docker" || told[1].Detail != "docker, systemd" {
 		t.Errorf("it tells %v", told)
 	}
