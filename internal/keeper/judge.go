@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Generations grow by one. A node accepts a generation at most maxAhead above the generation that it
+// Generations grow by one, or by more when people open a node. A node accepts a generation at most maxAhead above the generation that it
 // remembers, or below maxGeneration if it remembers none. Higher values come from a thief of the
 // node's identity or a hostile keeper. A node that accepted them would run out of generations.
 // So that its next start accepts what it makes itself, it skips at most maxSkip on a keeper's word.

@@ -107,14 +107,15 @@ func (r *Root) Split(need, of int) ([][]byte, error) {
 
 // Unseal gives the root key to Obtain while that waits for the keepers. shares
 // are as many as Root.Split was asked to need. The key has to fit check.Value;
-// its shares for the keepers are of a generation after check.Generation.
+// its shares for the keepers are of a generation well after check.Generation, since
+// the node may have split the key again without noting that.
 func (c *Client) Unseal(shares [][]byte, check Check) error {
 	key, err := shard.CombineKey(shares)
 	if err != nil {
 		return err
 	}
 	defer key.Wipe()
-	s := splitKey(key.Reveal(), head{generation: check.Generation + 1, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node})
+	s := splitKey(key.Reveal(), head{generation: check.Generation + maxSkip/8, threshold: c.cfg.Threshold, cluster: c.cfg.Cluster, node: c.cfg.Node})
 	if s.key != check.Value {
 		s.wipe()
 		return errors.New("keeper: these shares make another root key than the one that the node's data is under")

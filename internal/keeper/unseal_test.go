@@ -49,7 +49,7 @@ func TestPeopleEndTheWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := <-opened
-		if !got.Derive("test").Equal(derived) || got.Check() != (Check{check.Generation + 1, check.Value}) {
+		if !got.Derive("test").Equal(derived) || got.Check().Value != check.Value || got.Check().Generation <= check.Generation {
 			t.Errorf("another key: %+v", got.Check())
 		}
 		stop := w.run(c)

@@ -84,7 +84,7 @@ func TestARunningNodePutsItsShareBack(t *testing.T) {
 	}
 }
 
-// k3 is cut off while people open the node. Afterwards k1 shows the share that it had before: with k3's, these are
+// The key was split again, which the node's check does not show. k3 is cut off while people open the node. Afterwards k1 shows the share that it had before: with k3's, these are
 // two of another split. The node must go on refilling.
 func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 	bubble(t, func(t *testing.T) {
@@ -97,7 +97,7 @@ func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 				case id == "k3" && cut.Load():
 					panic(http.ErrAbortHandler)
 				case id == "k1" && lie.Load():
-					rw.Header().Set(headGeneration, "1")
+					rw.Header().Set(headGeneration, "2")
 					rw.Header().Set(headClaimed, "0")
 					rw.Header().Set(headDigest, digestOf(old))
 					_, _ = rw.Write(old)
@@ -109,13 +109,21 @@ func TestAnEarlierSplitIsNoSuccessor(t *testing.T) {
 		for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
 			w.k = append(w.k, w.start(t, id))
 		}
-		check, _, shares := w.dayZero()
-		old = shares[0]
-		root, _ := w.obtain(w.client("n1"), w.old(check))
+		check, _, _ := w.dayZero()
+		c := w.client("n1")
+		root, _ := w.obtain(c, w.old(check))
 		people, _ := root.Split(2, 3)
+		stop := w.run(c)
+		if err := c.Reshare(t.Context(), c.Set(), func() error { return nil }); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		stop()
+		old = w.k[0].share("n1")
 		cut.Store(true)
 		w.restart(0)
-		c := w.client("n1")
+		w.restart(1)
+		c = w.client("n1")
 		w.sealed(c, w.old(check), time.Minute)
 		if err := c.Unseal(people[:2], check); err != nil {
 			t.Fatal(err)
