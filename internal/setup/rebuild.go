@@ -237,8 +237,8 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		defer func() { _ = old.Close() }()
 	} else if open { // to close only some partitions would stop the writes to those as well
 		lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
-		if !slices.Contains(errs, nil) {
-			return conflict("the old log", fmt.Sprintf("cannot be closed by any node, so this run has closed nothing (%s: %v). Mend what dsvctl status names, and run this again%s", follow[0].ID, errs[0], ifOffline))
+		if 2*lists.Count(errs, func(err error) bool { return err != nil }) > len(follow) { // one node may lie, either way
+			return conflict("the old log", fmt.Sprintf("cannot be closed by most nodes, so this run has closed nothing (%v). Mend what dsvctl status names, and run this again%s", cmp.Or(errs...), ifOffline))
 		}
 	}
 	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions
