@@ -162,7 +162,7 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	}
 	if n := replication(t); len(st.brokers) > 1 && n < replicas {
 		st.wrong = append(st.wrong, Setting{t.Topic, "the replication factor", strconv.Itoa(n), "at least " + strconv.Itoa(replicas) +
-			" (no setting changes that: reassign the partitions with Kafka's tools, or run dsvctl log rebuild --close)"})
+			" (no setting changes that: reassign the partitions with Kafka's tools)"})
 	}
 }
 

@@ -119,6 +119,8 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	})
 	if _, all := chain.Now(); err == nil && uint64(len(all)) >= own.Epoch && !meta.Includes(all, own) {
 		err = errForeign
+	} else if c.whole && c.now.Partitions != cfg.Partitions {
+		err = fmt.Errorf("log.partitions is %d, and the cluster has %d: correct the file, and start again", cfg.Partitions, c.now.Partitions)
 	}
 	if begin > l.First() { // a replaced key can have written what is left, so it confirms no state
 		c.now = meta.Config{}

@@ -88,8 +88,9 @@ func (r *Runner) firstOperator() ed25519.PrivateKey {
 func (r *Runner) logWork() (w *logWork, err error) {
 	w = &logWork{LogOptions: LogOptions{Topology: r.t, Dial: r.Dial, Logger: r.Logger}, say: r.say, first: r.firstTokens}
 	w.Topology.Log.Kafka = kafkaIn(r.lay.Operator(), r.t.Log.Kafka)
-	if _, w.known, err = r.known(); err != nil {
-		return nil, err
+	_, _, edited := r.t.config()
+	if _, w.known, err = r.known(); err != nil || edited != nil {
+		return nil, cmp.Or(edited, err)
 	}
 	if r.t.Log.TLS {
 		if w.Identity, err = identity.Load(Identity(r.lay.Operator())); err != nil {

@@ -77,7 +77,7 @@ func (t *Topology) config() (*metapb.Config, meta.Config, error) {
 		return nil, meta.Config{}, c.TooOld()
 	}
 	if err != nil || void != "" || c.ClusterID != t.Cluster.ID || c.Q != t.Quorum || c.Partitions != t.Log.Partitions {
-		return nil, meta.Config{}, conflict(topologyFile, "is no longer what the cluster was made with, which its first CONFIG says: bring the file back from a copy")
+		return nil, meta.Config{}, conflict(topologyFile, "is no longer what the cluster was made with (id, quorum and partitions), which its first CONFIG says: bring the file back from a copy")
 	}
 	return pb, c, nil
 }

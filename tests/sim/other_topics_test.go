@@ -2,14 +2,18 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // kafkaAdmin is somebody who changes topics with Kafka's own tools.
@@ -56,5 +60,25 @@ func TestTopicsComeBackWithOnePartition(t *testing.T) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
 		w.restartFor(10 * time.Second)
 		w.put(0, simPath("K1"), "w")
+	})
+}
+
+// A file with too few partitions must be named: the topics no longer show it.
+func TestTooFewPartitionsInAFile(t *testing.T) {
+	withPartitions(t, 3, func(w *world) {
+		w.edit(w.lay.Topology(), "partitions: 3", "partitions: 2")
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "cluster.yaml") {
+			w.t.Errorf("it says: %v", err)
+		}
+		w.put(0, simPath("K1"), "v")
+		w.edit(w.lay.Topology(), "partitions: 2", "partitions: 3")
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		cfg := w.logConfig("n5", 0)
+		cfg.Partitions = 2
+		empty := store.OpenMemory()
+		defer func() { _ = empty.Close() }()
+		if _, err := rescue.Follow(context.Background(), empty, cfg, w.log); !strings.Contains(fmt.Sprint(err), "log.partitions") {
+			w.t.Errorf("a new disk says: %v", err)
+		}
 	})
 }
