@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -104,6 +105,9 @@ func (r *run) harm(rnd *rand.Rand, i int, d disk.Damage) error {
 		do = func(rnd *rand.Rand, dir string) (string, error) { return putBack(rnd, r.oldDir(i), dir, d.Files) }
 	}
 	file, err := do(rnd, r.c.DataDir(i))
+	if err == nil { // else a later power cut would damage what was put back
+		err = exec.Command("sync", "--file-system", r.c.DataDir(i)).Run()
+	}
 	switch {
 	case errors.Is(err, disk.ErrNoFile):
 		r.say("  %s has no such file", name(i))
