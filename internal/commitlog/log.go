@@ -45,7 +45,7 @@ func Open(ctx context.Context, cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.Connect(ctx); err != nil {
+	if err := l.Connect(ctx, nil); err != nil {
 		_ = l.Close()
 		return nil, err
 	}
@@ -78,12 +78,19 @@ func New(cfg Config) (*Log, error) {
 // Append.
 //
 // Errors: a *SettingsError with every wrong setting, or ErrUnreachable.
-func (l *Log) Connect(ctx context.Context) error {
+//
+// from is what Start will get. If settings are wrong, a topic that was made anew since then counts as missing.
+func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error {
 	st, err := inspectUntil(ctx, l.adm, l.cfg, func(*topicState) bool { return true })
-	if err == nil {
-		err = st.err()
-	}
 	if err != nil {
+		return err
+	}
+	if err := st.err(); err != nil {
+		for _, p := range l.cfg.all() {
+			if topic, _, _ := l.cfg.topic(p); from[p].TopicID != st.ids[topic] && from[p].TopicID != [16]byte{} {
+				return &SettingsError{[]Setting{{topic, "the topic", "missing", "the one that was read before"}}}
+			}
+		}
 		return err
 	}
 	l.ids = st.ids
@@ -198,13 +205,6 @@ func (e *SettingsError) Missing() string {
 	}
 	return ""
 }
-
-// Lost reports whether a topic is missing, or lacks partitions and so was made anew. No setting mends that.
-func (e *SettingsError) Lost() bool {
-	return e.Missing() != "" || slices.ContainsFunc(e.Settings, func(s Setting) bool { return s.Name == partitionCount })
-}
-
-const partitionCount = "the number of partitions"
 
 func (e *SettingsError) Error() string {
 	return "commitlog: wrong topic settings: " + strings.Join(lists.Map(e.Settings, Setting.String), "; ")

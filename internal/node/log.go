@@ -178,7 +178,7 @@ func logGone(topics string) string {
 // follow connects to the log and lets the replica read it. It returns when the replica has
 // joined the cluster.
 func (n *Node) follow(ctx context.Context, o *opened) error {
-	if err := n.connect(ctx, o.log); err != nil {
+	if err := n.connect(ctx, o); err != nil {
 		return err
 	}
 	if err := o.rep.Start(n.peers.Info); err != nil {
@@ -196,14 +196,18 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 
 // connect tries again until the log answers. Topics with wrong settings are an error, unless
 // this node can serve what it has: then it goes on without the log.
-func (n *Node) connect(ctx context.Context, l *commitlog.Log) error {
+func (n *Node) connect(ctx context.Context, o *opened) error {
+	from, err := o.rep.Cursors()
+	if err != nil {
+		return err
+	}
 	told := false
 	for {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
-		err := l.Connect(attempt)
+		err := o.log.Connect(attempt, from)
 		cancel()
 		s, wrong := errors.AsType[*commitlog.SettingsError](err)
-		n.noLog.Store(wrong && s.Lost())
+		n.noLog.Store(wrong && s.Missing() != "")
 		if err == nil {
 			n.alarms.set("log", "")
 			return nil

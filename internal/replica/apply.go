@@ -222,8 +222,8 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	return out, nil
 }
 
-// cursors returns where to continue reading each partition.
-func (r *Replica) cursors() (map[dsv.Partition]commitlog.Cursor, error) {
+// Cursors returns where to continue reading each partition.
+func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
 	err := r.View(func(tx store.Txn) error {
 		for _, p := range r.all() {

@@ -212,7 +212,7 @@ func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
 // Start begins to read the log. It returns at once; Ready reports when the node may
 // serve.
 func (r *Replica) Start(ask Ask) error {
-	from, err := r.cursors()
+	from, err := r.Cursors()
 	if err != nil {
 		return err
 	}

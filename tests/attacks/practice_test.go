@@ -156,7 +156,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 		defer thief.Wait()
 		defer stop()
 		thief.Go(func() {
-			for ctx.Err() == nil && l.Connect(ctx) != nil {
+			for ctx.Err() == nil && l.Connect(ctx, nil) != nil {
 				time.Sleep(time.Millisecond)
 			}
 			for _, m := range copies {

@@ -42,25 +42,27 @@ func TestAnAddedPartitionDoesNoHarm(t *testing.T) {
 }
 
 // Both topics are deleted, and Kafka makes them again with its defaults. A node that restarts then must not say that it reads the log.
-func TestTopicsComeBackWithOnePartition(t *testing.T) {
-	withPartitions(t, 2, func(w *world) {
-		w.put(0, simPath("K1"), "v")
-		time.Sleep(time.Second)
-		w.must(w.broker.Fake().DeleteTopic("sim.log"))
-		w.must(w.broker.Fake().DeleteTopic("sim.control"))
-		w.kafkaAdmin(func(a *kadm.Client) {
-			done, err := a.CreateTopics(context.Background(), 1, 1, nil, "sim.log", "sim.control")
-			w.must(err)
-			w.must(done.Error())
+func TestTopicsComeBackWithDefaults(t *testing.T) {
+	for _, partitions := range []int32{1, 4} {
+		withPartitions(t, 2, func(w *world) {
+			w.put(0, simPath("K1"), "v")
+			time.Sleep(time.Second)
+			w.must(w.broker.Fake().DeleteTopic("sim.log"))
+			w.must(w.broker.Fake().DeleteTopic("sim.control"))
+			w.kafkaAdmin(func(a *kadm.Client) {
+				done, err := a.CreateTopics(context.Background(), partitions, 1, nil, "sim.log", "sim.control")
+				w.must(err)
+				w.must(done.Error())
+			})
+			time.Sleep(10 * time.Second)
+			w.stopNode(0)
+			w.start(0)
+			w.restartFor(6 * time.Second)
+			w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+			w.restartFor(10 * time.Second)
+			w.put(0, simPath("K1"), "w")
 		})
-		time.Sleep(10 * time.Second)
-		w.stopNode(0)
-		w.start(0)
-		w.restartFor(6 * time.Second)
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
-		w.restartFor(10 * time.Second)
-		w.put(0, simPath("K1"), "w")
-	})
+	}
 }
 
 // A file with too few partitions must be named: the topics no longer show it.
