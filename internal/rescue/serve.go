@@ -1,7 +1,6 @@
 package rescue
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
 	"crypto/tls"
@@ -336,6 +335,16 @@ func (s *Source) spread(wait time.Duration, records ...*metapb.Record) error {
 		return ErrNotOpen
 	}
 	done, sent := make(chan error, (s.Partitions+1)*len(records)), 0
+	await := func(left int) (err error) {
+		for late := time.After(wait); sent > left && err == nil; sent-- {
+			select {
+			case err = <-done:
+			case <-late:
+				err = errors.New("some partitions take no records")
+			}
+		}
+		return err
+	}
 	for p := range s.Partitions + 1 {
 		id := PartitionAt(p, s.Partitions)
 		for _, rec := range records {
@@ -351,17 +360,11 @@ func (s *Source) spread(wait time.Duration, records ...*metapb.Record) error {
 			}
 			sent++
 		}
-	}
-	var first error
-	for late := time.After(wait); sent > 0; sent-- {
-		select {
-		case err := <-done:
-			first = cmp.Or(first, err)
-		case <-late:
-			return errors.New("some partitions take no records")
+		if err := await(256); err != nil { // the log keeps only 64 MiB waiting, and a CONFIG grows with the partitions
+			return err
 		}
 	}
-	return first
+	return await(0)
 }
 
 // onlyCloses reports whether last follows the newest open one of configs, closes the log, and changes nothing
