@@ -146,7 +146,7 @@ func RootCheck(path string) *keeper.Check {
 func readShares(path string) (list []Share, err error) {
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, errors.New("this node has no shares for people: if it ran before, its disk is not mounted")
+		return nil, errors.New("this node has no shares for people: if it ran before, its disk is not mounted, or it is getting a new root key")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("this node cannot read its file %s: %w", filepath.Base(path), errors.Unwrap(err))

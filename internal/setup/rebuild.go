@@ -225,9 +225,9 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 	follow := r.following(nodes)
 	open, errs := len(follow) > 0 && !r.closed(r.answered(nodes)), make([]error, len(follow))
 	unread := open && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
+	_, now, _ := newestChain(follow, r.t.Cluster.ID)
 	var old *commitlog.Log
 	if unread { // nodes append no CONFIG that changes anything
-		_, now, _ := newestChain(follow, r.t.Cluster.ID)
 		cfg.Generation = now.Generation
 		var err error
 		if old, err = commitlog.Open(ctx, cfg); err != nil {
@@ -237,8 +237,10 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		defer func() { _ = old.Close() }()
 	} else if open { // to close only some partitions would stop the writes to those as well
 		lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
-		if 2*lists.Count(errs, func(err error) bool { return err != nil }) > len(follow) { // one node may lie, either way
-			return conflict("the old log", fmt.Sprintf("cannot be closed by most nodes, so this run has closed nothing (%v). Mend what dsvctl status names, and run this again%s", cmp.Or(errs...), ifOffline))
+		failed := those(follow, func(n *reported) bool { return errs[slices.Index(follow, n)] != nil })
+		able := lists.Pick(r.answered(nodes), func(n *reported) (dsv.NodeID, bool) { return n.ID, !slices.Contains(failed, n) })
+		if len(failed) > 0 && now.Fewest(able) < now.Q.K { // k owners must read each partition to its end
+			return conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. Mend what dsvctl status names, and run this again%s", ids(failed), cmp.Or(errs...), ifOffline))
 		}
 	}
 	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions

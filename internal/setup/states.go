@@ -62,7 +62,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	}
 	for _, n := range nodes {
 		if errors.Is(n.err, rescue.ErrNew) {
-			r.say("%s  has an empty disk. If it had one before, is that only not mounted? What is newer there would be lost", n.ID)
+			r.say("%s  has an empty disk. Unless dsvctl keys rotate has done that: is its disk only not mounted? What is newer there would be lost", n.ID)
 		}
 	}
 	places, from, err = r.newestStates(ctx, nodes, own, newest)

@@ -84,3 +84,29 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 		}
 	})
 }
+
+// A Kafka of one broker gets two more, so nodes that restart do not follow the log. Too few are left to read it to its end.
+func TestNoCloseWithoutKOwners(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		spare := w.newSlot(5) // owns nothing, so it does not count
+		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: spare.described()}))
+		w.nodes = append(w.nodes, spare)
+		w.start(5)
+		w.ready(5)
+		endOldEpochs(w.broker.Fake())
+		for range 2 {
+			_, _, err := w.broker.Fake().AddNode(-1, 0)
+			w.must(err)
+		}
+		time.Sleep(10 * time.Second)
+		for i := range 3 {
+			w.stopNode(i)
+			w.start(i)
+		}
+		w.restartFor(20 * time.Second)
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "has closed nothing") {
+			w.t.Errorf("it says: %v", err)
+		}
+		w.put(4, simPath("K1"), "v")
+	})
+}
