@@ -52,7 +52,7 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 	events, stop := a.r.rep.Follow(a.tx)
 	defer stop()
 	if err := a.askLog(); err != nil {
-		return Result{}, replica.LogError(err)
+		return Result{}, err
 	}
 	a.stageAll()
 	defer func() {
@@ -105,7 +105,10 @@ func (a *attempt) askLog() error {
 	}
 	a.probed = true
 	log := a.log // the log keeps the function for as long as it is away, and a has the caller's key
-	return a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}, func(_ int64, err error) { log <- err })
+	if err := a.r.rep.Append(a.tx.Partition, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}, func(_ int64, err error) { log <- err }); err != nil {
+		return replica.LogError(err)
+	}
+	return nil
 }
 
 // stageAll sends every holder its part. An heir gets the same as the holder.

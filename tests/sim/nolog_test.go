@@ -206,3 +206,20 @@ func (w *world) put(i int, p dsv.Path, value string) {
 	_, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte(value))}, coordinator.Meta{})
 	w.must(err)
 }
+
+// The log stops to take records after the holders have staged a write, and before their answers have come.
+func TestTheLogEndsUnderAWrite(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		c, s, _ := w.session(0)
+		p := simPath("K1")
+		w.put(0, p, "v")
+		for i := 1; i < len(w.nodes); i++ {
+			w.net.DelayBoth(host(0), host(i), 400*time.Millisecond)
+		}
+		time.AfterFunc(600*time.Millisecond, func() { w.closeOnly(0) })
+		_, err := c.Write(context.Background(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("w"))}, coordinator.Meta{})
+		if dsv.CodeOf(err) != dsv.CodeLogUnavailable {
+			w.t.Errorf("%s: %v", dsv.CodeOf(err), err)
+		}
+	})
+}
