@@ -243,3 +243,23 @@ func TestRevokedWhileItWaits(t *testing.T) {
 		kind(t, "the list", <-got, dsv.KindUnauthenticated)
 	})
 }
+
+func TestATokenEndsWhileItWaits(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, token := c.Nodes[0], auth.NewToken()
+		at := put(t, n, "A", "1").Position
+		made, err := auth.Issue(token, auth.Request{Name: "lister", Prefixes: []string{"app"}, Verbs: []string{"list"}, Life: 2 * time.Second})
+		c.Must(err)
+		c.Append(commitlog.Control, c.Signed(made))
+		c.Eventually(time.Second, func() error { _, err := n.Coord.Authenticate(ctx, token.Text()); return err })
+		s, got := n.As(token.Text()), make(chan error)
+		at.Offset++
+		go func() {
+			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			got <- err
+		}()
+		time.Sleep(3 * time.Second)
+		put(t, n, "LATER", "1")
+		kind(t, "the list", <-got, dsv.KindUnauthenticated)
+	})
+}

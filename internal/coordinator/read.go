@@ -92,8 +92,6 @@ const notLooked = -2
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
-var errRevoked = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is revoked")
-
 // read answers a query. With an error that is a 404 or 410, the result has the
 // position.
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
@@ -101,8 +99,8 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err := c.rep.Usable(p); err != nil {
 		return result{}, err
 	}
-	if !c.rep.Book().Has(q.by.Signer.ID) { // it may have waited for a position
-		return result{}, errRevoked
+	if _, err := c.rep.Book().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil { // it may have waited for a position
+		return result{}, err
 	}
 	holders, err := c.rep.Holders(q.path.NS)
 	if err != nil {
