@@ -29,7 +29,7 @@ func (r *Replica) Judging() error {
 	if err := r.LeftBehind(); err != nil && r.control.complete.Load() && !r.Lost() { // it still reads that log, and nobody else reads what it appends there
 		return err
 	}
-	if b != nil && b.revision > r.Book().Revision() && (!r.control.complete.Load() || time.Since(b.since) >= maxBehind) {
+	if own := r.Book().Revision(); b != nil && (b.atStart > own && !r.control.complete.Load() || b.revision > own && time.Since(b.since) >= maxBehind) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
 			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
 	}
@@ -51,7 +51,8 @@ const maxBehind = 5 * time.Second
 // node has lacked what they have.
 type behind struct {
 	readOn   int
-	revision uint64
+	revision uint64 // of k others
+	atStart  uint64 // of n-w+1, or of k if that is fewer. It counts only until the log is read, so that liars cannot stop a node that runs
 	since    time.Time
 }
 
@@ -78,10 +79,15 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	revisions := lists.Map(said, (*wire.Info).GetSettings)
 	slices.Sort(revisions)
 	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
-	if k := r.cfg.Quorum.K; len(revisions) >= k && revisions[len(revisions)-k] > uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
-		b.revision = revisions[len(revisions)-k]
+	toldBy := func(n int) uint64 {
+		if len(revisions) < n || revisions[len(revisions)-n] <= uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
+			return 0
+		}
+		return revisions[len(revisions)-n]
 	}
-	if old := r.behind.Load(); old != nil && old.revision > r.Book().Revision() {
+	old, q := cmp.Or(r.behind.Load(), &behind{}), r.cfg.Quorum
+	b.revision, b.atStart = toldBy(q.K), max(old.atStart, toldBy(min(q.K, q.N-q.W+1)))
+	if old.revision > r.Book().Revision() {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
 	r.behind.Store(&b)
