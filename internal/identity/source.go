@@ -153,7 +153,7 @@ type End struct {
 func endOf(c *x509.Certificate) End {
 	e := End{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
 	if id, err := certID(c); err == nil {
-		e.Who, e.then = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares, and nothing else works"
+		e.Who, e.then = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares, and it is good for nothing else"
 	} else if c.IsCA {
 		e.Who = "the authority"
 	}

@@ -315,14 +315,14 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 			case n.err != nil:
 				wait = append(wait, fmt.Sprintf("%s: %v", n.ID, n.err))
 			case n.Lacks == 0:
-				wait = append(wait, fmt.Sprintf("%s still reads the log or checks its state (dsvctl status says more)", n.ID))
+				wait = append(wait, fmt.Sprintf("%s still reads the log or checks its state", n.ID))
 			default:
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}
 		}
 		if now := strings.Join(wait, "; "); now != said {
 			said = now
-			r.say("waiting: %s", now)
+			r.say("waiting: %s (dsvctl status says more)", now)
 		}
 		if !sleep.For(ctx, time.Second) {
 			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "too few nodes have all their shards yet. Run this again: it goes on. If more machines are lost for good, replace these next. If a new node runs and stays sealed, its log says what it needs")
