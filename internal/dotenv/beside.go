@@ -45,10 +45,10 @@ func (f *File) base(text []byte) string {
 		return string(text)
 	}
 	lines := f.names[string(m[1])+string(m[3])]
-	if len(lines) != 1 || f.items[lines[0]].value.to-f.items[lines[0]].value.from > maxURL {
+	if len(lines) != 1 || lines[0].value.to-lines[0].value.from > maxURL {
 		return string(text)
 	}
-	first, _ := f.items[lines[0]].fill(f, func(int) []byte { return []byte{'x'} })
+	first, _ := lines[0].fill(f, func(int) []byte { return []byte{'x'} })
 	return string(first.value) + string(text[len(m[0]):])
 }
 
@@ -118,14 +118,14 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 // from, like "${DATABASE_URL}?schema=a". Each urlencode() in that URL must fit the longer URL too.
 func (f *File) extendsURL(name string, item, from int, lookup func(Ref) (dsv.Secret, bool)) bool {
 	lines := f.names[name]
-	if len(lines) != 1 || len(f.items[lines[0]].refs) == 0 {
+	if len(lines) != 1 || len(lines[0].refs) == 0 {
 		return false
 	}
 	x := func(int) []byte { return []byte{'x'} }
-	url, at := f.items[lines[0]].fill(f, x)
+	url, at := lines[0].fill(f, x)
 	more, _ := f.items[item].fill(f, x)
 	value := append(url.value, more.value[from:]...)
-	for n, r := range f.items[lines[0]].refs {
+	for n, r := range lines[0].refs {
 		if v, _ := lookup(r); !fitsText.Match(v.Reveal()) && !(r.Encoded && f.fitsURL(v.Reveal(), value, at[n])) {
 			return false
 		}

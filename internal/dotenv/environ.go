@@ -69,11 +69,11 @@ func (f *File) filled(values [][][]byte) []entry {
 }
 
 // Only is f with the assignments of these names alone. It is for References,
-// Assignments and Variables: its text stays whole.
+// Assignments and Variables: its text stays whole. A secret that does not fit beside other text stays
+// a fault, since the line of another name may take that value over.
 func (f *File) Only(names []string) *File {
 	out := *f
 	out.items = slices.DeleteFunc(slices.Clone(f.items), func(it *item) bool { return !slices.Contains(names, it.name) })
-	out.misfits = slices.DeleteFunc(slices.Clone(f.misfits), func(m dsv.Fault) bool { return !slices.Contains(names, m.Name) })
 	return &out
 }
 

@@ -22,8 +22,8 @@ const (
 type File struct {
 	text  []byte
 	items []*item
-	names map[string][]int // items of a name
-	crlf  bool             // lines end with CR LF
+	names map[string][]*item // items of a name
+	crlf  bool               // lines end with CR LF
 	meter Meter
 
 	misfits []dsv.Fault // set by WithVariables
@@ -63,7 +63,7 @@ func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
 	if i := bytes.IndexByte(text, 0); i >= 0 {
 		faults = append(faults, invalid(1+bytes.Count(text[:i], []byte{'\n'}), "", "has a NUL byte"))
 	}
-	f := &File{text: text, meter: m, items: make([]*item, 0, len(statements)), names: make(map[string][]int)}
+	f := &File{text: text, meter: m, items: make([]*item, 0, len(statements)), names: make(map[string][]*item)}
 	f.crlf = crlf(text, statements)
 	for i, st := range statements {
 		it, bad := f.item(st)
@@ -72,7 +72,7 @@ func (m Meter) Parse(text []byte) (*File, []dsv.Fault) {
 		} else if value := st.value.of(text); st.quote == 0 && len(value) > 0 && len(bytes.Trim(value, "=")) == 0 {
 			bad = []dsv.Fault{invalid(st.line, "", "looks like the end of a key in base64: put all of that key behind its name, in one pair of quotes. If the value is =, put that in quotes")}
 		}
-		f.names[st.name] = append(f.names[st.name], len(f.items))
+		f.names[st.name] = append(f.names[st.name], it)
 		f.items = append(f.items, it)
 		faults = append(faults, bad...)
 	}

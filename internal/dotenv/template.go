@@ -131,8 +131,7 @@ func (t *templater) enc(r Ref) {
 // rewrites them.
 func (t *templater) assignment(name string) (value []byte, ok bool) {
 	f := t.file
-	for _, i := range f.names[name] {
-		it := f.items[i]
+	for _, it := range f.names[name] {
 		if !it.plain() {
 			continue
 		}

@@ -190,9 +190,9 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 
 // TooEarly has a fault for each variable that only a later line sets. Most readers fill in nothing for it.
 func (f *File) TooEarly() (faults []dsv.Fault) {
-	for i, it := range f.items {
+	for _, it := range f.items {
 		for _, m := range f.variables(it) {
-			if set := f.names[string(m[1])]; len(set) > 0 && set[0] > i {
+			if set := f.names[string(m[1])]; len(set) > 0 && set[0].line > it.line {
 				faults = append(faults, invalid(it.line, it.name, "uses "+string(m[1])+", which only a later line sets, so most programs fill in nothing: move that line up"))
 			}
 		}

@@ -1,0 +1,29 @@
+package dotenv
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+)
+
+// With dsvctl run --only, a secret beside other text is judged as without it.
+func TestOnlyKeepsTheRuleForOtherText(t *testing.T) {
+	for _, c := range []struct {
+		text, value string
+		refused     bool
+	}{
+		{"A=http://secret(V).example/?k=1\nURL=\"${A}\"\n", "evil/", true},
+		{"A=http://secret(V).example/?k=1\nURL=\"${A}\"\n", "eu", false},
+		{"APP=demo\nA=secret(V)\nURL=\"${A}.example/?k=secret(K)\"\n", "evil/", true},
+		{"APP=demo\nDEBUG=0\nA=postgres://app:urlencode(V)@db/app\nURL=\"${A}?sslmode=require\"\n", "p@ss", false},
+	} {
+		f, _ := Parse([]byte(c.text))
+		only := []string{"URL"}
+		f, lookup := f.Only(f.Needs(only)).WithVariables(func(r Ref) (dsv.Secret, bool) {
+			return dsv.SecretOf([]byte(map[string]string{"V": c.value, "K": "key"}[r.Key.String()])), true
+		}, func(string) (string, bool) { return "", false })
+		if _, faults := f.Only(only).Variables(lookup); len(faults) > 0 != c.refused {
+			t.Errorf("%q with %q: %v", c.text, c.value, faults)
+		}
+	}
+}
