@@ -78,7 +78,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	memberKeys := r.newKeys(l.configs)
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
-		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. For any other log leave it out, and look through dsvctl token list")
+		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. If an earlier run has made that log, and for any other log, leave it out, and look through dsvctl token list")
 	}
 	made, err := rescue.Newer(ctx, cfg, l.now)
 	if err != nil {
@@ -240,7 +240,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 		failed := those(follow, func(n *reported) bool { return errs[slices.Index(follow, n)] != nil })
 		able := lists.Pick(r.answered(nodes), func(n *reported) (dsv.NodeID, bool) { return n.ID, !slices.Contains(failed, n) })
 		if len(failed) > 0 && now.Fewest(able) < now.Q.K { // k owners must read each partition to its end
-			return conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. Mend what dsvctl status names, and run this again%s", ids(failed), cmp.Or(errs...), ifOffline))
+			return conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. Mend what their logs or dsvctl status name, and run this again%s", ids(failed), cmp.Or(errs...), ifOffline))
 		}
 	}
 	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions
