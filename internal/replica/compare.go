@@ -30,8 +30,8 @@ func (r *Replica) Judging() error {
 		return err
 	}
 	known := func(p *part) bool { return r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node)) }
-	if !r.control.complete.Load() && r.Filling() && !slices.ContainsFunc(r.parts, known) { // others do not let it in yet, so they tell it nothing
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: "this node has a new disk, and has not read the newest tokens from the log yet; use another node"}
+	if r.Filling() && !slices.ContainsFunc(r.parts, known) { // others do not let it in yet, so they tell it nothing
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: "this node has a new disk, and has not joined the cluster yet; use another node"}
 	}
 	if own := r.Book().Revision(); b != nil && (b.atStart > own && !r.control.complete.Load() || b.revision > own && time.Since(b.since) >= maxBehind) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
