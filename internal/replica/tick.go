@@ -41,7 +41,7 @@ func (r *Replica) settleLoop(ctx context.Context) {
 			}
 			if r.needsTick(p) {
 				p.lastTick = time.Now()
-				_ = r.Append(p.id, tickRecord(), nil)
+				_ = r.Append(p.id, TickRecord(), nil)
 			}
 		}
 	}
@@ -53,7 +53,8 @@ func (r *Replica) needsTick(p *part) bool {
 	return !p.index.empty() && min(p.idle(), time.Since(p.lastTick)) >= quietFor && !r.cfg.Log.Blocked(p.id) && rand.IntN(3) == 0
 }
 
-func tickRecord() *metapb.Record {
+// TickRecord returns a new TICK, a record that changes nothing but the clock of its partition.
+func TickRecord() *metapb.Record {
 	return &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
 }
 
@@ -125,7 +126,7 @@ func (r *Replica) barrierOf(p dsv.Partition) *barrier {
 }
 
 func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
-	before, tick := r.Applied(p), tickRecord()
+	before, tick := r.Applied(p), TickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
 	offset, _, err := r.send(r.tasks.Ctx, p, tick)

@@ -128,11 +128,13 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	out := judged{conn, func() error { return from.judge(conn, q) }}
 	switch q.Want {
 	case wantReport:
+		if q.Closing {
+			err = answer(conn, Report{}, from.spread(10*time.Second, replica.TickRecord()))
+			break
+		}
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)
 		r, fault := from.Report()
-		if r.Whole = r.Whole && fresh; q.Closing {
-			fault = from.spread(10*time.Second, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
-		}
+		r.Whole = r.Whole && fresh
 		err = answer(conn, r, fault)
 	case wantBrokers:
 		r, fault := from.NextLog(q.Generation)
