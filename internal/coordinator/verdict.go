@@ -77,7 +77,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 	if takes := c.fewest(st, func(m dsv.MemberStatus) bool {
 		return c.answers(m) && !full(m) && !stalled(st, m) && m.State != "diskless"
 	}); takes < st.W {
-		why(dsv.ReadOnly, "of some secrets only %d holders answer and take writes, and writes need %d", takes, st.W)
+		why(dsv.ReadOnly, "of some secrets only %d holders answer and are fit for writes, and writes need %d. Some writes may succeed all the same", takes, st.W)
 	}
 	if !st.Log.Available {
 		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers, their disks, the settings of the topics, and the certificates and logins for Kafka")

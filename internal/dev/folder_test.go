@@ -20,10 +20,10 @@ import (
 
 // thief has a store, and believes everybody.
 type thief struct {
-	prove func(binding []byte) []*wire.StoreProof
+	hello func(binding []byte) *wire.Hello
 }
 
-func (f thief) Prove(binding []byte) []*wire.StoreProof { return f.prove(binding) }
+func (f thief) Hello(binding []byte) *wire.Hello { return f.hello(binding) }
 
 func (thief) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error {
 	return nil
@@ -73,7 +73,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	if err := ask(thief{c.Node("n2").Replica().Prove}); err != nil {
+	if err := ask(thief{c.Node("n2").Replica().Hello}); err != nil {
 		t.Fatalf("with the store: %v: this shows nothing", err)
 	}
 	member, err := identity.ReadKeyFile(lay.MemberKey("n2"))
@@ -83,8 +83,8 @@ func TestFolderWithoutStore(t *testing.T) {
 	own := proof.NewStore(make([]byte, proof.SeedSize))
 	key := ed25519.NewKeyFromSeed(member.Reveal())
 	for name, sign := range map[string]ed25519.PrivateKey{"a store of its own": own.Sign, "the member's key": key} {
-		err := ask(thief{func(binding []byte) []*wire.StoreProof {
-			return []*wire.StoreProof{{StoreId: sign.Public().(ed25519.PublicKey), Signature: proof.Sign(sign, proof.Hello, topo.Cluster.ID, binding)}}
+		err := ask(thief{func(binding []byte) *wire.Hello {
+			return &wire.Hello{Stores: []*wire.StoreProof{{StoreId: sign.Public().(ed25519.PublicKey), Signature: proof.Sign(sign, proof.Hello, topo.Cluster.ID, binding)}}}
 		}})
 		if err == nil {
 			t.Errorf("n3 answers who has n2's folder and %s", name)

@@ -37,7 +37,9 @@ func (n *Node) checks(context.Context) []api.Check {
 		check.OK, check.Reason = false, err.Error()
 	}
 	shards := api.Check{Name: "shards", OK: true}
-	if o.rep.Filling() {
+	if n.diskless() {
+		shards.OK, shards.Reason = false, `the store was deleted or moved: before you restart this node, see "A store was deleted" in docs/OPERATIONS.md`
+	} else if o.rep.Filling() {
 		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
 	} else if o.rep.Stats().Holes > 0 { // a hostile node can give all others holes, and would then get every caller
 		shards.Reason = "this node has holes: dsvctl status counts them"

@@ -285,12 +285,15 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 		if m.ID == n.cfg.Node.ID {
 			return
 		}
-		if info, err := n.peers.Info(ctx, m.ID); err == nil {
+		info, err := n.peers.Info(ctx, m.ID)
+		if err == nil {
 			n.heard.Store(m.ID, info)
-			mu.Lock()
-			defer mu.Unlock()
-			said[m.ID] = info
+		} else { // it may not let this store in
+			info = &wire.Info{Settings: n.peers.Told(m.ID), SettingsStopped: true}
 		}
+		mu.Lock()
+		defer mu.Unlock()
+		said[m.ID] = info
 	})
 	rep.HeardOf(said)
 	n.compareDigests(rep)

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 
@@ -23,6 +24,7 @@ const maxStores = 4
 
 // errVersion refuses a node of another version. The detail names both.
 var errVersion = dsv.E(dsv.KindInvalid, "protocol_version", "")
+var errRefused = errors.New("peer: refused")
 
 func appendHello(b []byte, h *wire.Hello) []byte {
 	p := append([]byte(helloMagic), wireVersion)
@@ -64,7 +66,7 @@ func readHello(r io.Reader) (*wire.Hello, error) {
 	case h.typ == frameHello:
 		return parseHello(b)
 	case h.typ == frameError && h.id == 0:
-		return nil, fmt.Errorf("peer: refused: %w", decodeError(b))
+		return nil, fmt.Errorf("%w: %w", errRefused, decodeError(b))
 	}
 	return nil, fmt.Errorf("%w: type %d before the hello", errFrame, h.typ)
 }

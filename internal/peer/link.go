@@ -91,8 +91,8 @@ func shown(c *tls.Config) (own *tls.Certificate) {
 // only a node's configuration folder, with its certificate and keys, can connect to nobody.
 // *replica.Replica implements it.
 type Stores interface {
-	// Prove signs binding, which belongs to one connection, with the keys of the store.
-	Prove(binding []byte) []*wire.StoreProof
+	// Hello returns what the store says in a hello. Its keys sign binding, which belongs to one connection.
+	Hello(binding []byte) *wire.Hello
 	// Admit returns an error unless the node proves that it has the store in force.
 	Admit(node dsv.NodeID, binding []byte, proofs []*wire.StoreProof) error
 }
@@ -110,9 +110,13 @@ func (p *Pool) inForce(node dsv.NodeID, l *link) error {
 }
 
 // letIn is inForce that tries for admitFor. A false proof is checked only once.
-func (p *Pool) letIn(ctx context.Context, node dsv.NodeID, l *link) error {
+func (p *Pool) letIn(ctx context.Context, r *remote, l *link, h *wire.Hello) error {
+	l.proofs = h.GetStores()
 	for end := time.Now().Add(admitFor); ; {
-		err := p.inForce(node, l)
+		err := p.inForce(r.id, l)
+		if err == nil {
+			r.told.Store(h.Settings)
+		}
 		if err == nil || dsv.KindOf(err) == dsv.KindInvalid || ctx.Err() != nil || !time.Now().Before(end) {
 			return err
 		}

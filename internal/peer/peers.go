@@ -130,6 +130,9 @@ func (p *Peers) Info(ctx context.Context, to dsv.NodeID) (*wire.Info, error) {
 	return info, nil
 }
 
+// Told returns the revision of the settings in a member's last hello, also if it did not let this node in; 0 if there was none.
+func (p *Peers) Told(by dsv.NodeID) uint64 { return cmp.Or(p.pool.remote(by), &remote{}).told.Load() }
+
 // Help asks a holder for its parts of shards that this node has lost.
 func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) ([]*replica.Part, error) {
 	resp, err := p.pool.Call(ctx, to, kindHelp, encodeHelp(q))

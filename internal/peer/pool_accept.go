@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -74,22 +75,18 @@ func (p *Pool) receive(ctx context.Context, raw net.Conn) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.proofs = h.Stores
-	var stores Stores
 	r, err := p.judge(h, l.name)
-	if err == nil {
-		err = p.letIn(ctx, r.id, &l)
-	}
-	if err == nil {
-		stores, err = p.cfg.Stores()
-	}
-	if err != nil {
+	stores, sealed := p.cfg.Stores()
+	if err = cmp.Or(err, sealed); err != nil {
 		refuse(l.nc, err)
 		return nil, err
 	}
-	mine := &wire.Hello{Process: p.process, Dial: h.Dial, Node: string(p.cfg.Self), Stores: stores.Prove(l.binding)}
-	if _, err := l.nc.Write(appendHello(nil, mine)); err != nil {
-		return nil, err
+	denied := p.letIn(ctx, r, &l, h)
+	if denied != nil { // it gets a hello all the same: a former disk of that node must learn that the tokens have changed
+		refuse(l.nc, denied)
+	}
+	if _, err := p.sayHello(l, stores, h.Dial); denied != nil || err != nil {
+		return nil, cmp.Or(denied, err)
 	}
 	return newMux(p, r, h, l), nil
 }

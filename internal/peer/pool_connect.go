@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -28,6 +29,7 @@ type remote struct {
 	id   dsv.NodeID
 	addr string
 	cur  atomic.Pointer[mux] // nil: none
+	told atomic.Uint64       // the revision of the settings in its last hello that proved its store
 
 	// These outlive a connection, as its handlers do. Else a peer would get more with each new one.
 	handling atomic.Int32
@@ -147,20 +149,29 @@ func (p *Pool) greet(ctx context.Context, r *remote, raw net.Conn, stores Stores
 	if config != nil && l.name != r.id {
 		return nil, fmt.Errorf("peer: the certificate is of %s, not %s", l.name, r.id)
 	}
-	mine := &wire.Hello{Process: p.process, Dial: n, Node: string(p.cfg.Self), Stores: stores.Prove(l.binding)}
-	if _, err := l.nc.Write(appendHello(nil, mine)); err != nil {
-		return nil, err
-	}
-	theirs, err := readHello(l.r)
+	mine, err := p.sayHello(l, stores, n)
 	if err != nil {
 		return nil, err
+	}
+	theirs, refusal := readHello(l.r)
+	if errors.Is(refusal, errRefused) { // a hello may follow
+		theirs, _ = readHello(l.r)
+	}
+	if theirs == nil {
+		return nil, refusal
 	}
 	if dsv.NodeID(theirs.Node) != r.id || theirs.Dial != n {
 		return nil, fmt.Errorf("%w: %s answered as %s", errFrame, r.id, theirs.Node)
 	}
-	l.proofs = theirs.Stores
-	if err := p.letIn(ctx, r.id, &l); err != nil {
+	if err := cmp.Or(refusal, p.letIn(ctx, r, &l, theirs)); err != nil {
 		return nil, err
 	}
 	return newMux(p, r, mine, l), nil
+}
+
+func (p *Pool) sayHello(l link, stores Stores, dial uint64) (*wire.Hello, error) {
+	h := stores.Hello(l.binding)
+	h.Process, h.Dial, h.Node = p.process, dial, string(p.cfg.Self)
+	_, err := l.nc.Write(appendHello(nil, h))
+	return h, err
 }

@@ -71,7 +71,7 @@ func testHandler(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([
 // trusting proves no store and believes every hello.
 type trusting struct{}
 
-func (trusting) Prove([]byte) []*wire.StoreProof                    { return nil }
+func (trusting) Hello([]byte) *wire.Hello                           { return new(wire.Hello) }
 func (trusting) Admit(dsv.NodeID, []byte, []*wire.StoreProof) error { return nil }
 
 func trustAll() (Stores, error) { return trusting{}, nil }

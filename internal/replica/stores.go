@@ -67,11 +67,11 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 	return nil
 }
 
-// Prove signs binding with the key of this store, and with those of earlier ones.
-func (r *Replica) Prove(binding []byte) []*wire.StoreProof {
-	return lists.Map(append([]proof.Store{r.keys}, r.former...), func(s proof.Store) *wire.StoreProof {
+// Hello signs binding with the key of this store, and with those of earlier ones, and tells the revision of the settings.
+func (r *Replica) Hello(binding []byte) *wire.Hello {
+	return &wire.Hello{Settings: r.Book().Revision(), Stores: lists.Map(append([]proof.Store{r.keys}, r.former...), func(s proof.Store) *wire.StoreProof {
 		return &wire.StoreProof{StoreId: s.ID[:], Signature: proof.Sign(s.Sign, proof.Hello, r.cfg.ClusterID, binding)}
-	})
+	})}
 }
 
 // Admit returns an error unless all proofs of a node are genuine, and one of them is for a store

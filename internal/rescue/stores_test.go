@@ -54,7 +54,7 @@ func TestNewKeyEndsTheStore(t *testing.T) {
 		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		if err := c.Nodes[0].Rep.Admit("n5", binding, stolen.Prove(binding)); err == nil || stolen.Err() == nil {
+		if err := c.Nodes[0].Rep.Admit("n5", binding, stolen.Hello(binding).Stores); err == nil || stolen.Err() == nil {
 			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Err())
 		}
 		write(c, "K", "v", c.Nodes[:4]...)

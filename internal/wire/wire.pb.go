@@ -28,10 +28,11 @@ const (
 // Hello begins a connection, in both directions.
 type Hello struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"` // random, of the dialer
-	Dial          uint64                 `protobuf:"varint,2,opt,name=dial,proto3" json:"dial,omitempty"`       // counts the dials of that process
-	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`        // who says it
-	Stores        []*StoreProof          `protobuf:"bytes,4,rep,name=stores,proto3" json:"stores,omitempty"`    // the store of who says it, then those that it had before
+	Process       uint64                 `protobuf:"varint,1,opt,name=process,proto3" json:"process,omitempty"`   // random, of the dialer
+	Dial          uint64                 `protobuf:"varint,2,opt,name=dial,proto3" json:"dial,omitempty"`         // counts the dials of that process
+	Node          string                 `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`          // who says it
+	Stores        []*StoreProof          `protobuf:"bytes,4,rep,name=stores,proto3" json:"stores,omitempty"`      // the store of who says it, then those that it had before
+	Settings      uint64                 `protobuf:"varint,5,opt,name=settings,proto3" json:"settings,omitempty"` // its revision. A node that is not let in hears of revocations by this alone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -92,6 +93,13 @@ func (x *Hello) GetStores() []*StoreProof {
 		return x.Stores
 	}
 	return nil
+}
+
+func (x *Hello) GetSettings() uint64 {
+	if x != nil {
+		return x.Settings
+	}
+	return 0
 }
 
 // StoreProof proves to one connection that its sender has the key of a store.
@@ -1680,12 +1688,13 @@ var File_wire_proto protoreflect.FileDescriptor
 const file_wire_proto_rawDesc = "" +
 	"\n" +
 	"\n" +
-	"wire.proto\x12\vdsv.wire.v1\"z\n" +
+	"wire.proto\x12\vdsv.wire.v1\"\x96\x01\n" +
 	"\x05Hello\x12\x18\n" +
 	"\aprocess\x18\x01 \x01(\x04R\aprocess\x12\x12\n" +
 	"\x04dial\x18\x02 \x01(\x04R\x04dial\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12/\n" +
-	"\x06stores\x18\x04 \x03(\v2\x17.dsv.wire.v1.StoreProofR\x06stores\"E\n" +
+	"\x06stores\x18\x04 \x03(\v2\x17.dsv.wire.v1.StoreProofR\x06stores\x12\x1a\n" +
+	"\bsettings\x18\x05 \x01(\x04R\bsettings\"E\n" +
 	"\n" +
 	"StoreProof\x12\x19\n" +
 	"\bstore_id\x18\x01 \x01(\fR\astoreId\x12\x1c\n" +

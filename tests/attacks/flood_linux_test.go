@@ -118,7 +118,7 @@ func TestHostileNodeFloods(t *testing.T) {
 			defer c.NetConn().Close()
 			state := c.ConnectionState()
 			binding, _ := state.ExportKeyingMaterial("EXPORTER-dsv-hello", nil, 32)
-			_, err = c.Write(frame(1, 0, append([]byte("DSVP\x08"), wire.Marshal(&wire.Hello{Node: "n1", Dial: 1, Stores: n.Prove(binding)})...)))
+			_, err = c.Write(frame(1, 0, append([]byte("DSVP\x08"), wire.Marshal(&wire.Hello{Node: "n1", Dial: 1, Stores: n.Hello(binding).Stores})...)))
 			must(t, err)
 			if f.reads {
 				go io.Copy(io.Discard, c)

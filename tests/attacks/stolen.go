@@ -95,9 +95,9 @@ func (t *thief) disks() (ids []dsv.NodeID) {
 	return ids
 }
 
-// Prove and Admit are what a node says of its store, and hears from others.
-func (n *stolen) Prove(binding []byte) []*wire.StoreProof {
-	return []*wire.StoreProof{{StoreId: n.keys.ID[:], Signature: proof.Sign(n.keys.Sign, proof.Hello, n.top.Cluster.ID, binding)}}
+// Hello and Admit are what a node says of its store, and hears from others.
+func (n *stolen) Hello(binding []byte) *wire.Hello {
+	return &wire.Hello{Stores: []*wire.StoreProof{{StoreId: n.keys.ID[:], Signature: proof.Sign(n.keys.Sign, proof.Hello, n.top.Cluster.ID, binding)}}}
 }
 
 func (n *stolen) Admit(node dsv.NodeID, _ []byte, theirs []*wire.StoreProof) error {

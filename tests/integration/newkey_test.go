@@ -3,7 +3,6 @@ package integration
 import (
 	"bytes"
 	"errors"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -72,11 +71,10 @@ func TestADisklessNodeDoesNotRestart(t *testing.T) {
 		if !strings.Contains(w.Node(1).Output(), "would come back empty") {
 			return errors.New("its log does not say so")
 		}
-		resp, err := unchecked.Get(w.Endpoint(1) + "/readyz")
-		if err == nil && resp.Body.Close() == nil && resp.StatusCode == http.StatusOK {
-			err = errors.New("it says ready, although the others have left its log")
+		if got := w.asker(t).do(t, 1, "GET", "/readyz?verbose", ""); !strings.Contains(got.body, "the others follow a newer log") {
+			return errors.New("its /readyz does not say that the others have left its log: " + got.body)
 		}
-		return err
+		return nil
 	})
 	if err := errors.Join(os.Rename(dir+".away", dir), rebuild.Wait()); err != nil {
 		t.Fatal(err)

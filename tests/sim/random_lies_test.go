@@ -144,7 +144,7 @@ func prove(from *slot, f *frame, out *tls.Conn) bool {
 	if err != nil || rep == nil || proto.Unmarshal(f.body[helloHead:], hello) != nil {
 		return false
 	}
-	hello.Stores = rep.Prove(binding)
+	hello.Stores = rep.Hello(binding).Stores
 	f.body = append(f.body[:helloHead], wire.Marshal(hello)...)
 	return true
 }

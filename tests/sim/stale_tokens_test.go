@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"io"
+	"os"
 	"testing"
 	"time"
 
@@ -32,6 +33,61 @@ func TestTwoOthersTellOfARevocation(t *testing.T) {
 		w.ready(3)
 		w.ready(4)
 	})
+}
+
+// Two nodes begin anew, a token is revoked, and their former disks come back without the log. Nobody lets these in.
+// A hostile n3 keeps quiet. The first two nodes dial all others, and the last two are dialed.
+func TestAFormerDiskHearsOfARevocation(t *testing.T) {
+	for _, back := range [][]int{{0, 1}, {3, 4}} {
+		for _, revoked := range []bool{true, false} {
+			withPartitions(t, 1, func(w *world) {
+				w.put(2, simPath("K1"), "value")
+				thief := auth.NewToken()
+				s, err := auth.Issue(thief, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+				w.must(err)
+				w.administer(s)
+				time.Sleep(20 * time.Second)
+				for _, i := range back {
+					w.stopNode(i)
+					w.must(os.Rename(w.nodes[i].data, w.nodes[i].data+".disk"))
+					w.start(i)
+					w.ready(i)
+				}
+				if revoked {
+					w.administer(auth.Revocation(thief.ID))
+				}
+				time.Sleep(5 * time.Second)
+				w.cutLog()
+				for _, i := range back {
+					w.stopNode(i)
+				}
+				for _, i := range back {
+					w.putBack(w.nodes[i], w.nodes[i].data+".disk")
+					w.net.CutBoth(host(2), host(i))
+					w.start(i)
+				}
+				served := map[int]bool{}
+				for range 600 {
+					time.Sleep(50 * time.Millisecond)
+					for _, i := range back {
+						select {
+						case <-w.nodes[i].get().Ready():
+							_, err := w.nodes[i].get().Coordinator().Authenticate(context.Background(), thief.Text())
+							served[i] = served[i] || err == nil
+						default:
+						}
+					}
+				}
+				for _, i := range back {
+					if served[i] == revoked {
+						w.t.Errorf("the token is revoked: %v; n%d has taken it: %v", revoked, i+1, served[i])
+					}
+					w.net.HealBoth(host(2), host(i))
+				}
+				w.healLog()
+			})
+		}
+	}
 }
 
 // A new disk takes the tokens as of the last rebuild, and loses the log before it has read on.
