@@ -201,7 +201,7 @@ func (n *Node) connect(ctx context.Context, o *opened) error {
 	if err != nil {
 		return err
 	}
-	told := false
+	defer n.alarms.set("no log", "")
 	for {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)
 		err := o.log.Connect(attempt, from)
@@ -222,10 +222,9 @@ func (n *Node) connect(ctx context.Context, o *opened) error {
 				alarm = logGone(missing)
 			}
 			n.alarms.set("log", alarm)
-		}
-		if errors.Is(err, commitlog.ErrRefused) && !told {
-			told = true
-			n.log.Error("the log is not there until Kafka lets this node in", "err", err)
+			n.alarms.set("no log", "")
+		} else if alarm := "this node has not reached the log since its start: " + err.Error(); ctx.Err() == nil && n.alarms.set("no log", alarm) {
+			n.log.Error(alarm) // the cause may be a login, or a certificate of the brokers
 		}
 		n.waitFor(fmt.Errorf("the log does not answer: %w", err))
 		if !sleep.For(ctx, logRetry) {

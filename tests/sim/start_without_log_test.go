@@ -4,10 +4,12 @@ import (
 	"context"
 	"io"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -113,5 +115,25 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 		}
 		w.healLog()
 		w.ready(4)
+	})
+}
+
+// A certificate of the brokers that has ended looks like brokers that are off, unless the node tells what it met.
+func TestANodeSaysWhyItHasNoLog(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		says := func() bool {
+			return strings.Contains(strings.Join(w.status(4).Alarms, "\n"), "has not reached the log since its start: "+commitlog.ErrUnreachable.Error()+": ")
+		}
+		w.stopNode(4)
+		w.cutLog()
+		w.start(4)
+		w.ready(4)
+		if time.Sleep(15 * time.Second); !says() {
+			w.t.Errorf("its alarms are %q", w.status(4).Alarms)
+		}
+		w.healLog()
+		if time.Sleep(15 * time.Second); says() {
+			w.t.Error("the alarm stays")
+		}
 	})
 }
