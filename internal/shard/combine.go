@@ -73,10 +73,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 		if given[rank] != nil {
 			continue
 		}
-		share, err := keyOfShards(good, placeOf(rank))
-		if err != nil {
-			return nil, err
-		}
+		share := keyOfShards(good, placeOf(rank))
 		putHeader(other, set, rank, q, padded)
 		copy(other[offKeyShare:], share)
 		clear(share)
@@ -90,10 +87,7 @@ func gather(q dsv.Quorum, good []Shard, digests [][]byte) ([]byte, error) {
 
 // open decrypts text, in place, with the key that the shards give.
 func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
-	key, err := keyOfShards(good, 0)
-	if err != nil {
-		return dsv.Secret{}, fmt.Errorf("%w: key shares: %w", ErrCorrupt, err)
-	}
+	key := keyOfShards(good, 0)
 	gcm := crypt.GCM(key)
 	clear(key)
 	plain, err := gcm.Open(text[:0], zeroNonce[:], text, b.aad())
@@ -109,10 +103,10 @@ func open(b Binding, good []Shard, text []byte) (dsv.Secret, error) {
 }
 
 // keyOfShards returns the key share at x that goes with those of the shards. At 0 that is the key.
-func keyOfShards(good []Shard, x byte) ([]byte, error) {
+func keyOfShards(good []Shard, x byte) []byte {
 	xs, ys := make([]byte, len(good)), make([][]byte, len(good))
 	for i, s := range good {
 		xs[i], ys[i] = placeOf(s.Rank), s.KeyShare
 	}
-	return valueAt(xs, ys, x)
+	return crypt.Must(valueAt(xs, ys, x)) // k shards were checked, each for a rank of its own
 }
