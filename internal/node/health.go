@@ -105,7 +105,7 @@ func (n *Node) refusal() string {
 	if slices.ContainsFunc(n.ids, (*identity.Identity).Refuses) {
 		what = append(what, "its certificate files")
 	}
-	if n.oldPeople.Load() {
+	if n.fileFaults.has("people") {
 		what = append(what, "its file of the people")
 	}
 	switch free, floor := n.disk(); {

@@ -61,15 +61,13 @@ type Node struct {
 	alarms alarms
 	heard  sync.Map // by member: the *wire.Info that it sent last
 
-	noLog       atomic.Bool   // this node reads no log: it waits for its topics, or for a new one
-	rotating    atomic.Bool   // it is about to give up its store for a new root key
-	stopping    atomic.Bool   // see Drain
-	oldPeople   atomic.Bool   // the people's shares could not be renewed from their file
-	fileFaults  alarms        // why the node might not start with its files as they are now; status must not quote them
-	people      atomic.Value  // a string: dsv.MemberStatus.People of this node
-	peopleFault string        // what keepPeople has met last
-	hangup      chan struct{} // has an element if watchFiles is to look now
-	restarts    bool          // Serve starts another Node when this one asks for that
+	noLog      atomic.Bool   // this node reads no log: it waits for its topics, or for a new one
+	rotating   atomic.Bool   // it is about to give up its store for a new root key
+	stopping   atomic.Bool   // see Drain
+	fileFaults alarms        // why the node might not start with its files as they are now; status must not quote them
+	people     atomic.Value  // a string: dsv.MemberStatus.People of this node
+	hangup     chan struct{} // has an element if watchFiles is to look now
+	restarts   bool          // Serve starts another Node when this one asks for that
 
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup

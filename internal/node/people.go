@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -61,12 +60,11 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 // keepPeople renews the people's shares if their file has changed, and notes for status how that went.
 // It logs a fault once.
 func (n *Node) keepPeople(root *keeper.Root) {
-	err := n.renewPeople(root)
-	if err != nil && err.Error() != n.peopleFault {
+	if err := n.renewPeople(root); err == nil {
+		n.fileFaults.set("people", "")
+	} else if n.fileFaults.set("people", err.Error()) {
 		n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
-	n.peopleFault = fmt.Sprint(err)
-	n.oldPeople.Store(err != nil)
 	n.people.Store(people.InForce(n.sharesFile(), root))
 }
 
