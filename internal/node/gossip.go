@@ -58,12 +58,7 @@ const leaveFor = time.Second
 // leave tells the other nodes that this one stops on purpose, so that they show it as left.
 // After a failure it says nothing, and they show the node as dead.
 func (n *Node) leave() {
-	select {
-	case <-n.failed:
-		return
-	default:
-	}
-	if n.gossip == nil {
+	if n.Err() != nil || n.gossip == nil {
 		return
 	}
 	if err := n.gossip.Leave(leaveFor); err != nil {

@@ -7,7 +7,6 @@ import (
 	"math"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
@@ -15,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -197,8 +197,5 @@ func (n *Node) Drain() {
 	}
 	n.stopping.Store(true)
 	n.api.Drain()
-	select {
-	case <-time.After(n.cfg.API.Drain):
-	case <-n.failed:
-	}
+	sleep.For(n.failed, n.cfg.API.Drain)
 }

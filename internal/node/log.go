@@ -242,8 +242,8 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 		select {
 		case <-followed:
 			return nil
-		case <-n.failed:
-			return n.cause
+		case <-n.Failed():
+			return n.Err()
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(wait):

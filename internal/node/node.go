@@ -71,9 +71,9 @@ type Node struct {
 
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
-	ready    chan struct{} // closed when the node serves
-	failed   chan struct{}
-	cause    error
+	ready    chan struct{}   // closed when the node serves
+	failed   context.Context // fail ends it, with the cause
+	setCause context.CancelCauseFunc
 	failOnce sync.Once
 	closed   sync.Once
 }
@@ -86,7 +86,8 @@ func New(cfg Config, world World) (*Node, error) {
 	}
 	world = world.withDefaults(cfg)
 	n := &Node{cfg: cfg, world: world, log: world.Logger.With("node", cfg.Node.ID), inc: dsv.NewIncarnation(),
-		ready: make(chan struct{}), failed: make(chan struct{}), hangup: make(chan struct{}, 1)}
+		ready: make(chan struct{}), hangup: make(chan struct{}, 1)}
+	n.failed, n.setCause = context.WithCancelCause(context.Background())
 	n.fileKeepers.Store(&n.cfg.Keepers)
 	var errs [7]error
 	if !world.Insecure {
@@ -335,12 +336,11 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 
 func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {
-		n.cause = err
 		n.seal("the node has stopped: " + err.Error())
 		n.api.SetCoordinator(nil)
 		n.peers.Open(nil)
 		n.log.Error("the node stops", "err", err)
-		close(n.failed)
+		n.setCause(err)
 	})
 }
 
@@ -348,10 +348,10 @@ func (n *Node) fail(err error) {
 func (n *Node) Ready() <-chan struct{} { return n.ready }
 
 // Failed is closed when the node cannot go on. Close it then.
-func (n *Node) Failed() <-chan struct{} { return n.failed }
+func (n *Node) Failed() <-chan struct{} { return n.failed.Done() }
 
-// Err returns why Failed was closed.
-func (n *Node) Err() error { return n.cause }
+// Err returns why Failed was closed, nil before.
+func (n *Node) Err() error { return context.Cause(n.failed) }
 
 // closeFor is how long Close waits for requests that are under way.
 const closeFor = 10 * time.Second
