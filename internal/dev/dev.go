@@ -185,7 +185,7 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 	if err != nil {
 		return err
 	}
-	self, _ := cfg.Self()
+	self := cfg.Self()
 	cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = onLoopback(self.API), onLoopback(self.Peer), onLoopback(self.Gossip)
 	w.Logger = c.opt.Logger
 	n, err := node.New(cfg, w)

@@ -29,7 +29,7 @@ func (c *Config) Check() error {
 }
 
 func (c *Config) check(f *Faults) {
-	self, _ := c.Self()
+	self := c.Self()
 	c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity)
 	fillListen(&c.API.Listen, self.API, "")
 	fillListen(&c.Peer.Listen, self.Peer, "")
@@ -66,12 +66,12 @@ func (c *Config) check(f *Faults) {
 	checkTelemetry(f, c.Telemetry)
 }
 
-// Self is this node's members row, and whether there is one.
-func (c *Config) Self() (Member, bool) {
+// Self is this node's members row. Check refuses a configuration without one.
+func (c *Config) Self() Member {
 	if i := indexOf(c.Members, c.Node.ID); i >= 0 {
-		return c.Members[i], true
+		return c.Members[i]
 	}
-	return Member{}, false
+	return Member{}
 }
 
 // fillListen takes the port of a members row, on every interface.
@@ -86,7 +86,7 @@ func (c *Config) checkMembers(f *Faults) {
 		f.Add("node.id", "is missing: name this node's row in members")
 	}
 	checkID(f, "node.id", c.Node.ID, map[dsv.NodeID]string{})
-	if _, ok := c.Self(); !ok {
+	if indexOf(c.Members, c.Node.ID) < 0 {
 		f.Add("node.id", "%q is not in members: add its row or use an id that is there", c.Node.ID)
 	}
 	if len(c.Members) == 0 {

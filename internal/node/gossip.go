@@ -18,8 +18,7 @@ import (
 )
 
 func (n *Node) startGossip(ctx context.Context) error {
-	self, _ := n.cfg.Self()
-	g := gossip.New(gossip.Config{Self: self.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: self.Gossip,
+	g := gossip.New(gossip.Config{Self: n.cfg.Node.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Self().Gossip,
 		Sealed: n.isSealed, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log})
 	g.SetMembers(addresses(n.members(), func(m Member) string { return m.Gossip }))
 	if err := g.Start(ctx); err != nil {
@@ -155,10 +154,9 @@ func (p probe) Warnings() (list []string) {
 }
 
 func (p probe) Self() dsv.MemberStatus {
-	self, _ := p.n.cfg.Self()
 	var i wire.Info
 	p.n.describe(&i)
-	m := dsv.MemberStatus{Addr: self.API, Software: Software()}
+	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: Software()}
 	peer.SetStatus(&m, &i)
 	return m
 }

@@ -22,8 +22,7 @@ func (c Config) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	self, _ := c.Self()
-	if tls.ServerName, _, err = net.SplitHostPort(self.API); err != nil {
+	if tls.ServerName, _, err = net.SplitHostPort(c.Self().API); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
