@@ -182,9 +182,6 @@ func (c *call) authenticate() error {
 	}
 	var err error
 	c.session, err = c.coord.Authenticate(c.ctx, dsv.SecretOf([]byte(token)))
-	if err == nil && c.session == nil {
-		err = errNoIdentity
-	}
 	if err == nil {
 		c.session.Hold, c.session.MaxValue = c.hold, c.s.cfg.MaxValue
 	}
