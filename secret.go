@@ -62,8 +62,5 @@ func (Secret) String() string                 { return mask }
 func (Secret) GoString() string               { return mask }
 func (Secret) Format(w fmt.State, _ rune)     { _, _ = io.WriteString(w, mask) }
 func (Secret) LogValue() slog.Value           { return slog.StringValue(mask) }
-func (Secret) MarshalText() ([]byte, error)   { return []byte(mask), nil }
-func (Secret) MarshalJSON() ([]byte, error)   { return []byte(`"` + mask + `"`), nil }
-func (Secret) MarshalYAML() (any, error)      { return mask, nil }
-func (Secret) GobEncode() ([]byte, error)     { return []byte(mask), nil }
-func (Secret) MarshalBinary() ([]byte, error) { return []byte(mask), nil }
+func (Secret) MarshalText() ([]byte, error)   { return []byte(mask), nil } // also JSON and YAML
+func (Secret) MarshalBinary() ([]byte, error) { return []byte(mask), nil } // also gob
