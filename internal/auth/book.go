@@ -75,7 +75,7 @@ func (b *Book) Has(id string) bool { return b.grants[partOf(id)][id] != nil }
 func (b *Book) Authenticate(s *Signer, nowMicros int64) (*Caller, error) {
 	g, err := b.inForce(s.ID, nowMicros)
 	if err != nil || subtle.ConstantTimeCompare(s.public[:], g.Key[:]) != 1 {
-		return nil, refused()
+		return nil, errRefused
 	}
 	if g.Verbs == Admin {
 		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "this is the token of an administrator: it signs changes and is never sent. "+
@@ -122,7 +122,7 @@ func (b *Book) JudgeAdmin(id string, nowMicros int64, signed func(key []byte) bo
 func (b *Book) inForce(id string, nowMicros int64) (*entry, error) {
 	g := b.grants[partOf(id)][id]
 	if g == nil || g.ExpiresMicros != 0 && nowMicros >= g.ExpiresMicros {
-		return nil, refused()
+		return nil, errRefused
 	}
 	return g, nil
 }

@@ -40,18 +40,18 @@ func NewToken() Token {
 func ParseToken(b []byte) (Token, error) {
 	b = bytes.TrimPrefix(b, []byte(dsv.AdminPrefix))
 	if len(b) != textSize || !bytes.HasPrefix(b, []byte(scheme)) || b[len(scheme)+idSize] != '.' {
-		return Token{}, refused()
+		return Token{}, errRefused
 	}
 	id := string(b[len(scheme) : len(scheme)+idSize])
 	if !IsID(id) {
-		return Token{}, refused()
+		return Token{}, errRefused
 	}
 	// The decoder skips line ends: the exact length decoded shows them.
 	secret := make([]byte, secretSize+1)
 	n, err := base64.RawURLEncoding.Strict().Decode(secret, b[len(scheme)+idSize+1:])
 	if err != nil || n != secretSize {
 		clear(secret)
-		return Token{}, refused()
+		return Token{}, errRefused
 	}
 	return Token{ID: id, Secret: dsv.SecretOf(secret[:n])}, nil
 }
@@ -73,7 +73,5 @@ func (t Token) text(prefix string) dsv.Secret {
 	return dsv.SecretOf(base64.RawURLEncoding.AppendEncode(b, t.Secret.Reveal()))
 }
 
-// refused is the one answer to every token that does not count.
-func refused() error {
-	return dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is unknown, wrong or expired")
-}
+// errRefused is the one answer to every token that does not count.
+var errRefused = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, "the token is unknown, wrong or expired")
