@@ -53,14 +53,14 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add(s[0], s[1], s[2])
 	}
-	s := api.New(api.Config{State: func() (bool, string) { return false, "" }, Log: slog.New(slog.DiscardHandler),
+	var c *apitest.Coordinator
+	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c}, "" }, Log: slog.New(slog.DiscardHandler),
 		Checks:   func(context.Context) []api.Check { return nil },
 		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {
-		c := apitest.New()
+		c = apitest.New()
 		token := c.Token(auth.AllVerbs, "")
-		s.SetCoordinator(impatient{c})
 		send := func(line, headers, body string) *httptest.ResponseRecorder {
 			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token, len(body), headers, body)
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))

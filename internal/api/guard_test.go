@@ -219,8 +219,8 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 	}
 	n.Sealed.Store(nil)
 	mustStatus(t, call(t, n, "GET", "/readyz", "", ""), 200)
-	n.Server.SetCoordinator(nil)
-	mustProblem(t, call(t, n, "GET", "/v1/cluster", token, ""), 503, "not_ready")
+	n.Sealed.Store(new("the node has stopped"))
+	mustProblem(t, call(t, n, "GET", "/v1/cluster", token, ""), 503, "sealed")
 	mustStatus(t, call(t, n, "GET", "/readyz", "", ""), 503)
 }
 

@@ -40,13 +40,8 @@ func (c *call) readyz() error {
 }
 
 func (c *call) checks() []Check {
-	seal := Check{Name: "seal", OK: true}
-	if sealed, reason := c.s.cfg.State(); sealed {
-		seal.OK, seal.Reason = false, reason
-	} else if *c.s.coord.Load() == nil {
-		seal.OK, seal.Reason = false, "the vault is not open yet"
-	}
-	checks := []Check{seal}
+	coord, reason := c.s.cfg.State()
+	checks := []Check{{Name: "seal", OK: coord != nil, Reason: reason}}
 	if c.s.draining.Load() {
 		checks = append(checks, Check{Name: "running", Reason: "the node is stopping"})
 	}

@@ -158,14 +158,11 @@ func (c *call) restart() {
 
 // open refuses while there is no coordinator to ask.
 func (c *call) open() error {
-	if sealed, reason := c.s.cfg.State(); sealed {
+	coord, reason := c.s.cfg.State()
+	if coord == nil {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "the node is sealed: " + reason, RetryAfter: time.Second}
 	}
-	v := *c.s.coord.Load()
-	if v == nil {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "the node is starting", RetryAfter: time.Second}
-	}
-	c.coord = v
+	c.coord = coord
 	return nil
 }
 

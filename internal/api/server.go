@@ -34,9 +34,9 @@ const (
 
 // Config of a Server. It has no defaults: package node has checked it.
 type Config struct {
-	// State reports whether the node is sealed and why; it is asked on every
-	// request and must not block.
-	State func() (sealed bool, reason string)
+	// State returns the node's coordinator, or nil and why the node is sealed. It is
+	// asked on every request and must not block.
+	State func() (c Coordinator, sealed string)
 	// Checks are the named checks behind /readyz, beside the seal.
 	Checks func(ctx context.Context) []Check
 	Gauges []Gauge      // shown by /metrics
@@ -67,11 +67,9 @@ type Gauge struct {
 	Value      func() float64
 }
 
-// Server serves the API. It answers 503 to everything but the probes until it
-// has a coordinator and State says that the node is not sealed.
+// Server serves the API. It answers 503 to everything but the probes while the node is sealed.
 type Server struct {
 	cfg      Config
-	coord    atomic.Pointer[Coordinator]
 	inFlight crowd.Share // requests
 	watching crowd.Share // requests that wait for changes
 	memory   crowd.Share // bytes
@@ -89,7 +87,6 @@ type Server struct {
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, router: chi.NewRouter(), mostHeld: maxHeld}
-	s.SetCoordinator(nil)
 	s.registerMetrics()
 	s.register()
 	s.http = &http.Server{
@@ -116,10 +113,6 @@ func New(cfg Config) *Server {
 	}
 	return s
 }
-
-// SetCoordinator gives the server the coordinator of an opened node, or nil when
-// the node closes. It may be called at any time.
-func (s *Server) SetCoordinator(c Coordinator) { s.coord.Store(&c) }
 
 // Serve answers on l until Shutdown, then returns nil. It owns l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {

@@ -134,12 +134,12 @@ func (n *Node) seal(reason string) { n.sealed.Store(&reason) }
 
 func (n *Node) isSealed() bool { return n.sealed.Load() != nil }
 
-// state tells the API whether the node is sealed, and why.
-func (n *Node) state() (bool, string) {
+// state gives the API its coordinator, or tells why the node is sealed.
+func (n *Node) state() (api.Coordinator, string) {
 	if r := n.sealed.Load(); r != nil {
-		return true, cmp.Or(n.keepers.Reason(), *r)
+		return nil, cmp.Or(n.keepers.Reason(), *r)
 	}
-	return false, ""
+	return n.opened.Load().coord, ""
 }
 
 // Start opens the node's ports and returns. In the background the node collects its root
@@ -328,7 +328,6 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	o.repair.Start()
 	n.wg.Go(func() { n.dropRetired(ctx, o.rep) })
 	n.sealed.Store(nil)
-	n.api.SetCoordinator(o.coord)
 	n.log.Info("open", "store", o.rep.StoreID().String())
 	close(n.ready)
 	return nil
@@ -337,7 +336,6 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {
 		n.seal("the node has stopped: " + err.Error())
-		n.api.SetCoordinator(nil)
 		n.peers.Open(nil)
 		n.log.Error("the node stops", "err", err)
 		n.setCause(err)

@@ -38,11 +38,11 @@ func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
 	n := &Node{Roots: x509.NewCertPool()}
 	cfg := api.Config{
 		Checks: func(context.Context) []api.Check { return nil },
-		State: func() (bool, string) {
+		State: func() (api.Coordinator, string) {
 			if reason := n.Sealed.Load(); reason != nil {
-				return true, *reason
+				return nil, *reason
 			}
-			return false, ""
+			return v, ""
 		},
 		Log:      slog.New(slog.NewTextHandler(io.Discard, nil)),
 		MaxValue: dsv.MaxValue, MaxInFlight: MaxInFlight, RequestTimeout: 4 * time.Second,
@@ -51,9 +51,6 @@ func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
 		change(&cfg)
 	}
 	s := api.New(cfg)
-	if v != nil {
-		s.SetCoordinator(v)
-	}
 	n.Server = s
 	// httptest has a ready certificate for the loopback.
 	h := httptest.NewTLSServer(nil)
