@@ -55,7 +55,7 @@ func FuzzRequest(f *testing.F) {
 	}
 	var c *apitest.Coordinator
 	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c}, "" }, Log: slog.New(slog.DiscardHandler),
-		Checks:   func(context.Context) []api.Check { return nil },
+		Checks:   func() []api.Check { return nil },
 		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {

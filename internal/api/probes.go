@@ -45,7 +45,7 @@ func (c *call) checks() []Check {
 	if c.s.draining.Load() {
 		checks = append(checks, Check{Name: "running", Reason: "the node is stopping"})
 	}
-	return append(checks, c.s.cfg.Checks(c.ctx)...)
+	return append(checks, c.s.cfg.Checks()...)
 }
 
 // showMetrics is GET /metrics, in Prometheus' text form.

@@ -109,7 +109,6 @@ func (s *Server) serve(rt *Route, w http.ResponseWriter, r *http.Request) {
 // run takes the request through its guards to its handler.
 func (c *call) run() error {
 	if c.route.Guard == Public {
-		c.ctx = c.r.Context()
 		return c.route.handle(c)
 	}
 	s := c.s

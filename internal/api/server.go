@@ -38,7 +38,7 @@ type Config struct {
 	// asked on every request and must not block.
 	State func() (c Coordinator, sealed string)
 	// Checks are the named checks behind /readyz, beside the seal.
-	Checks func(ctx context.Context) []Check
+	Checks func() []Check
 	Gauges []Gauge      // shown by /metrics
 	Log    *slog.Logger // access at debug, internal errors at error
 

@@ -2,7 +2,6 @@ package node
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"math"
 	"slices"
@@ -22,7 +21,7 @@ import (
 // checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, or
 // must finish something before another machine is replaced. A missing log, missing nodes and full
 // disks can affect all nodes at once. They fail no check, or a load balancer would drop every node.
-func (n *Node) checks(context.Context) []api.Check {
+func (n *Node) checks() []api.Check {
 	o := n.opened.Load()
 	if o == nil {
 		return nil
