@@ -325,6 +325,9 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	n.peers.Open(o.rep)
 	n.untilConnected(ctx)
 	n.hear(ctx, o.rep) // before this node trusts what it has read
+	if err := n.Err(); err != nil { // it has failed meanwhile, and stays sealed
+		return err
+	}
 	o.repair.Start()
 	n.wg.Go(func() { n.dropRetired(ctx, o.rep) })
 	n.sealed.Store(nil)
