@@ -23,10 +23,11 @@ type losses struct {
 	changes []string    // these changes, and what could not be compared
 }
 
-// fromOne calls read with one node of same after the other, until it succeeds. They have reported the same state.
-func fromOne(same []*reported, read func(*reported) error) (err error) {
+// readState calls each with the pieces of a state that all of same have reported. It asks one after the other, in the
+// time that it has left, until one has sent all.
+func readState(ctx context.Context, same []*reported, p dsv.Partition, each func(*metapb.State) error) (err error) {
 	for _, n := range same {
-		if err = read(n); err == nil {
+		if err = n.timed(ctx, func(ctx context.Context) error { return n.state(ctx, p, each) }); err == nil {
 			break
 		}
 	}
@@ -46,19 +47,15 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 	if i == r.t.Log.Partitions {
 		d = tokenDiff{}
 	}
-	noBase := fromOne(c.same, func(n *reported) error {
-		return n.read(ctx, p, func(piece *metapb.State) error { d.Base(piece); return nil })
-	})
+	noBase := readState(ctx, c.same, p, func(piece *metapb.State) error { d.Base(piece); return nil })
 	for _, same := range byState(nodes, i) {
 		names, err := []string(nil), noBase
 		if err == nil {
-			err = fromOne(same, func(n *reported) error {
-				return n.read(ctx, p, func(piece *metapb.State) error {
-					if names = append(names, d.Lacks(piece)...); len(names) > maxLosses {
-						return errors.New("too many differ")
-					}
-					return nil
-				})
+			err = readState(ctx, same, p, func(piece *metapb.State) error {
+				if names = append(names, d.Lacks(piece)...); len(names) > maxLosses {
+					return errors.New("too many differ")
+				}
+				return nil
 			})
 		}
 		if err != nil {
@@ -89,7 +86,7 @@ func (r *Runner) countShards(ctx context.Context, c candidate, nodes []*reported
 		return s
 	}
 	var kept meta.Kept
-	if err := fromOne(c.same, func(n *reported) error { return n.read(ctx, p, kept.Add) }); err != nil {
+	if err := readState(ctx, c.same, p, kept.Add); err != nil {
 		s.unsure = append(s.unsure, fmt.Sprintf("versions in %s, whose shards could not be counted: %v", replica.Name(p), err))
 	}
 	holders := map[string][]*reported{} // by share set

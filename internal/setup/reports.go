@@ -54,11 +54,6 @@ func (n *reported) timed(ctx context.Context, transfer func(context.Context) err
 	return err
 }
 
-// read calls each with the pieces of a state, in the time that the node has left.
-func (n *reported) read(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
-	return n.timed(ctx, func(ctx context.Context) error { return n.state(ctx, p, each) })
-}
-
 // nodes returns all nodes of the topology, for questions that key signs.
 func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	cluster, err := r.writePeopleCluster()

@@ -227,7 +227,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		staged, kept := c.same, meta.Kept{}
 		if !c.closed && owners(c.same, now, p) <= q.N-q.W+1 && r.undecided(have, p, nil) != nil { // w may have stored a write: others, and a liar among these
 			staged = have
-			_ = fromOne(c.same, func(n *reported) error { return n.read(ctx, dsv.Partition(p), kept.Add) }) // else more is named
+			_ = readState(ctx, c.same, dsv.Partition(p), kept.Add) // else more is named
 		}
 		for _, path := range r.undecided(staged, p, kept.Committed) {
 			if c.closed && c.changes == nil && c.rivals == nil { // these nodes have all that ever took effect

@@ -72,16 +72,16 @@ func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *replica.T
 	}
 	st := store.OpenMemory()
 	defer func() { _ = st.Close() }()
-	if n.copyTo(ctx, st, p) != nil || replica.Replay(ctx, st, records) != nil {
+	if copyState(ctx, st, p, n) != nil || replica.Replay(ctx, st, records) != nil {
 		return false
 	}
 	at, err := placeIn(ctx, st, p)
 	return err == nil && at == goal
 }
 
-// copyTo writes the node's state of a partition into a store.
-func (n *reported) copyTo(ctx context.Context, st store.Store, p dsv.Partition) error {
-	return n.read(ctx, p, func(piece *metapb.State) error { return replica.AddState(ctx, st, p, piece) })
+// copyState writes into a store the state of a partition that all of same have.
+func copyState(ctx context.Context, st store.Store, p dsv.Partition, same ...*reported) error {
+	return readState(ctx, same, p, func(piece *metapb.State) error { return replica.AddState(ctx, st, p, piece) })
 }
 
 func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Place, err error) {
@@ -144,7 +144,7 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Plac
 			continue
 		}
 		p := rescue.PartitionAt(i, l.now.Partitions)
-		if err = fromOne(same, func(n *reported) error { return n.copyTo(ctx, st, p) }); err == nil {
+		if err = copyState(ctx, st, p, same...); err == nil {
 			err = replica.CatchUp(ctx, st, p, l.configs)
 		}
 		if err == nil {
