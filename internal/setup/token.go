@@ -44,10 +44,10 @@ func (s *surveyed) byOperator(m *metapb.Setting) bool {
 // tokens appends the first tokens that the log has not had yet, for the CONFIG with this id.
 func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed, config string) error {
 	f, ok, err := w.first(found.founder)
+	defer f.wipe()
 	if err != nil || !ok {
 		return err
 	}
-	defer f.wipe()
 	for _, t := range []struct {
 		auth.Token
 		name string
@@ -78,11 +78,6 @@ func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) err
 // firstTokens returns the first tokens and keeps them in files. These are written before the
 // records, so if a run stops between the two, the next one appends the same tokens.
 func (r *Runner) firstTokens(founder string) (f firstTokens, ok bool, err error) {
-	defer func() {
-		if err != nil {
-			f.wipe()
-		}
-	}()
 	for _, t := range []struct {
 		path, use string
 		to        *auth.Token
