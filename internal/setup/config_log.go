@@ -40,10 +40,7 @@ func (r *Runner) known() (all []*metapb.Config, now meta.Config, err error) {
 	if err == nil {
 		all, now, err = meta.ReadChain(list, r.t.Cluster.ID)
 	}
-	if err != nil {
-		return nil, now, local(r.lay.known(), err)
-	}
-	return all, now, nil
+	return all, now, local(r.lay.known(), err)
 }
 
 // continues reports whether all begins with the CONFIGs of first. It compares each: the thief of a replaced key can

@@ -44,10 +44,7 @@ func (r *Runner) used() (int, error) {
 		return 0, nil
 	}
 	n, err2 := strconv.Atoi(strings.TrimSpace(string(text)))
-	if err = cmp.Or(err, err2); err != nil {
-		return 0, local(r.lay.used(), err)
-	}
-	return n, nil
+	return n, local(r.lay.used(), cmp.Or(err, err2))
 }
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {

@@ -267,16 +267,17 @@ func (r *Runner) lockDir() (err error) {
 	if errors.Is(err, disk.ErrInUse) {
 		return conflict(r.Dir, "is in use by another dsvctl. If that one only waits, stop it, and run it again later")
 	}
-	if err != nil {
-		return local(r.Dir, err)
-	}
-	return nil
+	return local(r.Dir, err)
 }
 
 func conflict(path, detail string) error {
 	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: path, Detail: detail}
 }
 
+// local says that a file or folder cannot be used. It is nil for nil.
 func local(path string, err error) error {
+	if err == nil {
+		return nil
+	}
 	return &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Path: path, Detail: "cannot be used", Err: err}
 }
