@@ -137,6 +137,5 @@ func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue
 }
 
 func wholeOf(nodes []*reported) []dsv.NodeID {
-	whole := those(nodes, func(n *reported) bool { return n.err == nil && n.Whole })
-	return lists.Map(whole, func(n *reported) dsv.NodeID { return n.ID })
+	return lists.Pick(nodes, func(n *reported) (dsv.NodeID, bool) { return n.ID, n.err == nil && n.Whole })
 }
