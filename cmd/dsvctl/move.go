@@ -83,7 +83,7 @@ func (a *app) readAll(ctx context.Context, c *client.Client, ns string, below bo
 		if err != nil {
 			return dsv.Secret{}, err
 		}
-		found, err := a.get(ctx, c, p, &dsv.ReadOptions{At: a.at.Time, Consistency: a.how})
+		found, err := a.get(ctx, c, p, 0)
 		if dsv.KindOf(err) == dsv.KindNotFound { // not at that time, or not any more
 			err = nil
 		}
@@ -202,7 +202,7 @@ func secretCopy(a *app) *cobra.Command {
 			to += ":" + source.Key.String()
 		}
 		target, err1 := a.path(to)
-		found, err2 := a.get(ctx, c, source, &dsv.ReadOptions{At: a.at.Time})
+		found, err2 := a.get(ctx, c, source, 0)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}

@@ -17,16 +17,15 @@ import (
 )
 
 func secretGet(a *app) *cobra.Command {
-	var o dsv.ReadOptions
+	var version uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "get [NS:]KEY", Short: "Print the value of a secret", Args: args(1, 1),
 		Long: "Print the value of a secret, byte for byte. On a terminal a line end is added\nwhere the value has none. With -o json or yaml the value is base64, beside its\nversion and times.",
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if cmd.Flags().Changed("version") && o.Version == 0 {
+		if cmd.Flags().Changed("version") && version == 0 {
 			return usage("version must be a whole number from 1")
 		}
-		o.At, o.Consistency = a.at.Time, a.how
-		found, err := a.get(cmd.Context(), c, p, &o)
+		found, err := a.get(cmd.Context(), c, p, version)
 		if err != nil {
 			return err
 		}
@@ -43,16 +42,16 @@ func secretGet(a *app) *cobra.Command {
 		}
 		return err
 	})
-	cmd.Flags().Uint64Var(&o.Version, "version", 0, "this version instead of the latest")
+	cmd.Flags().Uint64Var(&version, "version", 0, "this version instead of the latest")
 	a.atFlag(cmd, "the version of that time")
 	cmd.MarkFlagsMutuallyExclusive("version", "at")
 	a.consistencyFlag(cmd)
 	return cmd
 }
 
-// get reads a secret. It warns once if an answer for an instant is not final.
-func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, o *dsv.ReadOptions) (dsv.Found, error) {
-	found, err := c.Get(ctx, p, o)
+// get reads a secret as --at and --consistency say, or a version of it. It warns once if an answer for an instant is not final.
+func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, version uint64) (dsv.Found, error) {
+	found, err := c.Get(ctx, p, &dsv.ReadOptions{Version: version, At: a.at.Time, Consistency: a.how})
 	if found.NotFinal {
 		a.warned.Do(func() { a.note(notFinal) })
 	}

@@ -135,14 +135,14 @@ func secretDestroy(a *app) *cobra.Command {
 }
 
 func secretRollback(a *app) *cobra.Command {
-	var o dsv.ReadOptions
+	var version uint64
 	cmd := a.onSecret(&cobra.Command{
 		Use: "rollback [NS:]KEY (--version N | --at TIME)", Short: "Make an earlier value the newest version", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
-		if o.At = a.at.Time; (o.Version == 0) == o.At.IsZero() { // "the one before" would go back and forth when it is repeated
+		if (version == 0) == a.at.IsZero() { // "the one before" would go back and forth when it is repeated
 			return usage("say which value, with one of --version and --at: dsvctl secret history " + p.String() + " lists them")
 		}
-		old, err := a.get(cmd.Context(), c, p, &o)
+		old, err := a.get(cmd.Context(), c, p, version)
 		if err != nil {
 			return err
 		}
@@ -154,7 +154,7 @@ func secretRollback(a *app) *cobra.Command {
 		}
 		return a.printWritten(p, w, err)
 	})
-	cmd.Flags().Uint64Var(&o.Version, "version", 0, "the value of this version")
+	cmd.Flags().Uint64Var(&version, "version", 0, "the value of this version")
 	a.atFlag(cmd, "the value of that time")
 	return cmd
 }
