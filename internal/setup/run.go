@@ -205,11 +205,14 @@ func (r *Runner) begin() error {
 	if err = r.lockDir(); err != nil {
 		return err
 	}
-	if old != nil {
+	switch old, err = readStored(r.lay); { // another command may have changed it just now
+	case err != nil:
+	case old != nil:
 		err = r.resume(*old)
-	} else if err = r.Topology.checkKafka(); err == nil {
-		r.t = r.Topology
-		err = r.writeTopology()
+	default:
+		if r.t, err = r.Topology, r.Topology.checkKafka(); err == nil {
+			err = r.writeTopology()
+		}
 	}
 	if err != nil {
 		_ = r.unlock()
