@@ -8,6 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/setup"
@@ -114,6 +118,31 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 			w.t.Error("it takes a revoked token")
 		}
 		w.healLog()
+		w.ready(4)
+	})
+}
+
+// After a restore only the control topic says that the old tokens are revoked, and no other node may have read it.
+func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
+		w.restartFor(20 * time.Second)
+		for i := range w.nodes {
+			w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
+		}
+		w.crash(4, true)
+		w.start(4)
+		for w.nodes[4].replica() == nil {
+			time.Sleep(time.Millisecond)
+		}
+		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sim.control.1", Err: kerr.NotLeaderForPartition, Count: -1})
+		time.Sleep(5 * time.Second)
+		if r := w.nodes[4].replica(); !r.CurrentStore(0, "n5", r.StoreID()) || r.ConfigOf(commitlog.Control).Generation > 0 {
+			w.t.Error("this shows nothing: it has not joined, or has read the control topic")
+		} else if r.Judging() == nil {
+			w.t.Error("it goes by the tokens from before this log")
+		}
+		fault.Remove()
 		w.ready(4)
 	})
 }
