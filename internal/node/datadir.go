@@ -140,13 +140,31 @@ func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check
 	})
 }
 
+// errOtherDisk keeps a node from writing its root key over the only files that open a store.
+var errOtherDisk = errors.New("node.data_dir has the files of another root key now, as when a disk is mounted there too late. This node leaves them alone: restart it")
+
+// sameDisk returns an error unless the data directory is new, or under the root key that this node has.
+func (n *Node) sameDisk() error {
+	if n.root == nil {
+		return nil
+	}
+	now, err := n.obtainOptions()
+	if err == nil && now.Known != nil && now.Known.Value != n.root.Check().Value {
+		return errOtherDisk
+	}
+	return err
+}
+
 // roomRetry is the pause between two attempts while the disk is full.
 const roomRetry = 10 * time.Second
 
-// withRoom calls f again while it fails because the disk is full.
+// withRoom calls f, which writes to the data directory, and again while it fails because the disk is full.
 func (n *Node) withRoom(ctx context.Context, f func() error) error {
 	for {
-		err := f()
+		err := n.sameDisk()
+		if err == nil {
+			err = f()
+		}
 		if !errors.Is(err, store.ErrDiskFull) && !errors.Is(err, syscall.ENOSPC) {
 			return err
 		}

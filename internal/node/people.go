@@ -53,8 +53,11 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 			return err
 		}
 	}
-	n.keepPeople(root)
-	return nil
+	err := n.sameDisk()
+	if err == nil {
+		n.keepPeople(root)
+	}
+	return err
 }
 
 // keepPeople renews the people's shares if their file has changed, and notes for status how that went.

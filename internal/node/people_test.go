@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -17,10 +18,8 @@ import (
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
-// A node that lost root.check takes no other root key from its keepers than the one that its
-// people have shares of. It would give the people shares of that one, and nobody could ever
-// open its store again.
-func TestLostCheckFile(t *testing.T) {
+// withPeople returns a configuration with two people.
+func withPeople(t *testing.T) Config {
 	group := people.Group{Need: 2}
 	for _, name := range []string{"a", "b"} {
 		k, err := people.NewKey(name)
@@ -41,6 +40,14 @@ func TestLostCheckFile(t *testing.T) {
 	if err := os.WriteFile(cfg.Keys.People, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	return cfg
+}
+
+// A node that lost root.check takes no other root key from its keepers than the one that its
+// people have shares of. It would give the people shares of that one, and nobody could ever
+// open its store again.
+func TestLostCheckFile(t *testing.T) {
+	cfg := withPeople(t)
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
 		// start runs a node with this data directory until it opens its store, which fails.
@@ -56,8 +63,8 @@ func TestLostCheckFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if opt.NewDirectory { // a file stands where the store belongs
-				if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(n.storeDir(), nil, 0o600)); err != nil {
+			if opt.NewDirectory { // a dead link stands where the store belongs
+				if err := errors.Join(os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.storeDir())); err != nil {
 					t.Fatal(err)
 				}
 				defer os.Remove(n.storeDir())
@@ -109,4 +116,63 @@ func TestLostCheckFile(t *testing.T) {
 			stop()
 		}
 	})
+}
+
+// After a power cut a node starts on the empty mount point, and makes a root key. Then its disk is mounted: before the
+// keepers answer, or later. The files there are all that still opens the store.
+func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
+	cfg := withPeople(t)
+	for _, early := range []bool{true, false} {
+		cfg.Node.DataDir = filepath.Join(t.TempDir(), "data")
+		dir, disk := cfg.Node.DataDir, cfg.Node.DataDir+".disk"
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		files := func(dir string) string {
+			shares, err := os.ReadFile(filepath.Join(dir, "people.shares"))
+			check, err2 := os.ReadFile(filepath.Join(dir, "root.check"))
+			must(errors.Join(err, err2))
+			return string(shares) + string(check)
+		}
+		// boot runs a node with empty keepers on an empty directory. It gets as far as opening its store.
+		boot := func(before, after func()) (alarms []string, err error) {
+			synctest.Test(t, func(t *testing.T) {
+				network, key := memnet.New(), dsv.SecretOf(make([]byte, 32))
+				for _, k := range cfg.Keepers.Keepers {
+					defer startKeeper(t, network, k.Addr)()
+				}
+				n, e := New(cfg, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
+				must(e)
+				opt, e := n.obtainOptions()
+				must(errors.Join(e, os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.storeDir())))
+				before()
+				ctx, cancel := context.WithCancel(t.Context())
+				err = n.unseal(ctx, opt)
+				after()
+				time.Sleep(time.Minute)
+				cancel()
+				n.wg.Wait()
+				n.keepers.Close()
+				alarms = n.alarms.all()
+			})
+			return alarms, err
+		}
+		nothing, mount := func() {}, func() { must(errors.Join(os.RemoveAll(dir), os.Rename(disk, dir))) }
+		_, _ = boot(nothing, nothing)
+		must(os.Rename(dir, disk))
+		want := files(disk)
+		if early {
+			if _, err := boot(mount, nothing); !errors.Is(err, errOtherDisk) {
+				t.Errorf("its start ends with: %v", err)
+			}
+		} else if alarms, _ := boot(nothing, mount); !slices.Contains(alarms, errOtherDisk.Error()) {
+			t.Errorf("its alarms are %q", alarms)
+		}
+		if files(dir) != want {
+			t.Errorf("the key of the disk is overwritten; mounted before the keepers answer: %v", early)
+		}
+	}
 }

@@ -46,7 +46,13 @@ func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
 		case <-n.hangup:
 		case <-time.After(identity.LookEvery):
 		}
-		n.keepPeople(root)
+		switch err := n.sameDisk(); {
+		case err == nil:
+			n.alarms.set("disk", "")
+			n.keepPeople(root)
+		case errors.Is(err, errOtherDisk) && n.alarms.set("disk", err.Error()):
+			n.log.Error(err.Error())
+		}
 		_ = n.lookAtFiles()
 	}
 }

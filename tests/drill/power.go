@@ -112,10 +112,22 @@ func (d *drill) unmounted() {
 			return err
 		})
 	})
-	d.Step("the three are stopped, their disks are mounted, and two people open them", func(ctx context.Context) error {
-		var err error
-		for i := range 3 {
-			err = errors.Join(err, d.c.Node(i).Stop(), os.RemoveAll(d.c.DataDir(i)), os.Rename(unmounted(i), d.c.DataDir(i)), d.c.Node(i).Start())
+	mount := func(i int) error {
+		return errors.Join(os.Rename(d.c.DataDir(i), d.c.DataDir(i)+".hidden"), os.Rename(unmounted(i), d.c.DataDir(i)))
+	}
+	d.Step("the disks of n2 and n3 are mounted while they run, and they say so", func(ctx context.Context) error {
+		return errors.Join(mount(1), mount(2), cluster.Within(ctx, 30*time.Second, func() error {
+			if said := d.c.Node(1).Output() + d.c.Node(2).Output(); strings.Count(said, "mounted there too late") < 2 {
+				return errors.New("their logs do not say so")
+			}
+			return nil
+		}))
+	})
+	d.Step("n1 is stopped and its disk mounted, the three start again, and two people open them", func(ctx context.Context) error {
+		err := errors.Join(d.c.Node(0).Stop(), mount(0), d.c.Node(0).Start())
+		for _, i := range []int{1, 2} {
+			_ = d.c.Node(i).Stop() // it cannot close a store that it no longer sees, and says so
+			err = errors.Join(err, d.c.Node(i).Start())
 		}
 		return errors.Join(err, people(ctx))
 	})
