@@ -39,7 +39,9 @@ const (
 // be read. So silence counts anew from when the probe looks again.
 type health struct {
 	mu      sync.Mutex
-	brokers map[int32]*brokerHealth
+	addrs   map[int32]string    // of the brokers, as host:port
+	heard   map[int32]time.Time // the last answer of each
+	asked   map[int32]time.Time // the last probe of each
 	leads   map[dsv.Partition]leadership
 	looked  time.Time // when the probe last did
 	resumed time.Time // when it last did after a standstill
@@ -49,13 +51,6 @@ type health struct {
 	gone    atomic.Pointer[string] // as Gone
 	begins  sync.Map               // by partition: int64, as LastBegin
 	doubts  chan struct{}          // for guard; it holds one
-}
-
-// brokerHealth is what is known of one broker.
-type brokerHealth struct {
-	addr  string
-	heard time.Time // last answer; zero if none
-	asked time.Time // last probe
 }
 
 // leadership is the broker that leads a partition, -1 if none is known, and since
@@ -68,19 +63,9 @@ type leadership struct {
 var _ kgo.HookBrokerRead = (*health)(nil)
 
 func (h *health) init() {
-	h.brokers = map[int32]*brokerHealth{}
+	h.addrs, h.heard, h.asked = map[int32]string{}, map[int32]time.Time{}, map[int32]time.Time{}
 	h.leads = map[dsv.Partition]leadership{}
 	h.doubts = make(chan struct{}, 1)
-}
-
-// broker returns what is known of a broker. Called locked.
-func (h *health) broker(id int32) *brokerHealth {
-	b := h.brokers[id]
-	if b == nil {
-		b = &brokerHealth{}
-		h.brokers[id] = b
-	}
-	return b
 }
 
 // start notes the leaders that Connect has found; silence counts from here.
@@ -88,7 +73,7 @@ func (h *health) start(st *topicState) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, b := range st.brokers {
-		h.broker(b.NodeID).addr = hostPort(b.Host, b.Port)
+		h.addrs[b.NodeID] = hostPort(b.Host, b.Port)
 	}
 	for p, leader := range st.leaders {
 		h.leads[p] = leadership{leader, time.Now()}
@@ -109,8 +94,7 @@ func (h *health) OnBrokerRead(meta kgo.BrokerMetadata, key int16, _ int, _, _ ti
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	b := h.broker(meta.NodeID)
-	b.heard, b.addr = time.Now(), hostPort(meta.Host, meta.Port)
+	h.heard[meta.NodeID], h.addrs[meta.NodeID] = time.Now(), hostPort(meta.Host, meta.Port)
 }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
@@ -125,11 +109,7 @@ func (h *health) silence(p dsv.Partition) time.Duration {
 	if time.Since(h.looked) > stoodStill {
 		return 0
 	}
-	quiet := min(time.Since(lead.since), time.Since(h.resumed))
-	if lead.broker >= 0 {
-		quiet = min(quiet, time.Since(h.broker(lead.broker).heard))
-	}
-	return quiet
+	return min(time.Since(lead.since), time.Since(h.resumed), time.Since(h.heard[lead.broker]))
 }
 
 // look notes that this process runs.
@@ -157,13 +137,9 @@ func (h *health) quiet() []int32 {
 	defer h.mu.Unlock()
 	var ask []int32
 	for _, lead := range h.leads {
-		if lead.broker < 0 {
-			continue
-		}
-		b := h.broker(lead.broker)
-		if time.Since(b.heard) >= probeAfter && time.Since(b.asked) >= probePause {
-			b.asked = time.Now()
-			ask = append(ask, lead.broker)
+		if id := lead.broker; id >= 0 && time.Since(h.heard[id]) >= probeAfter && time.Since(h.asked[id]) >= probePause {
+			h.asked[id] = time.Now()
+			ask = append(ask, id)
 		}
 	}
 	return ask

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -146,11 +147,8 @@ type Stats struct {
 func (l *Log) Stats() Stats {
 	s := Stats{Good: l.Good()}
 	l.health.mu.Lock()
-	for _, b := range l.health.brokers {
-		s.Brokers = append(s.Brokers, b.addr)
-	}
+	s.Brokers = slices.Sorted(maps.Values(l.health.addrs))
 	l.health.mu.Unlock()
-	slices.Sort(s.Brokers)
 	p := &l.producer
 	p.mu.Lock()
 	defer p.mu.Unlock()
