@@ -141,7 +141,7 @@ func (l *Log) listOffsets(ctx context.Context, what int64, ps []dsv.Partition) (
 // the call has a lower offset, unless the leader has been deposed and does not
 // know yet. It tries until ctx ends.
 //
-// Errors: ErrPartition, ErrSilent at once, ErrClosed, or that of ctx with the
+// Errors: ErrSilent at once, ErrClosed, or that of ctx with the
 // last refusal.
 func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
 	ends, err := l.offsets(ctx, latest, p)
@@ -174,9 +174,6 @@ func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
 }
 
 func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map[dsv.Partition]int64, error) {
-	if slices.ContainsFunc(ps, func(p dsv.Partition) bool { _, _, ok := l.cfg.topic(p); return !ok }) {
-		return nil, ErrPartition
-	}
 	for {
 		if l.life.Err() != nil {
 			return nil, ErrClosed
