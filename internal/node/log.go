@@ -178,10 +178,14 @@ func logGone(topics string) string {
 // follow connects to the log and lets the replica read it. It returns when the replica has
 // joined the cluster.
 func (n *Node) follow(ctx context.Context, o *opened) error {
-	if err := n.connect(ctx, o); err != nil {
+	from, err := o.rep.Cursors()
+	if err != nil {
 		return err
 	}
-	if err := o.rep.Start(n.peers.Info); err != nil {
+	if err := n.connect(ctx, o, from); err != nil {
+		return err
+	}
+	if err := o.rep.Start(from, n.peers.Info); err != nil {
 		return err
 	}
 	for err := o.rep.Ready(); err != nil; err = o.rep.Ready() {
@@ -196,11 +200,7 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 
 // connect tries again until the log answers. Topics with wrong settings are an error, unless
 // this node can serve what it has: then it goes on without the log.
-func (n *Node) connect(ctx context.Context, o *opened) error {
-	from, err := o.rep.Cursors()
-	if err != nil {
-		return err
-	}
+func (n *Node) connect(ctx context.Context, o *opened, from map[dsv.Partition]commitlog.Cursor) error {
 	defer n.alarms.set("no log", "")
 	for {
 		attempt, cancel := context.WithTimeout(ctx, connectFor)

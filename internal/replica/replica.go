@@ -209,13 +209,9 @@ func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
 	return nil
 }
 
-// Start begins to read the log. It returns at once; Ready reports when the node may
+// Start begins to read the log from its Cursors. It returns at once; Ready reports when the node may
 // serve.
-func (r *Replica) Start(ask Ask) error {
-	from, err := r.Cursors()
-	if err != nil {
-		return err
-	}
+func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error {
 	if err := r.cfg.Log.Start(from); err != nil {
 		return err
 	}

@@ -128,7 +128,11 @@ func (n *Node) Open(rc replica.Config) error {
 	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Timeout: c.opt.Timeout, Logger: c.log})
 	n.Pool.Start(context.Background())
 	n.endHearing = n.keepHearing()
-	if err := n.Rep.Start(n.Peers.Info); err != nil {
+	from, err := n.Rep.Cursors()
+	if err != nil {
+		return err
+	}
+	if err := n.Rep.Start(from, n.Peers.Info); err != nil {
 		return err
 	}
 	n.Peers.Open(n.Rep)
