@@ -180,7 +180,7 @@ type applied struct {
 type deltas struct{ shards, holes, staged, damaged int64 }
 
 func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, error) {
-	tx, err := r.begin(ctx, store.ReadWriteReserve)
+	tx, err := r.cfg.Store.Begin(ctx, store.ReadWriteReserve)
 	if err != nil {
 		return nil, err
 	}

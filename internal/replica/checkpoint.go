@@ -167,7 +167,7 @@ func (r *Replica) marked(ctx context.Context, rec entry) error {
 	if !p.complete.Load() || !r.witness(p.id) || !p.marked.CompareAndSwap(false, true) {
 		return nil // it reads old records, or still sums up an earlier state
 	}
-	tx, err := r.begin(ctx, store.ReadOnly)
+	tx, err := r.cfg.Store.Begin(ctx, store.ReadOnly)
 	if err != nil {
 		p.marked.Store(false)
 		return err

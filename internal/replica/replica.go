@@ -295,11 +295,6 @@ func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func
 // The two ways to commit: one waits for the disk.
 var withSync, noSync = store.Txn.Commit, store.Txn.CommitNoSync
 
-func (r *Replica) begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
-	tx, err := r.cfg.Store.Begin(ctx, mode)
-	return tx, r.noteFailure(err)
-}
-
 // noteFailure stops the replica if the disk has failed. The store then has to be opened
 // again.
 func (r *Replica) noteFailure(err error) error {

@@ -59,7 +59,7 @@ var Variants = []Variant{
 	{Name: "position-apart-from-effect", Edits: []Edit{
 		{"internal/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
 		{"internal/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
-			if via.Txn, err = r.begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
+			if via.Txn, err = r.cfg.Store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
 			if err := run.Flush();`}},
 		Fixed: &Schedule{"./internal/replica", "TestCrashAfterEachCommit", "the simulation crashes a node only while all its goroutines wait"}},
