@@ -90,14 +90,14 @@ type Replica struct {
 	clearing   atomic.Bool   // there may be work for clearDestroyed
 
 	tasks         *Tasks
-	ownersChanged chan struct{} // has one element after a change of owners
-	missing       chan Lost     // to be noted by missingLoop
-	helping       sync.Map      // by member: a chan struct{} that is full while Help is at work for it
-	failed        chan struct{} // closed when the replica cannot go on
-	done          chan struct{} // closed when the replica has failed or is closed
-	fatal         atomic.Pointer[error]
+	ownersChanged chan struct{}         // has one element after a change of owners
+	missing       chan Lost             // to be noted by missingLoop
+	helping       sync.Map              // by member: a chan struct{} that is full while Help is at work for it
 	stuck         atomic.Pointer[error] // why no record is applied for now
-	stopped       sync.Once
+	failed        context.Context       // ends with the reason why the replica cannot go on
+	setFailed     context.CancelCauseFunc
+	life          context.Context // ends when the replica has failed or is closed
+	end           context.CancelFunc
 }
 
 type counters struct {
@@ -118,14 +118,14 @@ func New(cfg Config) (*Replica, error) {
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
 		latch:  newLatches(),
 		wait:   &waiters{tx: map[dsv.TxID][]chan Event{}},
-		failed: make(chan struct{}),
-		done:   make(chan struct{}),
 		audits: make(chan struct{}),
 
 		tasks:         NewTasks(),
 		ownersChanged: make(chan struct{}, 1),
 		missing:       make(chan Lost, maxMissing),
 	}
+	r.failed, r.setFailed = context.WithCancelCause(context.Background())
+	r.life, r.end = context.WithCancel(r.failed)
 	for p := range cfg.Partitions {
 		r.parts = append(r.parts, &part{id: dsv.Partition(p), index: &stagedIndex{txs: map[dsv.TxID]*stagedEntry{}, byPath: map[dsv.Path][]dsv.TxID{}}})
 	}
@@ -225,35 +225,23 @@ func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error 
 
 // Close ends all work. The caller closes the log and the store afterwards.
 func (r *Replica) Close() {
-	r.stop()
+	r.end()
+	r.wait.closeAll()
 	r.tasks.Close()
-}
-
-// stop ends the wait of all callers.
-func (r *Replica) stop() {
-	r.stopped.Do(func() {
-		close(r.done)
-		r.wait.closeAll()
-	})
 }
 
 // Failed is closed when the replica cannot go on: a record could not be applied, the
 // configuration differs from the cluster's, or another process runs as this node.
-func (r *Replica) Failed() <-chan struct{} { return r.failed }
+func (r *Replica) Failed() <-chan struct{} { return r.failed.Done() }
 
 // Err returns why Failed was closed, nil before that.
-func (r *Replica) Err() error {
-	if p := r.fatal.Load(); p != nil {
-		return *p
-	}
-	return nil
-}
+func (r *Replica) Err() error { return context.Cause(r.failed) }
 
 func (r *Replica) fail(err error) {
-	if r.fatal.CompareAndSwap(nil, &err) {
+	if r.Err() == nil {
+		r.setFailed(err)
 		r.cfg.Logger.Error("this node stops applying the log", "err", err)
-		close(r.failed)
-		r.stop()
+		r.wait.closeAll()
 	}
 }
 

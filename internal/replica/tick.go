@@ -82,7 +82,7 @@ func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, e
 			return b.pos, b.err
 		case <-ctx.Done():
 			return dsv.Position{}, ErrLogSilent
-		case <-r.done:
+		case <-r.life.Done():
 			return dsv.Position{}, ErrStopped
 		case <-watch.C:
 			if err := r.Stuck(); err != nil {

@@ -100,7 +100,7 @@ func (r *Replica) await(ctx context.Context, p *part, offset int64) error {
 		case <-next:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-r.done:
+		case <-r.life.Done():
 			return ErrStopped
 		}
 	}
