@@ -92,7 +92,7 @@ func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof
 	if rep == nil {
 		return nil, errSealed
 	}
-	store := rep.StoreOf(rep.PartitionOf(ns), to)
+	store := rep.StoreOf(rep.PartitionOf(ns), to).ID
 	if store == (dsv.StoreID{}) {
 		return nil, replica.ErrNotJoined
 	}

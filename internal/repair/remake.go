@@ -55,10 +55,10 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	q, away, wait := r.rep.Quorum(), false, unfixable // away: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
-		joined := r.rep.StoreOf(p, h) != dsv.StoreID{}
+		joined := r.rep.StoreOf(p, h).ID != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.rep.Node():
-		case r.rep.StoreEnded(p, h), i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
+		case r.rep.StoreOf(p, h).Ended, i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
 			wait = storeless
 		case !joined || !r.cfg.Peers.Reachable(h): // after a restore, an owner may still bring its backup
 			away = true
@@ -156,7 +156,7 @@ func firstChoice(chosen, rest []int, k int, good func([]int) bool) []int {
 func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choice []int, jobs []*job) (left []*job) {
 	q := replica.HelpRequest{Rank: own, Stores: map[int]dsv.StoreID{}}
 	for _, helper := range choice {
-		q.Stores[helper%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[helper])
+		q.Stores[helper%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
 	for _, j := range jobs {
 		if q.Lost = append(q.Lost, j.Lost); len(j.wrong) > 0 {

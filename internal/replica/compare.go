@@ -29,7 +29,7 @@ func (r *Replica) Judging() error {
 	if err := r.LeftBehind(); err != nil && r.control.complete.Load() && !r.Lost() { // it still reads that log, and nobody else reads what it appends there
 		return err
 	}
-	known := func(p *part) bool { return r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node)) }
+	known := func(p *part) bool { return r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node).ID) }
 	// Before its JOIN the others tell it nothing. And a restore revokes the old tokens ahead of the CONFIG of its log.
 	if r.Filling() && (!slices.ContainsFunc(r.parts, known) || r.ConfigOf(commitlog.Control).Generation < r.cfg.Log.Generation()) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: "this node has a new disk, and has not joined the cluster or read its tokens yet; use another node"}
@@ -158,7 +158,7 @@ func (r *Replica) compare(p *part, others []*wire.Position, owners, self int) {
 	}
 	if !c.begun { // this store may be new, and have read another log than the others: they must confirm its JOIN first
 		c.toAgree, c.first = goal{p.head.Offset, time.Now()}, p.head.Offset
-		if c.begun = p == r.control || r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node)); !c.begun {
+		if c.begun = p == r.control || r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node).ID); !c.begun {
 			c.toAgree.offset++ // which nobody can confirm
 		}
 	}

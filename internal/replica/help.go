@@ -149,7 +149,7 @@ func (r *Replica) committedShard(tx store.Txn, l Lost) (ShardState, []byte, erro
 
 // secretWith returns what only this store and another node's store know.
 func (r *Replica) secretWith(p dsv.Partition, n dsv.NodeID) ([]byte, error) {
-	mask := (*r.part(p).stores.Load())[n].Mask
+	mask := r.StoreOf(p, n).Mask
 	public, err := ecdh.X25519().NewPublicKey(mask[:])
 	if err != nil {
 		return nil, err

@@ -134,7 +134,7 @@ func (r *Replica) Owners() (out []*wire.Owners) {
 	for _, p := range r.parts {
 		o := &wire.Owners{Applied: -1, Known: p.ownersConfirmedAt.Load()}
 		head := p.headNow() // first: the stores are then as new
-		if s := (*p.stores.Load())[r.cfg.Node]; s.ID == r.keys.ID {
+		if s := r.StoreOf(p.id, r.cfg.Node); s.ID == r.keys.ID {
 			o.Applied, o.Since = head.OwnersChangedAt, s.Since
 		}
 		out = append(out, o)

@@ -21,15 +21,10 @@ func (r *Replica) CurrentStore(p dsv.Partition, n dsv.NodeID, id dsv.StoreID) bo
 	return joined && !s.Ended && s.ID == id
 }
 
-// StoreOf returns the current store id of a node, as far as this node has applied the
-// partition; the zero id if it has none.
-func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) dsv.StoreID {
-	return (*r.part(p).stores.Load())[n].ID
-}
-
-// StoreEnded reports whether a node has lost its store in a partition by a new key, and has no other one yet.
-func (r *Replica) StoreEnded(p dsv.Partition, n dsv.NodeID) bool {
-	return (*r.part(p).stores.Load())[n].Ended
+// StoreOf returns the current store of a node, as far as this node has applied the
+// partition. Its ID is zero if the node has none.
+func (r *Replica) StoreOf(p dsv.Partition, n dsv.NodeID) meta.Store {
+	return (*r.part(p).stores.Load())[n]
 }
 
 // OwnStores returns the stores for which a caller's statement counts here: this one, and the one before it in the

@@ -187,7 +187,7 @@ func (e *enemy) destroy(rnd *rand.Rand, rep *replica.Replica, tx store.Txn, ns d
 	for rank, holder := range rep.Config().Holders(ns) {
 		s := proof.NewStore(seeds[rnd.IntN(len(seeds)/proof.SeedSize)*proof.SeedSize:][:proof.SeedSize])
 		ack := meta.Acknowledge(rep.ClusterID(), s, meta.ReadPrepare(c.Prepare).Digest)[0]
-		if id := rep.StoreOf(p, holder); claim {
+		if id := rep.StoreOf(p, holder).ID; claim {
 			ack.StoreId = id[:]
 		}
 		ack.Holder, c.Acks = uint32(rank), append(c.Acks, ack)
