@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // JoinAgain is what joinLoop does for a partition where this store is not in force.
@@ -18,4 +20,7 @@ func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
 func (r *Replica) Audited() <-chan struct{} { return r.audits }
 
 // Tokens returns the tokens in force.
-var Tokens = tokens.list
+func Tokens(tx store.Txn) (list []*metapb.Token, err error) {
+	err = tokens.each(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
+	return list, err
+}

@@ -255,17 +255,14 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 	if err != nil {
 		return err
 	}
-	list, err := tokens.list(tx)
+	var grants []auth.Grant
+	err = tokens.each(tx, func(t *metapb.Token) error {
+		g, err := auth.FromProto(t)
+		grants = append(grants, g)
+		return err
+	})
 	if err != nil {
 		return err
-	}
-	grants := make([]auth.Grant, 0, len(list))
-	for _, t := range list {
-		g, err := auth.FromProto(t)
-		if err != nil {
-			return err
-		}
-		grants = append(grants, g)
 	}
 	r.book.Store(auth.NewBook(revision, grants))
 	head, err := settingsHead(tx, offset)

@@ -38,14 +38,15 @@ func (rows tokenRows) find(tx store.Txn, id string) (*metapb.Token, error) {
 	return decodeToken(b)
 }
 
-// list returns all tokens in the order of their ids.
-func (rows tokenRows) list(tx store.Txn) (list []*metapb.Token, err error) {
-	err = meta.Scan(tx, []byte(rows), func(row store.Row) error {
+// each calls visit with all tokens in the order of their ids, until it returns an error.
+func (rows tokenRows) each(tx store.Txn, visit func(*metapb.Token) error) error {
+	return meta.Scan(tx, []byte(rows), func(row store.Row) error {
 		t, err := decodeToken(row.Value)
-		list = append(list, t)
-		return err
+		if err != nil {
+			return err
+		}
+		return visit(t)
 	})
-	return list, err
 }
 
 func decodeToken(b []byte) (*metapb.Token, error) {
@@ -123,11 +124,7 @@ func sumOfSettings(tx store.Txn) (s settingsSum, err error) {
 	s.mix('c', conf.Sum[:])
 	s.mix('r', binary.BigEndian.AppendUint64(nil, revision))
 	for kind, known := range map[byte]tokenRows{'t': tokens, 'x': RemovedTokens} {
-		list, e := known.list(tx)
-		err = errors.Join(err, e)
-		for _, t := range list {
-			err = errors.Join(err, s.mixToken(kind, t))
-		}
+		err = errors.Join(err, known.each(tx, func(t *metapb.Token) error { return s.mixToken(kind, t) }))
 	}
 	return s, err
 }
