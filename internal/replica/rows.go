@@ -146,9 +146,6 @@ func eachStaged(tx store.Txn, visit func(dsv.TxID, *staged) error) error {
 	})
 }
 
-// errSealed means that a row does not have the form of a sealed shard.
-var errSealed = errors.New("replica: a shard cannot be decrypted")
-
 // sealer encrypts shard rows with AES-256-GCM. Each row has its own key,
 // HKDF-SHA256(base, salt, share set, rank), which is used once, so the nonce is zero. A
 // row is the version 1, the salt (16 bytes), the ciphertext and the tag. It opens only for
@@ -187,7 +184,7 @@ func (s *sealer) seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) [
 // open fails for a row that is damaged, was moved, or belongs to another path.
 func (s *sealer) open(path dsv.Path, set dsv.ShareSet, rank int, row []byte) ([]byte, error) {
 	if len(row) < 1+saltSize+16 || row[0] != 1 {
-		return nil, errSealed
+		return nil, errRow
 	}
 	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
 	return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)
