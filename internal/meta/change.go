@@ -14,6 +14,7 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 	out.State = metapb.TxState_COMMITTED
 	for i, s := range states {
 		res := &metapb.OpResult{Key: s.op.GetKey(), Kind: s.op.GetKind()}
+		out.Results = append(out.Results, res)
 		if t.config.Level >= 2 && len(t.Msg.GetCaller()) <= maxAuthor {
 			s.author = t.Msg.GetCaller()
 		}
@@ -29,7 +30,6 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 			err = m.destroy(s, res)
 		case metapb.OpKind_KEEP:
 			res.Kind, res.Version, res.Unchanged = s.op.GetAsked(), s.op.GetKeptVersion(), true
-			out.Results = append(out.Results, res)
 			continue
 		default:
 			err = fmt.Errorf("%w: operation kind %d", ErrBroken, s.op.GetKind())
@@ -41,7 +41,6 @@ func (m *machine) change(t *transaction, states []*opState, out *metapb.TxRow) e
 		if err := m.put(s.secret.key, s.secret.old, s.secret.row); err != nil {
 			return err
 		}
-		out.Results = append(out.Results, res)
 	}
 	return nil
 }

@@ -181,20 +181,13 @@ func (m *machine) answered(t *transaction, out *metapb.TxRow) (bool, error) {
 	return true, nil
 }
 
+// shapesOf returns what the caller asked for. Only a KEEP has Asked: see validShape.
 func shapesOf(ops []*metapb.Op) []*metapb.OpShape {
 	return lists.Map(ops, func(op *metapb.Op) *metapb.OpShape {
 		return &metapb.OpShape{
-			Key: op.GetKey(), Kind: askedKind(op), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
+			Key: op.GetKey(), Kind: cmp.Or(op.GetAsked(), op.GetKind()), IfVersion: op.IfVersion, All: op.GetAll(), Versions: op.GetVersions(),
 		}
 	})
-}
-
-// askedKind is the kind of operation that the caller asked for.
-func askedKind(op *metapb.Op) metapb.OpKind {
-	if op.GetKind() == metapb.OpKind_KEEP {
-		return op.GetAsked()
-	}
-	return op.GetKind()
 }
 
 func sameShape(a, b *metapb.OpShape) bool { return proto.Equal(a, b) }
