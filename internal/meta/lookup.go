@@ -20,13 +20,8 @@ const (
 	TxForgotten                // the outcome is no longer kept; it may have taken effect
 )
 
-var txStateNames = [...]string{"none", dsv.Committed, dsv.Rejected, dsv.Expired, "forgotten"}
-
 func (s TxState) String() string {
-	if int(s) < len(txStateNames) {
-		return txStateNames[s]
-	}
-	return "unknown"
+	return [...]string{"none", dsv.Committed, dsv.Rejected, dsv.Expired, "forgotten", "unknown"}[min(s, TxForgotten+1)]
 }
 
 // Final reports whether the outcome is known and can change no more.
