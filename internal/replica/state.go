@@ -352,7 +352,7 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 	return Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
 		was, err := ReadGeneration(tx)
 		if err != nil || was.Number != g.Number { // else these rows may prove that Kafka has lost records
-			_, err = tx.DeletePrefix([]byte{'r', 'e'})
+			err = meta.Scan(tx, []byte{'r', 'e'}, func(row store.Row) error { _, err := tx.Delete(row.Key); return err })
 		}
 		if err == nil && recheck {
 			err = tx.Put(uncheckedKey, []byte{1})

@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
 )
 
 func check(from io.Reader) error {
@@ -76,8 +77,7 @@ func twoBackups(t *testing.T) (st store.Store, older, newer []byte) {
 		}), after(func(tx store.Txn) {
 			must(t, tx.Put([]byte("rs0000-new"), make([]byte, 500)))
 			must(t, tx.Put([]byte("rs1000"), []byte("changed")))
-			_, err := tx.DeletePrefix([]byte("rs20"))
-			must(t, err)
+			must(t, core.DeletePrefix(tx, "rs20"))
 		})
 }
 

@@ -53,7 +53,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		tx, err := c.Nodes[4].Store.Begin(ctx, store.ReadWrite) // n5 changes its own store
 		c.Must(err)
 		own, _, _ := meta.ReadConfig(tx, commitlog.Control)
-		_, _ = tx.DeletePrefix([]byte("d"))
+		c.Must(core.DeletePrefix(tx, "d"))
 		a, b := sha256.Sum256(append([]byte("c"), own.Sum[:]...)), sha256.Sum256(append([]byte("r"), make([]byte, 8)...))
 		subtle.XORBytes(a[:], a[:], b[:])
 		c.Must(tx.Put([]byte("rp"), make([]byte, 16)))

@@ -130,7 +130,7 @@ func (a *apart) ticks(n int, at time.Time) func(store.Store) {
 }
 
 func (a *apart) dropTail() func(store.Store) {
-	return a.edit(func(tx store.Txn) error { _, err := tx.DeletePrefix([]byte("ry")); return err })
+	return a.edit(func(tx store.Txn) error { return core.DeletePrefix(tx, "ry") })
 }
 
 // No two nodes have the same state. The newest is proven all the same, so the operator need not give his word.

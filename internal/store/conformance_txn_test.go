@@ -30,8 +30,6 @@ func TestC11LifeOfATransaction(t *testing.T) {
 		wantErr(t, tx.Put([]byte("k"), nil), ErrReadOnly)
 		_, err := tx.Delete([]byte("k"))
 		wantErr(t, err, ErrReadOnly)
-		_, err = tx.DeletePrefix(nil)
-		wantErr(t, err, ErrReadOnly)
 		must(t, tx.Commit())
 
 		writer, reader := begin(t, s, ReadWrite), begin(t, s, ReadOnly)
@@ -54,7 +52,6 @@ func used(tx Txn) map[string]error {
 	errs["Put"] = tx.Put([]byte("k"), nil)
 	_, _, errs["Scan"] = tx.Scan(nil, Page{})
 	_, errs["Delete"] = tx.Delete([]byte("k"))
-	_, errs["DeletePrefix"] = tx.DeletePrefix(nil)
 	_, errs["Count"] = tx.Count(nil)
 	errs["Commit"] = tx.Commit()
 	errs["CommitNoSync"] = tx.CommitNoSync()

@@ -66,10 +66,10 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 	switch rnd.IntN(10) {
 	case 0:
 		prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
-		n, err := m.tx.DeletePrefix([]byte(prefix))
+		n, err := deletePrefix(m.tx, []byte(prefix))
 		must(t, err)
 		keys := m.keys(prefix, Page{})
-		same(t, "DeletePrefix", n, len(keys))
+		same(t, "deletePrefix", n, len(keys))
 		for _, k := range keys {
 			delete(m.state, k)
 		}

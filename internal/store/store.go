@@ -72,8 +72,6 @@ type Txn interface {
 	Put(key, value []byte) error
 	// Delete removes a key and returns how many existed, 0 or 1.
 	Delete(key []byte) (int, error)
-	// DeletePrefix removes all keys with the prefix and returns how many there were.
-	DeletePrefix(prefix []byte) (int, error)
 	// Count returns how many keys have the prefix.
 	Count(prefix []byte) (int, error)
 	// Scan returns rows whose key has the prefix, in byte order; more tells

@@ -170,25 +170,6 @@ func (t *txn) Delete(key []byte) (int, error) {
 	return 1, t.write(bytes.Clone(key), nil)
 }
 
-func (t *txn) DeletePrefix(prefix []byte) (int, error) {
-	if err := t.enter(true); err != nil {
-		return 0, err
-	}
-	defer t.leave()
-	var keys [][]byte
-	it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	for it.Seek(prefix); it.Valid(); it.Next() {
-		keys = append(keys, it.Item().KeyCopy(nil))
-	}
-	it.Close()
-	for i, key := range keys {
-		if err := t.write(key, nil); err != nil {
-			return i, err
-		}
-	}
-	return len(keys), nil
-}
-
 func (t *txn) Count(prefix []byte) (n int, err error) {
 	if err := t.enter(false); err != nil {
 		return 0, err

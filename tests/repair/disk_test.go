@@ -66,7 +66,7 @@ func TestNewDiskWithAState(t *testing.T) {
 		fresh := c.Nodes[4]
 		fresh.Crash()
 		change(c, 4, func(tx store.Txn) error {
-			_, err1 := tx.DeletePrefix([]byte("rs"))
+			err1 := core.DeletePrefix(tx, "rs")
 			_, err2 := tx.Delete([]byte("rf"))
 			return errors.Join(err1, err2)
 		})
