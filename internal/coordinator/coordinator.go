@@ -29,7 +29,7 @@ type Config struct {
 	Peers   *peer.Peers
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
-	Probe   Probe                                      // what Status asks of the rest of the node; may be nil
+	Probe   Probe                                      // what Status asks of the rest of the node
 	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
 	Rotate  func(mustRun func() []string) error        // gives this node a new root key
 	Timeout time.Duration                              // of one request; 0 = 4 s

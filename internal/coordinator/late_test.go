@@ -221,7 +221,7 @@ func TestThiefIsSeen(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			n.Start()
 			time.Sleep(10 * time.Second)
-			s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner}).Status(ctx, n.Session())
+			s, err := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{}}).Status(ctx, n.Session())
 			if err != nil || strings.Contains(fmt.Sprint(s.Warnings), "n2 has found that another data directory") != (i == 2) {
 				t.Errorf("case %d: %q, %v", i, s.Warnings, err)
 			}

@@ -42,10 +42,7 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	st := dsv.Status{Node: c.rep.Node(), Quorum: c.rep.Quorum(), Cluster: c.rep.ClusterID(), Store: c.rep.StoreID().String(),
 		Why: []string{}, Keepers: []dsv.KeeperStatus{}, Alarms: []string{}, Warnings: []string{}, Log: dsv.LogStatus{Brokers: []string{}}}
 	rs := c.rep.Stats()
-	var self dsv.MemberStatus
-	if c.cfg.Probe != nil {
-		self = c.cfg.Probe.Self()
-	}
+	self := c.cfg.Probe.Self()
 	st.Level, self.Level = int(rs.Level), meta.Level
 	self.Node, self.State, self.Shards, self.Holes, self.Staged = c.rep.Node(), cmp.Or(self.State, "alive"), rs.Shards, rs.Holes, rs.Staged
 	asking, cancel := context.WithTimeout(ctx, c.cfg.Timeout/4)
@@ -137,14 +134,11 @@ func (c *Coordinator) inspect(ctx context.Context) string {
 
 // addMembers adds what Probe knows.
 func (c *Coordinator) addMembers(ctx context.Context, st *dsv.Status, self dsv.MemberStatus) {
-	var rest []dsv.MemberStatus
-	if c.cfg.Probe != nil {
-		st.Software = self.Software
-		rest = c.cfg.Probe.Members()
-		st.Keepers = append(st.Keepers, c.cfg.Probe.Keepers()...)
-		st.Alarms = append(st.Alarms, c.cfg.Probe.Alarms()...)
-		st.Warnings = append(st.Warnings, c.cfg.Probe.Warnings()...)
-	}
+	st.Software = self.Software
+	rest := c.cfg.Probe.Members()
+	st.Keepers = append(st.Keepers, c.cfg.Probe.Keepers()...)
+	st.Alarms = append(st.Alarms, c.cfg.Probe.Alarms()...)
+	st.Warnings = append(st.Warnings, c.cfg.Probe.Warnings()...)
 	if w := c.rep.Displaced(); w != "" {
 		st.Warnings = append(st.Warnings, fmt.Sprintf("%s %s", st.Node, w))
 	}

@@ -125,7 +125,7 @@ func (n *Node) Open(rc replica.Config) error {
 		buffer = 1
 	}
 	n.Repair = repair.New(repair.Config{Replica: n.Rep, Peers: n.Peers, TriggerBuffer: buffer, Logger: c.log})
-	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Timeout: c.opt.Timeout, Logger: c.log})
+	n.Coord = coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Repair: n.Repair, Probe: noProbe{}, Timeout: c.opt.Timeout, Logger: c.log})
 	n.Pool.Start(context.Background())
 	n.endHearing = n.keepHearing()
 	from, err := n.Rep.Cursors()
@@ -292,3 +292,12 @@ func (n *Node) View(f func(store.Txn) error) {
 	n.c.T.Helper()
 	n.c.Must(n.Rep.View(f))
 }
+
+// noProbe is a coordinator.Probe that knows nothing: these nodes have neither gossip nor keepers.
+type noProbe struct{}
+
+func (noProbe) Members() []dsv.MemberStatus { return nil }
+func (noProbe) Keepers() []dsv.KeeperStatus { return nil }
+func (noProbe) Alarms() []string            { return nil }
+func (noProbe) Warnings() []string          { return nil }
+func (noProbe) Self() dsv.MemberStatus      { return dsv.MemberStatus{} }
