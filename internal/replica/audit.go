@@ -26,7 +26,7 @@ func (r *Replica) auditLoop(ctx context.Context) {
 	for !r.cfg.Clean && !(r.audit(ctx, 0) && r.noteChecked(ctx)) && ctx.Err() == nil { // till then nobody knows what is lost
 		sleep.For(ctx, auditAgain)
 	}
-	close(r.audits)
+	r.checked.Store(true)
 	// The first wait is random, so that a node that often starts anew has its turn, too.
 	for wait := rand.N(auditEvery); sleep.For(ctx, wait); wait = auditEvery {
 		r.audit(ctx, 10)

@@ -50,7 +50,7 @@ func TestAudit(t *testing.T) {
 		})
 		n.Start()
 		n.Ready()
-		<-n.Rep.Audited()
+		n.Rep.AwaitAudit()
 		reasons := map[string]replica.ShardState{}
 		for p := range 3 {
 			holes, _, err := n.Rep.Holes(dsv.Partition(p), nil, 100)
@@ -90,7 +90,7 @@ func TestAuditRemovesDestroyed(t *testing.T) {
 		spoil(c, n, h.Set(0))
 		n.Start()
 		n.Ready()
-		<-n.Rep.Audited()
+		n.Rep.AwaitAudit()
 		quiet(t, n, 1, 0)
 		n.View(func(tx store.Txn) error {
 			if _, err := tx.Get(shardKey(h.Set(0))); err == nil {

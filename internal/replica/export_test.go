@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -16,8 +17,12 @@ func (r *Replica) JoinAgain(p dsv.Partition) {
 // Walk is the look at all shards that comes once a week.
 func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
 
-// Audited is closed when the check of all shards after an unclean close has ended.
-func (r *Replica) Audited() <-chan struct{} { return r.audits }
+// AwaitAudit returns when the check of all shards after an unclean close has ended.
+func (r *Replica) AwaitAudit() {
+	for !r.checked.Load() {
+		time.Sleep(time.Millisecond)
+	}
+}
 
 // Tokens returns the tokens in force.
 func Tokens(tx store.Txn) (list []*metapb.Token, err error) {

@@ -246,7 +246,7 @@ func TestReplacedStoreStops(t *testing.T) {
 		if now := n.Rep.StoreID(); now == id || now == other.ID {
 			t.Error("it came back under an old id")
 		}
-		<-n.Rep.Audited()
+		n.Rep.AwaitAudit()
 		quiet(t, n, 1, 0)
 		if joins := n.Rep.Applied(0) - at; joins > 2 {
 			t.Errorf("%d records to come back", joins)

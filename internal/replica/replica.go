@@ -81,13 +81,13 @@ type Replica struct {
 	summing    sync.Mutex   // one state of a partition
 	mayNotTrim atomic.Value // a string: see MayNotTrim
 	changes    *lru.Cache[dsv.Path, *wire.Change]
-	audits     chan struct{} // closed when the audit after an unclean close is done
-	filled     atomic.Bool   // this store had all its shards once
-	waits      atomic.Bool   // see EmptyDisk
-	rekeyed    bool          // the node has another member key than before: see compareKeys
-	tookState  bool          // from elsewhere, so it may give a former store of this node to another: see OwnStores
-	told       uint64        // the epoch that Config.Changed has heard of
-	clearing   atomic.Bool   // there may be work for clearDestroyed
+	checked    atomic.Bool // the audit after an unclean close is done
+	filled     atomic.Bool // this store had all its shards once
+	waits      atomic.Bool // see EmptyDisk
+	rekeyed    bool        // the node has another member key than before: see compareKeys
+	tookState  bool        // from elsewhere, so it may give a former store of this node to another: see OwnStores
+	told       uint64      // the epoch that Config.Changed has heard of
+	clearing   atomic.Bool // there may be work for clearDestroyed
 
 	tasks         *Tasks
 	ownersChanged chan struct{}         // has one element after a change of owners
@@ -118,7 +118,6 @@ func New(cfg Config) (*Replica, error) {
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
 		latch:  newLatches(),
 		wait:   &waiters{tx: map[dsv.TxID][]chan Event{}},
-		audits: make(chan struct{}),
 
 		tasks:         NewTasks(),
 		ownersChanged: make(chan struct{}, 1),

@@ -71,7 +71,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n.Reopen()
 		n.Start()
 		n.Ready()
-		<-n.Rep.Audited()
+		n.Rep.AwaitAudit()
 		if n.Rep.Stats().Holes != 1 || n.Rep.StoreID() == old {
 			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Stats().Holes, n.Rep.StoreID(), old)
 		}

@@ -24,14 +24,7 @@ func (r *Replica) Whole() bool {
 }
 
 // audited reports whether this node knows which shards it lacks.
-func (r *Replica) audited() bool {
-	select {
-	case <-r.audits:
-		return r.settled()
-	default:
-		return false
-	}
-}
+func (r *Replica) audited() bool { return r.checked.Load() && r.settled() }
 
 // Filling reports whether this store is new and does not have its shards yet.
 func (r *Replica) Filling() bool { return !r.filled.Load() }
