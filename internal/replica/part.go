@@ -78,10 +78,11 @@ func (p *part) headNow() meta.Head {
 	return p.head
 }
 
-// estimate returns what E would be after a record that is appended now: E at the newest
+// EstimateE returns what the clock E would be after a record that is appended now: E at the newest
 // applied record plus the time since then, but at most meta.MaxStep. So two nodes that
 // have applied the same records differ by no more than that.
-func (p *part) estimate() int64 {
+func (r *Replica) EstimateE(id dsv.Partition) int64 {
+	p := r.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.head.Offset < 0 {
@@ -90,8 +91,9 @@ func (p *part) estimate() int64 {
 	return p.head.E + min(time.Since(p.at).Microseconds(), meta.MaxStep)
 }
 
-// idle returns how long ago the newest record was applied here.
-func (p *part) idle() time.Duration {
+// Idle returns how long ago the newest record of a partition was applied here.
+func (r *Replica) Idle(id dsv.Partition) time.Duration {
+	p := r.part(id)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return time.Since(p.at)

@@ -81,7 +81,7 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 		return false, ErrNotJoined
 	}
 	r.awaitRecords(ctx, p, func() bool {
-		return q.Tx.T0 > p.estimate()+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch || r.lacksVersion(q)
+		return q.Tx.T0 > r.EstimateE(p.id)+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch || r.lacksVersion(q)
 	})
 	if q.Msg.GetEpoch() != r.ConfigOf(p.id).Epoch {
 		return false, ErrEpoch
@@ -180,7 +180,7 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	case again != nil: // it may not be on the disk yet
 		err = r.sync(ctx)
 		return err == nil, err
-	case q.Tx.T0 > p.estimate()+meta.MaxSkew:
+	case q.Tx.T0 > r.EstimateE(p.id)+meta.MaxSkew:
 		return false, ErrTooEarly
 	}
 	paths, err := changedBy(st)

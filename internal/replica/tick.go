@@ -50,7 +50,7 @@ func (r *Replica) settleLoop(ctx context.Context) {
 // needsTick reports whether this node should append a TICK now. It says so one time in
 // three, so that not all nodes append one at once.
 func (r *Replica) needsTick(p *part) bool {
-	return !p.index.empty() && min(p.idle(), time.Since(p.lastTick)) >= quietFor && !r.cfg.Log.Blocked(p.id) && rand.IntN(3) == 0
+	return !p.index.empty() && min(r.Idle(p.id), time.Since(p.lastTick)) >= quietFor && !r.cfg.Log.Blocked(p.id) && rand.IntN(3) == 0
 }
 
 // TickRecord returns a new TICK, a record that changes nothing but the clock of its partition.

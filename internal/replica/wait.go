@@ -113,18 +113,10 @@ func (r *Replica) Applied(p dsv.Partition) int64 { return r.part(p).headNow().Of
 // Head returns the position and the clocks of a partition, as applied here.
 func (r *Replica) Head(p dsv.Partition) meta.Head { return r.part(p).headNow() }
 
-// EstimateE estimates what the partition's clock E would be after a record that is
-// appended now, in microseconds.
-func (r *Replica) EstimateE(p dsv.Partition) int64 { return r.part(p).estimate() }
-
-// Idle returns how long ago the newest record of a partition was applied here.
-func (r *Replica) Idle(p dsv.Partition) time.Duration { return r.part(p).idle() }
-
 // Age returns how long ago, at least, the partition's clock E was at e. It also counts the
 // time since the newest record, so it grows while the partition is quiet.
 func (r *Replica) Age(p dsv.Partition, e int64) time.Duration {
-	pt := r.part(p)
-	return time.Duration(pt.headNow().E-e)*time.Microsecond + pt.idle()
+	return time.Duration(r.Head(p).E-e)*time.Microsecond + r.Idle(p)
 }
 
 // Lag returns how old a local answer may be: 0, or the time since the newest record was
@@ -135,7 +127,7 @@ func (r *Replica) Lag(p dsv.Partition) time.Duration {
 	if !r.Behind(p) && pt.complete.Load() && !r.cfg.Log.Silent(p) && !r.cfg.Log.Blocked(p) && pt.diverged.Load() == nil && r.stuck.Load() == nil {
 		return 0
 	}
-	idle := pt.idle() // since the start at most
+	idle := r.Idle(p) // since the start at most
 	if t := pt.headNow().T; t > 0 {
 		idle = max(idle, time.Since(time.UnixMicro(t)))
 	}
