@@ -324,7 +324,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	n.wg.Go(func() { n.keepHearing(ctx, o.rep) })
 	n.peers.Open(o.rep)
 	n.untilConnected(ctx)
-	n.hear(ctx, o.rep) // before this node trusts what it has read
+	n.hear(ctx, o.rep)              // before this node trusts what it has read
 	if err := n.Err(); err != nil { // it has failed meanwhile, and stays sealed
 		return err
 	}
