@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -47,8 +48,19 @@ func (r *run) cutPower(ctx context.Context, f fault) error {
 	return during(ctx, f, func(i int) error { return r.volumes[i].CutPower() }, func(i int) error { return r.c.Node(i).Start() })
 }
 
+// fillDisks takes all room at once. A node that is writing a table just then dies, as "A full disk" in
+// docs/OPERATIONS.md says. It is counted and started again.
 func (r *run) fillDisks(ctx context.Context, f fault) error {
-	return during(ctx, f, func(i int) error { return r.volumes[i].Fill(ctx) }, func(i int) error { return r.volumes[i].Free() })
+	return during(ctx, f, func(i int) error { return r.volumes[i].Fill(ctx) }, func(i int) error {
+		if err := r.volumes[i].Free(); err != nil || r.c.Node(i).Running() {
+			return err
+		}
+		if said := r.said(i); !strings.Contains(said[max(0, strings.LastIndex(said, `"msg":"listening"`)):], "signal SIGBUS") {
+			return nil // allRun objects
+		}
+		r.tally.add("nodes that died of a full disk", 1)
+		return r.c.Node(i).Start()
+	})
 }
 
 func (r *run) freezeDisks(ctx context.Context, f fault) error {
