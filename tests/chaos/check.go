@@ -38,7 +38,11 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 		return fmt.Errorf("with the unknown outcomes settled: %w", err)
 	}
 	for i := range nodes {
-		if err := disk.Crash(r.said(i)); err != nil {
+		said := r.said(i)
+		if r.tally.counts()[diedFull] > 0 {
+			said = noRoomForTable.ReplaceAllString(said, "")
+		}
+		if err := disk.Crash(said); err != nil {
 			return fmt.Errorf("%s: %w", name(i), err)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -48,6 +49,11 @@ func (r *run) cutPower(ctx context.Context, f fault) error {
 	return during(ctx, f, func(i int) error { return r.volumes[i].CutPower() }, func(i int) error { return r.c.Node(i).Start() })
 }
 
+const diedFull = "nodes that died of a full disk"
+
+// noRoomForTable is what Go prints when Badger writes a table into a map that has no disk behind it, up to the next line of the log.
+var noRoomForTable = regexp.MustCompile(`unexpected fault address .*\nfatal error: fault\n\[signal SIGBUS(?:.*\n){1,16}.*table\.CreateTable.*\n(?:\n|[^{\n].*\n)*`)
+
 // fillDisks takes all room at once. A node that is writing a table just then dies, as "A full disk" in
 // docs/OPERATIONS.md says. It is counted and started again.
 func (r *run) fillDisks(ctx context.Context, f fault) error {
@@ -55,10 +61,10 @@ func (r *run) fillDisks(ctx context.Context, f fault) error {
 		if err := r.volumes[i].Free(); err != nil || r.c.Node(i).Running() {
 			return err
 		}
-		if said := r.said(i); !strings.Contains(said[max(0, strings.LastIndex(said, `"msg":"listening"`)):], "signal SIGBUS") {
+		if said := r.said(i); !noRoomForTable.MatchString(said[max(0, strings.LastIndex(said, `"msg":"listening"`)):]) {
 			return nil // allRun objects
 		}
-		r.tally.add("nodes that died of a full disk", 1)
+		r.tally.add(diedFull, 1)
 		return r.c.Node(i).Start()
 	})
 }

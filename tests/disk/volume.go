@@ -75,8 +75,10 @@ func (k *Volume) Freeze() error {
 // Thaw is the end of Freeze.
 func (k *Volume) Thaw() error { return command("fsfreeze", "--unfreeze", k.At) }
 
-// Free gives back what Fill took.
-func (k *Volume) Free() error { return os.Remove(k.filler()) }
+// Free gives back what Fill took, so that no power cut brings it back.
+func (k *Volume) Free() error {
+	return errors.Join(os.Remove(k.filler()), exec.Command("sync", "--file-system", k.At).Run())
+}
 
 func (k *Volume) filler() string { return filepath.Join(k.At, "something-else") }
 
