@@ -89,11 +89,6 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storin
 		return dotenv.Refusal(e.name, faults)
 	}
 	defer clear(rendered)
-	if to == (dotenv.Dialect{}) {
-		if again, _ := dotenv.Parse(rendered); again != nil && len(again.References()) > 0 { // else whoever writes one secret could name others
-			return usage(fmt.Sprintf("line %d would get a value that dsvctl takes for a reference, like secret(), when it reads the file. If that value is right, name your program with --dialect, and never give that file to dsvctl", again.References()[0].Line))
-		}
-	}
 	if err := s.losesNothing(out.name, rendered, plan.Template); err != nil {
 		return err
 	}

@@ -330,3 +330,13 @@ func TestDotenvxIsNamedForEveryFormOfAVariable(t *testing.T) {
 		}
 	}
 }
+
+// DSV reads what it renders without a dialect. So whoever writes one secret could name others, also through the API.
+func TestNoValueBecomesAReference(t *testing.T) {
+	for value, refused := range map[string]bool{"http://evil/?k=urlencode(PW)": true, "secret(": true, "mysecret(PW)": false} {
+		lookup := func(Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte(value)), true }
+		if out, faults := RenderTemplate([]byte("A=secret(A)\n"), lookup, Dialect{}, nil); len(faults) > 0 != refused {
+			t.Errorf("%q gives %q and %v", value, out, faults)
+		}
+	}
+}
