@@ -2,12 +2,14 @@ package people
 
 import (
 	"bytes"
+	"context"
 	"crypto/hpke"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"slices"
 
@@ -127,6 +129,8 @@ type Key struct {
 	Name    string   `yaml:"person"`
 	Private keyText  `yaml:"key"` // secret
 	Cluster *Cluster `yaml:"cluster,omitempty"`
+	// Dial reaches the nodes; nil is the network. Simulations set it.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error) `yaml:"-"`
 
 	key hpke.PrivateKey
 }

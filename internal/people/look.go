@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -89,11 +90,15 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	d := tls.Dialer{Config: conf}
-	conn, err := d.DialContext(ctx, "tcp", n.API)
+	dial := k.Dial
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	raw, err := dial(ctx, "tcp", n.API)
 	if err != nil {
 		return a, ends, fmt.Errorf("it does not answer: %w", err)
 	}
+	conn := tls.Client(raw, conf) // the first write makes the handshake
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	said := make([]byte, 0, idSize+shareSize)
@@ -105,7 +110,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	if err != nil {
 		return a, ends, fmt.Errorf("it does not answer: %w", err)
 	}
-	return a, conn.(*tls.Conn).ConnectionState().PeerCertificates[0].NotAfter, nil
+	return a, conn.ConnectionState().PeerCertificates[0].NotAfter, nil
 }
 
 // TLS demands the certificate of that node, from the cluster's authority, for a protocol that is

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -111,8 +112,12 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 	r.say("log   waiting up to %v for the nodes to follow it. One with a full disk needs room first", followTime)
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
+	follows := func(n *reported) bool { // a restore revokes the old tokens ahead of its CONFIG in the control topic
+		_, seen, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID)
+		return n.Generation >= generation && (!r.restoring || seen.Generation >= generation && n.Epoch >= seen.Epoch)
+	}
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
-		for n.Generation < generation {
+		for !follows(n) {
 			if !sleep.For(ctx, time.Second) {
 				return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the new log is complete, but %s does not follow it yet: look at what it logs, and at its alarms in dsvctl status --addr https://%s. "+
 					"If it only says that the log is gone, it may not see the new topics: give it its ACLs on them, and the topic_prefix of cluster.yaml", n.ID, n.API))

@@ -1,0 +1,155 @@
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/backup"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/setup"
+)
+
+// restore makes new machines from backups and has people open them. They wait for their first log then.
+func (w *world) restore(files []string) {
+	top, err := setup.LoadTopology(w.lay.Topology())
+	w.must(err)
+	for i := range w.nodes {
+		w.stopNode(i)
+	}
+	w.stop()
+	w.keepers.Wait()
+	w.must(w.broker.Close())
+	w.moves++
+	w.startBroker()
+	t := setup.Topology{Cluster: w.topo.Cluster, Quorum: top.Quorum, Log: w.topo.Log, Keepers: w.topo.Keepers}
+	t.Log.Brokers = w.broker.Addrs()
+	for _, s := range w.nodes {
+		t.Nodes = append(t.Nodes, s.described())
+	}
+	var all []setup.Backup
+	for _, f := range files {
+		b, err := backup.Verify(context.Background(), f, top.Cluster.ID)
+		w.must(err)
+		all = append(all, b)
+	}
+	old := w.lay
+	w.lay = setup.Layout{Dir: filepath.Join(w.dir, "new")}
+	w.must(setup.Run(context.Background(), setup.Options{Dir: w.lay.Dir, Topology: t, Restore: all}, new(strings.Builder)))
+	key, err := os.ReadFile(old.OperatorKey(1))
+	w.must(err)
+	w.must(os.WriteFile(w.lay.OperatorKey(1), key, 0o600))
+	w.startKeepers()
+	for i, s := range w.nodes {
+		s.data = filepath.Join(w.lay.Node(s.id), "data")
+		if i < len(all) {
+			w.must(os.MkdirAll(s.data, 0o700))
+			w.must(backup.Get(context.Background(), all[i].File, all[i].SHA256, s.data))
+		}
+		w.start(i)
+	}
+	time.Sleep(10 * time.Second)
+	for i := 1; i <= 2; i++ {
+		k, err := people.ReadKey(old.PersonKey(fmt.Sprint("person-", i)))
+		w.must(err)
+		k.Cluster, err = people.ReadCluster(w.lay.PeopleCluster())
+		w.must(err)
+		k.Dial = w.net.DialFrom("person")
+		k.Look(context.Background(), true)
+	}
+	time.Sleep(10 * time.Second)
+}
+
+// takes returns how many nodes serve a token.
+func (w *world) takes(token dsv.Secret) (count int) {
+	for _, s := range w.nodes {
+		select {
+		case <-s.get().Ready():
+			if _, err := s.get().Coordinator().Authenticate(context.Background(), token); err == nil {
+				count++
+			}
+		default:
+		}
+	}
+	return count
+}
+
+// restoreAndLose restores a cluster with a token that was revoked after the backups, and returns that token and the error of the
+// first rebuild. It calls lose when the nodes have taken the state of the new log, and have read no further.
+func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
+	w.put(0, simPath("K1"), "value")
+	old := auth.NewToken()
+	s, err := auth.Issue(old, auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+	w.must(err)
+	w.administer(s)
+	time.Sleep(15 * time.Second)
+	var files []string
+	for i := range w.nodes {
+		var b bytes.Buffer
+		w.must(w.askAsAdmin(i).Backup(context.Background(), func(r *rescue.Reader) error { return r.Copy(&b, nil) }))
+		files = append(files, filepath.Join(w.dir, fmt.Sprint(i, ".dsvbackup")))
+		w.must(os.WriteFile(files[i], b.Bytes(), 0o600))
+	}
+	w.administer(auth.Revocation(old.ID))
+	w.restore(files)
+	done := make(chan struct{})
+	hold := func() {
+		defer close(done)
+		for held := map[int]bool{}; len(held) < len(w.nodes); time.Sleep(5 * time.Millisecond) {
+			for i, s := range w.nodes {
+				if r := s.replica(); r != nil && r.Log().Generation() > 0 {
+					held[i] = true
+					w.net.CutBoth(host(i), brokerHost)
+				}
+			}
+		}
+		lose()
+		w.healLog()
+	}
+	for i := range w.nodes {
+		w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
+	}
+	err = w.rebuildLog(&hook{on: "the new topics have all of it", f: func() { go hold() }}, setup.Rebuilding{})
+	<-done
+	w.restartFor(30 * time.Second)
+	return old.Text(), err
+}
+
+// The state of a restore has the old tokens. Only records of its first log revoke them.
+func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		old, err := w.restoreAndLose(func() {
+			w.must(w.broker.Fake().DeleteTopic("sim.log.1"))
+			w.must(w.broker.Fake().DeleteTopic("sim.control.1"))
+		})
+		if err == nil {
+			w.t.Error("the restore counts as ended")
+		}
+		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config"))) // as the next run would advise
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.restartFor(30 * time.Second)
+		fresh, err := os.ReadFile(w.lay.Token())
+		w.must(err)
+		if stale, good := w.takes(old), w.takes(dsv.SecretOf(bytes.TrimSpace(fresh))); stale > 0 || good < len(w.nodes) {
+			w.t.Errorf("%d nodes take the revoked token, and %d the new one", stale, good)
+		}
+	})
+}
+
+func TestARestoreWithoutItsControlTopicRevivesNoToken(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		old, _ := w.restoreAndLose(func() { w.must(w.broker.Fake().DeleteRecords("sim.control.1", 0, -1)) })
+		if stale := w.takes(old); stale > 0 {
+			w.t.Errorf("%d nodes take the revoked token", stale)
+		}
+	})
+}
