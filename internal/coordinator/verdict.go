@@ -107,7 +107,7 @@ func unreadable(st *dsv.Status) (alarm, state string) {
 	case len(list) == 1 && st.Members[0].Unreadable <= 0: // the first is this node
 		alarm, state = "one node says that "+alarm, dsv.Degraded
 	}
-	return fmt.Sprintf("%s: too few holders that answer have good shards to make the lost ones again (%s). Start the nodes that are off, and keep all disks and backups. "+
+	return fmt.Sprintf("%s: too few holders that answer have good shards to make the lost ones again (%s). Start the nodes that are off, and keep all disks and backups, and what nodes have stored under mount points. "+
 		"If all answer, the log of such a node names the versions, after \"cannot be made again\", and dsvctl shards shows what is left of each. If a disk comes back then, restart these nodes", alarm, strings.Join(list, ", ")), state
 }
 

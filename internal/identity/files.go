@@ -106,9 +106,22 @@ func writePair(certPath string, cert []byte, keyPath string, key []byte) error {
 // WriteWhole writes a file, or replaces the one that is there. The file is whole at any
 // moment, and on disk when WriteWhole returns. The umask does not count.
 func WriteWhole(path string, data []byte, mode fs.FileMode) error {
-	err := renameio.WriteFile(path, data, mode, renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
+	return WriteIf(path, data, mode, nil)
+}
+
+// WriteIf is WriteWhole unless may returns an error; nil allows it. It asks when the new file lies beside the old one. So it
+// replaces no file that may has not seen: if a disk is mounted there later, the renaming fails.
+func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
+	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(mode), renameio.WithExistingPermissions(), renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
+	if err != nil {
+		return cannotWrite(path, err)
+	}
+	defer func() { _ = f.Cleanup() }()
+	if _, err = f.Write(data); err == nil && may != nil {
+		err = may()
+	}
 	if err == nil {
-		err = disk.SyncDir(filepath.Dir(path))
+		err = errors.Join(f.CloseAtomicallyReplace(), disk.SyncDir(filepath.Dir(path)))
 	}
 	return cannotWrite(path, err)
 }

@@ -68,8 +68,10 @@ func (c Check) line() []byte {
 }
 
 // WriteCheck writes c to a file of mode 0600, whole or not at all, and returns
-// when it is on disk.
-func WriteCheck(path string, c Check) error { return identity.WriteWhole(path, c.line(), 0o600) }
+// when it is on disk. For may, see identity.WriteIf.
+func WriteCheck(path string, c Check, may func() error) error {
+	return identity.WriteIf(path, c.line(), 0o600, may)
+}
 
 // ReadCheck reads what WriteCheck wrote. A file that is not there is
 // fs.ErrNotExist; one that is damaged is an error of its own, never a guess.

@@ -195,7 +195,7 @@ func TestCheckFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []Check{{1, [32]byte{1, 2, 3}}, {1<<64 - 1, [32]byte{31: 255}}} {
-		if err := WriteCheck(path, c); err != nil {
+		if err := WriteCheck(path, c, nil); err != nil {
 			t.Fatal(err)
 		}
 		got, err := ReadCheck(path)

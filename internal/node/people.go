@@ -53,11 +53,8 @@ func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper
 			return err
 		}
 	}
-	err := n.sameDisk()
-	if err == nil {
-		n.keepPeople(root)
-	}
-	return err
+	n.keepPeople(root)
+	return nil
 }
 
 // keepPeople renews the people's shares if their file has changed, and notes for status how that went.
@@ -82,7 +79,7 @@ func (n *Node) renewPeople(root *keeper.Root) error {
 	if err != nil {
 		return err
 	}
-	written, err := people.Renew(n.sharesFile(), n.cfg.Cluster.ID, n.cfg.Node.ID, root, g)
+	written, err := people.Renew(n.sharesFile(), n.cfg.Cluster.ID, n.cfg.Node.ID, root, g, n.sameDisk)
 	if written && err == nil {
 		n.log.Info("people have shares of the root key", "needed", g.Need, "people", len(g.People), "file", n.sharesFile())
 	}

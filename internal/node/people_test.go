@@ -152,6 +152,7 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				err = n.unseal(ctx, opt)
 				after()
+				_ = n.renewPeople(n.root) // as if it had looked at the directory just before
 				time.Sleep(time.Minute)
 				cancel()
 				n.wg.Wait()

@@ -50,6 +50,9 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if free, floor := n.disk(); free < floor+disk.Used(n.storeDir()) {
 		why = append(why, "its disk has no room for a second store")
 	}
+	if err := n.sameDisk(); errors.Is(err, errOtherDisk) {
+		why = append(why, err.Error())
+	}
 	if err := n.Reload(); err != nil {
 		why = append(why, "it could not start again: "+err.Error())
 	}
@@ -57,7 +60,7 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 		return refuse(why...)
 	}
 	// The check may be lost or damaged by now. Without it the next start would take the old key back from the keepers.
-	if err := errors.Join(keeper.WriteCheck(n.checkFile(), n.root.Check()), os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
+	if err := errors.Join(keeper.WriteCheck(n.checkFile(), n.root.Check(), nil), os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
 		_ = os.Remove(n.movingDir())
 		return refuse(err.Error())
 	}

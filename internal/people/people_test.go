@@ -101,7 +101,7 @@ func (s *site) file(node dsv.NodeID) string { return filepath.Join(s.dir, string
 
 func (s *site) renew(node dsv.NodeID, root *keeper.Root) {
 	s.t.Helper()
-	if _, err := Renew(s.file(node), clusterID, node, root, s.group); err != nil {
+	if _, err := Renew(s.file(node), clusterID, node, root, s.group, nil); err != nil {
 		s.t.Fatal(err)
 	}
 }

@@ -13,7 +13,7 @@ func TestRenew(t *testing.T) {
 	root := s.root("n1")
 	renewed := func(want bool) {
 		t.Helper()
-		if got, err := Renew(s.file("n1"), clusterID, "n1", root, s.group); err != nil || got != want {
+		if got, err := Renew(s.file("n1"), clusterID, "n1", root, s.group, nil); err != nil || got != want {
 			t.Errorf("renewed %v, %v", got, err)
 		}
 	}

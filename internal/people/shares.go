@@ -57,8 +57,8 @@ func (s Share) fits(share []byte) bool {
 
 // Renew splits root for the people of g and writes the shares to a file of mode 0600,
 // whole or not at all. A file that has them already is left as it is, so that its
-// backups stay good; then it returns false.
-func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (bool, error) {
+// backups stay good; then it returns false. For may, see identity.WriteIf.
+func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, may func() error) (bool, error) {
 	check := root.Check()
 	if old, _ := readShares(path); current(old, root, g) {
 		return false, nil
@@ -89,7 +89,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group) (b
 		sum := sha256.Sum256(line)
 		text = fmt.Appendf(text, "%x %s\n", sum[:4], line)
 	}
-	return true, identity.WriteWhole(path, text, 0o600)
+	return true, identity.WriteIf(path, text, 0o600, may)
 }
 
 // current reports whether these are all shares of that root key for the people of g.

@@ -277,7 +277,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 			if err := tx.Put(storeSeedKey, nil); err != nil {
 				return err
 			}
-			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s", r.keys.ID, j.StoreID, j.Node)
+			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s, or has run with another data directory. If that was you, and it is off, start this node again", r.keys.ID, j.StoreID, j.Node)
 		}
 	}
 	out.heads = append(out.heads, eff.Head)

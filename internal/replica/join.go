@@ -179,7 +179,7 @@ func (r *Replica) joinOne(p *part, before meta.Store) {
 }
 
 // displaced is what a thief leaves behind who has had this node's shards made again for himself, and has gone.
-const displaced = "has found that another data directory had taken its place: unless that was an empty disk or a copy of your own, this disk has lost its newest writes, or the node has started three times without Kafka, its folder was stolen, and so were its shards"
+const displaced = "has found that another data directory had taken its place: unless that was an empty disk or a copy of your own, this disk has lost its newest writes, or the node has started three times without Kafka, its folder was stolen, and so were its shards. If that other one is its real disk, see \"A disk was not mounted\" in docs/OPERATIONS.md"
 
 // Displaced tells, in words that follow the node's name, that this store has taken its place back since its start; else "".
 func (r *Replica) Displaced() string {

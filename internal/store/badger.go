@@ -63,12 +63,13 @@ func OpenBadger(opt Options) (*Badger, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: lock %s: %w", opt.Dir, err)
 	}
+	lock, noLock := os.Stat(filepath.Join(opt.Dir, lockName)) // first: a disk may be mounted there while the store opens
 	s, err := openLocked(opt)
 	if err != nil {
 		return nil, fmt.Errorf("store: open %s: %w", opt.Dir, errors.Join(err, unlock()))
 	}
 	s.unlock = unlock
-	if s.floor.lock, err = os.Stat(filepath.Join(opt.Dir, lockName)); err == nil {
+	if s.floor.lock, err = lock, noLock; err == nil {
 		s.home, err = home(filepath.Join(opt.Dir, lockName))
 	}
 	if err != nil {
