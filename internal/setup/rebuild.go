@@ -76,6 +76,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.knowsMembers(l.now, MemberChange{}); err != nil {
 		return err
 	}
+	if r.lacksNewKey(l.configs) {
+		return r.errNoRestore()
+	}
 	memberKeys := r.newKeys(l.configs)
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. If an earlier run has made that log, and for any other log, leave it out, and look through dsvctl token list")
@@ -89,6 +92,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			return logError("topics", err)
 		} else if !spoiled {
 			r.say("log   it is made anew already")
+			if len(how.Keep) > 0 {
+				r.say("--keep-token changes nothing now: the run that made this log has chosen the tokens. Look through dsvctl token list")
+			}
 			if log, err := r.openLog(ctx, "", nil); err == nil { // so that this directory remembers it
 				log.close()
 			}

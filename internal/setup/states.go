@@ -70,7 +70,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 }
 
 func (r *Runner) errNoRestore() error {
-	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups. If it is that directory, copy the member.key of each node back into it, run the same dsvctl restore once more, and then this command")
+	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups. If it is that directory, copy the member.key of each node back into it, run the same dsvctl restore once more, and then this command. If it has them all, and its first log was lost, begin the restore again")
 }
 
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It
@@ -242,7 +242,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	}
 	todo := "All nodes have answered. To give up what is named here, add --newest: then " + nothing
 	if silent > 0 {
-		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
+		doubts = append(doubts, fmt.Sprintf("%d of %d nodes have not told their state, or have only a backup: they may know of newer changes, and of tokens that were revoked", silent, len(nodes)))
 		todo = "Start all nodes and run this again. If some can never start, or are new or have lost their disk for good, add --newest: the newest state of the others counts then, and what only those know is lost. Stop a node first that may be in foreign hands"
 	}
 	if len(doubts) > 0 && !newest {

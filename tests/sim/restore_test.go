@@ -135,6 +135,12 @@ func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 			w.t.Error("the restore counts as ended")
 		}
 		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config"))) // as the next run would advise
+		key := w.lay.MemberKey("n5")
+		w.must(os.Rename(key, key+".away"))
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}); err == nil || !strings.Contains(err.Error(), "member.key") {
+			w.t.Errorf("without a member's key: %v", err)
+		}
+		w.must(os.Rename(key+".away", key))
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
 		w.restartFor(30 * time.Second)
 		fresh, err := os.ReadFile(w.lay.Token())
