@@ -35,7 +35,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, has missed most writes, is restored from a backup or has a new root key, stop it, mount its disk and start it again. Do so with the next one only when this one has no holes, or what was written meanwhile is lost", m.Node, m.Holes, m.Shards)
+			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, has missed most writes, is restored from a backup or has a new root key, it may run without its disk. Before you mount that, see \"A disk was not mounted\" in docs/OPERATIONS.md, or what was written meanwhile can be lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:
 			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
 		case !m.Whole && !st.Log.Available:

@@ -145,7 +145,7 @@ func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check
 }
 
 // errOtherDisk keeps a node from writing its root key over the only files that open a store.
-var errOtherDisk = errors.New("node.data_dir has the files of another root key now, as when a disk is mounted there too late. This node leaves them alone: restart it")
+var errOtherDisk = errors.New("node.data_dir has the files of another root key now, as when a disk is mounted there too late. This node leaves them alone. Before you restart it, see \"A disk was not mounted\" in docs/OPERATIONS.md")
 
 // sameDisk returns an error unless the data directory is new, or under the root key that this node has.
 func (n *Node) sameDisk() error {

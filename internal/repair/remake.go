@@ -107,7 +107,7 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.Hole)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, and no disk or store that was put aside can come back, see \"A new machine, or a new disk\" in docs/OPERATIONS.md, and destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+				"If nobody can read that version, and no disk can come back, nor a store that was put aside or lies under a mount point, see \"A new machine, or a new disk\" in docs/OPERATIONS.md, and destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {

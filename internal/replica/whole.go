@@ -48,7 +48,7 @@ func (r *Replica) EndFilling() error {
 // without them.
 func EmptyDisk(k int, nodes ...dsv.NodeID) string {
 	list := lists.Map(nodes, func(n dsv.NodeID) string { return string(n) })
-	return fmt.Sprintf("empty disk on %s: is it mounted? Are node.data_dir and DSV_DATA_DIR as before? If not, stop the node, mend that and start the node again. It takes no part until %d others are open and have their shards. "+
+	return fmt.Sprintf("empty disk on %s: is it mounted? Are node.data_dir and DSV_DATA_DIR as before? If not, see \"A disk was not mounted\" in docs/OPERATIONS.md. It takes no part until %d others are open and have their shards. "+
 		"After `dsvctl keys rotate` its shards are still in the directory retired: see \"A new root key\" in docs/OPERATIONS.md. "+
 		"Else, if fewer are left for good, secrets may be lost: \"Empty disks\" there says when to restore a backup, and how the node begins anew with `dsvctl nodes new-key`", strings.Join(list, ", "), k)
 }
