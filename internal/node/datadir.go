@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,10 +46,7 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badg
 // then on.
 func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 	s := rescue.Source{NextLog: n.tellNextLog, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
-		Shares: func() ([]byte, error) {
-			shares, err := people.ReadFile(n.sharesFile())
-			return shares, cmp.Or(n.sameDisk(), err)
-		}}, Backups: make(chan struct{}, 2)}
+		Shares: n.ownShares}, Backups: make(chan struct{}, 2)}
 	if !n.world.Memory && exists(n.backupFile()) {
 		n.seal("reading the backup that it begins with")
 		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,15 @@ import (
 
 // The people's shares of the root key lie beside the store, and belong into its backups.
 func (n *Node) sharesFile() string { return filepath.Join(n.cfg.Node.DataDir, "people.shares") }
+
+// ownShares reads that file for a backup. It refuses the shares of another key, with which nobody could open the backup.
+func (n *Node) ownShares() ([]byte, error) {
+	shares, err := people.ReadFile(n.sharesFile())
+	if errors.Is(n.sameDisk(), errOtherDisk) {
+		return nil, errOtherDisk
+	}
+	return shares, err
+}
 
 // apiTLS returns the TLS configuration of the API port. A client that asks for the people or rescue
 // protocol gets the node's certificate, because the API may use a different one. If both identities

@@ -137,6 +137,7 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 			must(errors.Join(err, err2))
 			return string(shares) + string(check)
 		}
+		want := "" // the files of the disk
 		// boot runs a node with empty keepers on an empty directory. It gets as far as opening its store.
 		boot := func(before, after func()) (alarms []string, err error) {
 			synctest.Test(t, func(t *testing.T) {
@@ -153,6 +154,9 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 				err = n.unseal(ctx, opt)
 				after()
 				_ = n.renewPeople(n.root) // as if it had looked at the directory just before
+				if shares, _ := n.ownShares(); shares != nil && want != "" {
+					t.Error("a backup would get the shares of another key")
+				}
 				time.Sleep(time.Minute)
 				cancel()
 				n.wg.Wait()
@@ -164,7 +168,7 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 		nothing, mount := func() {}, func() { must(errors.Join(os.RemoveAll(dir), os.Rename(disk, dir))) }
 		_, _ = boot(nothing, nothing)
 		must(os.Rename(dir, disk))
-		want := files(disk)
+		want = files(disk)
 		if early {
 			if _, err := boot(mount, nothing); !errors.Is(err, errOtherDisk) {
 				t.Errorf("its start ends with: %v", err)

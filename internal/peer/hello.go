@@ -24,6 +24,8 @@ const maxStores = 4
 
 // errVersion refuses a node of another version. The detail names both.
 var errVersion = dsv.E(dsv.KindInvalid, "protocol_version", "")
+
+// errRefused wraps the reason that the other node has sent.
 var errRefused = errors.New("peer: refused")
 
 func appendHello(b []byte, h *wire.Hello) []byte {

@@ -30,9 +30,10 @@ func (r *Replica) Judging() error {
 		return err
 	}
 	known := func(p *part) bool { return r.joined(p.id) || r.wasOwn(r.StoreOf(p.id, r.cfg.Node).ID) }
-	// Before its JOIN the others tell it nothing. And a restore revokes the old tokens ahead of the CONFIG that has this node's new key.
-	conf := r.ConfigOf(commitlog.Control)
-	if r.Filling() && !slices.ContainsFunc(r.parts, known) || conf.Generation < r.cfg.Log.Generation() && (r.Filling() || r.checkMemberKey(*conf) != nil) {
+	untold := r.Filling() && !slices.ContainsFunc(r.parts, known) // others do not let it in yet, so they tell it nothing
+	conf := r.ConfigOf(commitlog.Control)                         // a restore revokes the old tokens ahead of the CONFIG that has this node's new key
+	unread := conf.Generation < r.cfg.Log.Generation() && (r.Filling() || r.checkMemberKey(*conf) != nil)
+	if untold || unread {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: "this node has a new disk or key, and has not joined the cluster or read its tokens yet; use another node"}
 	}
 	if own := r.Book().Revision(); b != nil && (b.atStart > own && !r.control.complete.Load() || b.revision > own && time.Since(b.since) >= maxBehind) {

@@ -150,8 +150,8 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	}
 	next := l.now
 	next.Generation, next.Places = l.cfg.Generation, places
-	restored = restored || r.restoring // the nodes may have taken the state of a first log that was lost before they had read it
-	if restored {                      // they have new keys, and no token counts that was revoked since the backup
+	// The nodes may have taken the state of a first log that was lost before they had read it.
+	if restored = restored || r.restoring; restored { // they have new keys, and no token counts that was revoked since the backup
 		next.MemberKeys, next.Salt = memberKeys, cfg.Incarnation[:] // no earlier run has signed this CONFIG: ahead of the revocations, it would void them
 		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
 			return err
