@@ -76,10 +76,10 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := r.knowsMembers(l.now, MemberChange{}); err != nil {
 		return err
 	}
-	if r.lacksNewKey(l.configs) {
+	memberKeys := r.newKeys(l.configs)
+	if memberKeys == nil && r.midRestore(l.configs) { // a plain rebuild would keep the old tokens
 		return r.errNoRestore()
 	}
-	memberKeys := r.newKeys(l.configs)
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. If an earlier run has made that log, and for any other log, leave it out, and look through dsvctl token list")
 	}

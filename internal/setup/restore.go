@@ -209,13 +209,11 @@ func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) 
 	return nil
 }
 
-// lacksNewKey reports whether a restore has not got as far as a CONFIG with its keys, and the file of one is missing here.
-// To go on as if it were no restore would keep the old tokens.
-func (r *Runner) lacksNewKey(configs []*metapb.Config) bool {
+// midRestore reports whether this directory is from a restore, and no CONFIG of the nodes has one of its keys yet.
+func (r *Runner) midRestore(configs []*metapb.Config) bool {
 	notes, err := os.ReadFile(r.lay.restored())
 	counted := func(word string) bool { key, _ := hex.DecodeString(word); return len(key) > 0 && named(configs, key) }
-	missing := func(id dsv.NodeID) bool { return r.memberKey(id) == nil }
-	return err == nil && slices.ContainsFunc(r.t.members(), missing) && !slices.ContainsFunc(strings.Fields(string(notes)), counted)
+	return err == nil && !slices.ContainsFunc(strings.Fields(string(notes)), counted)
 }
 
 // newKeys returns the keys of all members in this directory, if dsvctl restore has made them and no CONFIG has ever had one

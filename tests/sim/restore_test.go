@@ -127,6 +127,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 // The state of a restore has the old tokens. Only records of its first log revoke them.
 func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
+		firstKey := w.lay.MemberKey("n5")
 		old, err := w.restoreAndLose(func() {
 			w.must(w.broker.Fake().DeleteTopic("sim.log.1"))
 			w.must(w.broker.Fake().DeleteTopic("sim.control.1"))
@@ -137,8 +138,13 @@ func TestARestoreWhoseLogIsLostRevivesNoToken(t *testing.T) {
 		w.must(os.Remove(filepath.Join(w.lay.Dir, "log.config"))) // as the next run would advise
 		key := w.lay.MemberKey("n5")
 		w.must(os.Rename(key, key+".away"))
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}); err == nil || !strings.Contains(err.Error(), "member.key") {
-			w.t.Errorf("without a member's key: %v", err)
+		other, err := os.ReadFile(firstKey)
+		w.must(err)
+		for _, how := range []string{"without a member's key", "with another one"} {
+			if err := w.rebuildLog(io.Discard, setup.Rebuilding{Newest: true}); err == nil || !strings.Contains(err.Error(), "member.key") {
+				w.t.Fatalf("%s: %v", how, err)
+			}
+			w.must(os.WriteFile(key, other, 0o600))
 		}
 		w.must(os.Rename(key+".away", key))
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
