@@ -45,6 +45,7 @@ type Badger struct {
 
 	unlock func() error
 	whole  atomic.Bool
+	unpin  func() // see pin
 	home   string
 }
 
@@ -64,11 +65,17 @@ func OpenBadger(opt Options) (*Badger, error) {
 		return nil, fmt.Errorf("store: lock %s: %w", opt.Dir, err)
 	}
 	lock, noLock := os.Stat(filepath.Join(opt.Dir, lockName)) // first: a disk may be mounted there while the store opens
-	s, err := openLocked(opt)
+	dir, unpin := pin(opt.Dir)
+	pinned := opt
+	pinned.Dir = dir
+	s, err := openLocked(pinned)
 	if err != nil {
+		if !errors.Is(err, ErrCorrupt) { // a Badger that has panicked may still run
+			unpin()
+		}
 		return nil, fmt.Errorf("store: open %s: %w", opt.Dir, errors.Join(err, unlock()))
 	}
-	s.unlock = unlock
+	s.unlock, s.unpin, s.floor.named = unlock, unpin, opt.Dir
 	if s.floor.lock, err = lock, noLock; err == nil {
 		s.home, err = home(filepath.Join(opt.Dir, lockName))
 	}
@@ -131,7 +138,7 @@ func OpenMemory() *Badger {
 		panic("store: open in memory: " + err.Error())
 	}
 	s := newBadger(db, opt)
-	s.wal, s.unlock = &wal{}, func() error { return nil }
+	s.wal, s.unlock, s.unpin = &wal{}, func() error { return nil }, func() {}
 	s.whole.Store(true)
 	return s
 }
@@ -205,6 +212,7 @@ func (s *Badger) Close() error {
 	if full := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1)); full != nil {
 		err = errors.Join(err, full) // Badger would write a table now, and the process would die of it
 	} else {
+		defer s.unpin() // only now: a Badger that runs on must not get into another directory with that number
 		err = errors.Join(err, s.db.Close())
 	}
 	err = errors.Join(err, s.wal.close())

@@ -18,8 +18,9 @@ import (
 // floor refuses writes while the free space is low. Badger writes through memory maps of
 // sparse files, so a full disk would kill the process. It also refuses them once the store is Gone: no restart would find them.
 type floor struct {
-	opt  Options
-	lock fs.FileInfo // the store's lock file; nil in memory
+	opt   Options
+	lock  fs.FileInfo // the store's lock file; nil in memory
+	named string      // the directory as the operator has named it; opt.Dir is pinned
 
 	mu     sync.Mutex
 	at     time.Time // of the last look

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -87,4 +88,25 @@ func mount(t *testing.T, disk, at string) (unmount func()) {
 	}
 	t.Cleanup(unmount)
 	return unmount
+}
+
+// A disk is mounted over the open store just as Badger makes a table of its log. Neither store may lose anything.
+func TestATableIsWrittenWhereTheStoreWasOpened(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "store")
+	other := openTest(t, dir+".first", Options{})
+	put(t, other, "k", "on the disk")
+	mounted := copyDir(t, dir+".first") // as a crash leaves it
+	must(t, other.Close())
+	s := openTest(t, dir, Options{})
+	put(t, s, "k", "under the mount")
+	must(t, errors.Join(os.Rename(dir, dir+".hidden"), os.Rename(mounted, dir)))
+	_ = s.db.Close() // it writes the table, and deletes the log
+	s.end()          // the process dies
+	s.ballast.Wait()
+	must(t, errors.Join(s.wal.close(), s.unlock()))
+	for path, want := range map[string]string{dir: "on the disk", dir + ".hidden": "under the mount"} {
+		s := openTest(t, path, Options{})
+		same(t, path, get(t, s, "k"), want)
+		must(t, s.Close())
+	}
 }

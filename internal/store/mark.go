@@ -52,7 +52,7 @@ func (f *floor) gone() bool {
 	if f.lock == nil {
 		return false
 	}
-	now, err := os.Stat(filepath.Join(f.opt.Dir, lockName))
+	now, err := os.Stat(filepath.Join(f.named, lockName))
 	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.lock)
 }
 

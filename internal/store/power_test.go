@@ -27,7 +27,7 @@ type drive struct {
 }
 
 func (d *drive) sync(f *os.File) error {
-	path := f.Name()
+	path := filepath.Join(d.dir, filepath.Base(f.Name())) // the store uses a pinned path
 	d.mu.Lock()
 	_, again := d.known[path]
 	d.mu.Unlock()

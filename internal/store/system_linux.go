@@ -33,3 +33,16 @@ func born(f *os.File) string {
 	}
 	return fmt.Sprintf("%s as file %d", time.Unix(st.Btime.Sec, int64(st.Btime.Nsec)).UTC().Format(time.RFC3339Nano), st.Ino)
 }
+
+// pin returns a path that leads to this directory until unpin is called, also if it is moved, or a disk is mounted over it.
+// Badger makes and deletes its files by their paths, and would do so in the store on that disk. Without /proc it returns dir.
+func pin(dir string) (path string, unpin func()) {
+	fd, err := unix.Open(dir, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return dir, func() {}
+	}
+	if path = fmt.Sprint("/proc/self/fd/", fd); unix.Access(path, unix.W_OK) != nil {
+		path = dir
+	}
+	return path, func() { _ = unix.Close(fd) }
+}

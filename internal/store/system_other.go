@@ -11,3 +11,5 @@ const ownSync = false
 func fdatasync(f *os.File) error { return f.Sync() }
 
 func born(*os.File) string { return "" }
+
+func pin(dir string) (path string, unpin func()) { return dir, func() {} }
