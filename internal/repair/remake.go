@@ -55,10 +55,11 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	q, away, wait := r.rep.Quorum(), false, unfixable // away: a holder that may have shards does not answer
 	p := jobs[0].Set.Tx.Partition
 	for i, h := range holders {
-		joined := r.rep.StoreOf(p, h).ID != dsv.StoreID{}
+		store := r.rep.StoreOf(p, h)
+		joined := store.ID != dsv.StoreID{}
 		switch _, doubt := r.doubted.Load(h); {
 		case h == "" || h == r.rep.Node():
-		case r.rep.StoreOf(p, h).Ended, i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
+		case store.Ended, i >= q.N && !joined: // as after a theft; an heir that has not started has nothing
 			wait = storeless
 		case !joined || !r.cfg.Peers.Reachable(h): // after a restore, an owner may still bring its backup
 			away = true

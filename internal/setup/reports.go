@@ -113,8 +113,11 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 	ctx, cancel := context.WithTimeout(ctx, followTime)
 	defer cancel()
 	follows := func(n *reported) bool { // a restore revokes the old tokens ahead of its CONFIG in the control topic
+		if n.Generation < generation || !r.restoring {
+			return n.Generation >= generation
+		}
 		_, seen, _ := meta.ReadChain(n.Configs, r.t.Cluster.ID)
-		return n.Generation >= generation && (!r.restoring || seen.Generation >= generation && n.Epoch >= seen.Epoch)
+		return seen.Generation >= generation && n.Epoch >= seen.Epoch
 	}
 	for _, n := range those(nodes, func(n *reported) bool { return n.err == nil }) {
 		for !follows(n) {
