@@ -77,7 +77,7 @@ func (k *Volume) Thaw() error { return command("fsfreeze", "--unfreeze", k.At) }
 
 // Free gives back what Fill took, so that no power cut brings it back.
 func (k *Volume) Free() error {
-	return errors.Join(os.Remove(k.filler()), exec.Command("sync", "--file-system", k.At).Run())
+	return errors.Join(os.Remove(k.filler()), command("sync", "--file-system", k.At))
 }
 
 func (k *Volume) filler() string { return filepath.Join(k.At, "something-else") }

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/backup"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
@@ -69,18 +70,20 @@ func (w *world) restore(files []string) {
 	time.Sleep(10 * time.Second)
 }
 
-// takes returns how many nodes serve a token.
-func (w *world) takes(token dsv.Secret) (count int) {
-	for _, s := range w.nodes {
-		select {
-		case <-s.get().Ready():
-			if _, err := s.get().Coordinator().Authenticate(context.Background(), token); err == nil {
-				count++
-			}
-		default:
-		}
+// takes reports whether the node serves, and accepts a token.
+func (s *slot) takes(token dsv.Secret) bool {
+	select {
+	case <-s.get().Ready():
+		_, err := s.get().Coordinator().Authenticate(context.Background(), token)
+		return err == nil
+	default:
+		return false
 	}
-	return count
+}
+
+// takes returns how many nodes do.
+func (w *world) takes(token dsv.Secret) int {
+	return lists.Count(w.nodes, func(s *slot) bool { return s.takes(token) })
 }
 
 // restoreAndLose restores a cluster with a token that was revoked after the backups, and returns that token and the error of the

@@ -76,12 +76,7 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 				for range 600 {
 					time.Sleep(50 * time.Millisecond)
 					for _, i := range back {
-						select {
-						case <-w.nodes[i].get().Ready():
-							_, err := w.nodes[i].get().Coordinator().Authenticate(context.Background(), thief.Text())
-							served[i] = served[i] || err == nil
-						default:
-						}
+						served[i] = w.nodes[i].takes(thief.Text()) || served[i]
 					}
 				}
 				for _, i := range back {
@@ -96,6 +91,15 @@ func TestAFormerDiskHearsOfARevocation(t *testing.T) {
 	}
 }
 
+// newDiskTakesState starts a node on an empty disk, and returns as soon as it has the state with which the log begins.
+func (w *world) newDiskTakesState(i int) {
+	w.crash(i, true)
+	w.start(i)
+	for w.nodes[i].replica() == nil {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 // A new disk takes the tokens as of the last rebuild, and loses the log before it has read on.
 func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
@@ -107,11 +111,7 @@ func TestANewDiskReadsTheTokensFirst(t *testing.T) {
 		w.restartFor(20 * time.Second)
 		w.administer(auth.Revocation(thief.ID))
 		w.net.DelayBoth(host(4), brokerHost, 20*time.Millisecond)
-		w.crash(4, true)
-		w.start(4)
-		for w.nodes[4].replica() == nil {
-			time.Sleep(time.Millisecond)
-		}
+		w.newDiskTakesState(4)
 		w.cutLog()
 		time.Sleep(time.Minute)
 		if _, err := w.nodes[4].get().Coordinator().Authenticate(context.Background(), thief.Text()); err == nil {
@@ -130,11 +130,7 @@ func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 		for i := range w.nodes {
 			w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
 		}
-		w.crash(4, true)
-		w.start(4)
-		for w.nodes[4].replica() == nil {
-			time.Sleep(time.Millisecond)
-		}
+		w.newDiskTakesState(4)
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Topic: "sim.control.1", Err: kerr.NotLeaderForPartition, Count: -1})
 		time.Sleep(5 * time.Second)
 		if r := w.nodes[4].replica(); !r.CurrentStore(0, "n5", r.StoreID()) || r.ConfigOf(commitlog.Control).Generation > 0 {
