@@ -52,32 +52,31 @@ type Badger struct {
 // OpenBadger opens the store in opt.Dir, and makes it if there is none. It reads
 // and checks all tables first. ErrCorrupt means that the directory has to be rebuilt
 // from elsewhere, ErrVersion that nothing is wrong with it. Nothing is deleted then.
-func OpenBadger(opt Options) (*Badger, error) {
-	opt, err := opt.complete()
-	if err != nil {
+func OpenBadger(opt Options) (s *Badger, err error) {
+	if opt, err = opt.complete(); err != nil {
 		return nil, fmt.Errorf("store: options: %w", err)
 	}
 	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
-	unlock, err := disk.Lock(filepath.Join(opt.Dir, lockName)) // Badger's own ends before the clean mark is written
+	named := opt.Dir
+	dir, unpin := pin(named) // first: a disk may be mounted there while the store opens
+	opt.Dir = dir
+	lock := filepath.Join(dir, lockName)
+	unlock, err := disk.Lock(lock) // Badger's own ends before the clean mark is written
 	if err != nil {
-		return nil, fmt.Errorf("store: lock %s: %w", opt.Dir, err)
+		unpin()
+		return nil, fmt.Errorf("store: lock %s: %w", named, err)
 	}
-	lock, noLock := os.Stat(filepath.Join(opt.Dir, lockName)) // first: a disk may be mounted there while the store opens
-	dir, unpin := pin(opt.Dir)
-	pinned := opt
-	pinned.Dir = dir
-	s, err := openLocked(pinned)
-	if err != nil {
+	if s, err = openLocked(opt); err != nil {
 		if !errors.Is(err, ErrCorrupt) { // a Badger that has panicked may still run
 			unpin()
 		}
-		return nil, fmt.Errorf("store: open %s: %w", opt.Dir, errors.Join(err, unlock()))
+		return nil, fmt.Errorf("store: open %s: %w", named, errors.Join(err, unlock()))
 	}
-	s.unlock, s.unpin, s.floor.named = unlock, unpin, opt.Dir
-	if s.floor.lock, err = lock, noLock; err == nil {
-		s.home, err = home(filepath.Join(opt.Dir, lockName))
+	s.unlock, s.unpin, s.floor.named = unlock, unpin, named
+	if s.floor.lock, err = os.Stat(lock); err == nil {
+		s.home, err = home(lock)
 	}
 	if err != nil {
 		return nil, errors.Join(err, s.Close())
