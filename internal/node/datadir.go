@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -61,8 +62,8 @@ func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
 }
 
 // takeShares takes the people's shares of the root key from the backup that a new node begins with:
-// the store will be under that key. If the disk is full, it waits for room.
-func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error {
+// the store will be under that key.
+func (n *Node) takeShares(opt *keeper.ObtainOptions) error {
 	if n.world.Memory || exists(n.checkFile()) {
 		return nil // it has them, or began without the backup: those that it has open its store
 	}
@@ -81,7 +82,10 @@ func (n *Node) takeShares(ctx context.Context, opt *keeper.ObtainOptions) error 
 	if h.ClusterID != n.cfg.Cluster.ID || h.Node != n.cfg.Node.ID {
 		return fmt.Errorf("%s is of node %s of cluster %s, and this is node %s of cluster %s", n.backupFile(), h.Node, h.ClusterID, n.cfg.Node.ID, n.cfg.Cluster.ID)
 	}
-	if err := n.withRoom(ctx, func() error { return identity.WriteWhole(n.sharesFile(), h.Shares, 0o600) }); err != nil {
+	if have, _ := os.ReadFile(n.sharesFile()); bytes.Equal(have, h.Shares) {
+		return nil // the gate keeps what people have given since
+	}
+	if err := identity.WriteWhole(n.sharesFile(), h.Shares, 0o600); err != nil {
 		return err
 	}
 	opt.Known = people.RootCheck(n.sharesFile())

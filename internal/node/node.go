@@ -150,6 +150,7 @@ func (n *Node) Start(ctx context.Context) error {
 	opt, err := n.obtainOptions()
 	if err == nil {
 		n.gate.Wait(opt.Known) // before anybody can ask
+		_ = n.takeShares(&opt) // so too; unseal tries again, and tells of an error
 		err = n.listen(run)
 	}
 	if err != nil {
@@ -222,7 +223,7 @@ func (n *Node) keepersConfig(in dsv.KeeperSet) keeper.ClientConfig {
 
 // unseal collects the root key and opens the node with it.
 func (n *Node) unseal(ctx context.Context, opt keeper.ObtainOptions) error {
-	if err := n.takeShares(ctx, &opt); err != nil {
+	if err := n.withRoom(ctx, func() error { return n.takeShares(&opt) }); err != nil {
 		return fmt.Errorf("node.data_dir: %w", err)
 	}
 	n.seal("collecting the root key from the keepers")

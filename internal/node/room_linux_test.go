@@ -5,7 +5,9 @@ import (
 	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -61,20 +63,8 @@ func TestBackupOnAFullDisk(t *testing.T) {
 		t.Skip("it takes root to make a small disk: ", err)
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
-	public, operator, _ := ed25519.GenerateKey(nil)
-	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
-		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
-	first, _ := conf.Sign(operator, meta.Config{})
-	configs, _ := meta.WriteChain([]*metapb.Config{first})
-	cfg.Cluster.ID = conf.ClusterID
-	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
-	if err != nil {
-		t.Fatal(err)
-	}
+	giveBackup(t, &cfg)
 	filler := filepath.Join(dir, "filler")
-	if err := os.WriteFile(filepath.Join(dir, "restore.dsvbackup"), append(binary.BigEndian.AppendUint32(nil, uint32(len(header))), header...), 0o600); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.WriteFile(filler, make([]byte, 32<<10), 0o600); err == nil {
 		t.Fatal("the disk is not full")
 	}
@@ -109,4 +99,52 @@ func TestBackupOnAFullDisk(t *testing.T) {
 		cancel()
 		n.wg.Wait()
 	})
+}
+
+// giveBackup lays the header of a backup into the data directory. The people's shares in it are "shares".
+func giveBackup(t *testing.T, cfg *Config) {
+	public, operator, _ := ed25519.GenerateKey(nil)
+	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
+		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
+	first, _ := conf.Sign(operator, meta.Config{})
+	configs, _ := meta.WriteChain([]*metapb.Config{first})
+	cfg.Cluster.ID = conf.ClusterID
+	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(cfg.Node.DataDir, rescue.RestoreFile), append(binary.BigEndian.AppendUint32(nil, uint32(len(header))), header...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// People may ask as soon as a port is open. A node that had not yet taken their shares from its backup told them
+// that its disk was not mounted, and stayed sealed.
+func TestTheSharesOfABackupComeBeforeThePorts(t *testing.T) {
+	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Node.DataDir = t.TempDir()
+	giveBackup(t, &cfg)
+	var shares []byte
+	file, key := filepath.Join(cfg.Node.DataDir, "people.shares"), dsv.SecretOf(make([]byte, 32))
+	n, err := New(cfg, World{Insecure: true, LogKey: key, GossipKey: key, MemberKey: key, Listen: func(string, string) (net.Listener, error) {
+		shares, _ = os.ReadFile(file)
+		return nil, net.ErrClosed
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := n.Start(t.Context()); !errors.Is(err, net.ErrClosed) || string(shares) != "shares" {
+		t.Fatalf("at the first port the people have %q: %v", shares, err)
+	}
+	var again keeper.ObtainOptions
+	first, _ := os.Stat(file)
+	if err := n.takeShares(&again); err != nil {
+		t.Fatal(err)
+	}
+	if now, _ := os.Stat(file); !os.SameFile(first, now) {
+		t.Error("it takes them again, and forgets what people have given meanwhile")
+	}
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -88,7 +89,7 @@ func (d *drill) backup() {
 				// The exit code tells of n4 and n5, which are new and know other people.
 				table, err := d.c.Ctl(ctx, "unseal", safe(name), "--cluster", d.c.Layout().PeopleCluster()).Output()
 				d.Note("\n%s", bytes.TrimSpace(table))
-				if bytes.Count(table, []byte(" given "))+bytes.Count(table, []byte("has its root key")) < 3 {
+				if len(regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`).FindAll(table, -1)) < 3 {
 					return fmt.Errorf("dsvctl unseal: %w: %s", err, table)
 				}
 				return nil
@@ -97,7 +98,12 @@ func (d *drill) backup() {
 	}
 	d.Step("the machine of n5 fails", func(context.Context) error { return d.c.Node(4).Kill() })
 	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
-		return d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key"), "--keep-token", keep).CombinedOutput()
+		for {
+			out, err := d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key"), "--keep-token", keep).CombinedOutput()
+			if err == nil || !bytes.Contains(out, []byte(rescue.ErrNotOpen.Error())) { // else a node still reads its backup
+				return out, err
+			}
+		}
 	}
 	if *secrets == enough { // else the time is what counts
 		d.Step("a mistyped id of a token is refused", func(ctx context.Context) error {
@@ -114,9 +120,6 @@ func (d *drill) backup() {
 			return err
 		}
 		out, err := rebuild(ctx, kept.ID)
-		for err != nil && bytes.Contains(out, []byte(rescue.ErrNotOpen.Error())) { // a node still reads its backup
-			out, err = rebuild(ctx, kept.ID)
-		}
 		d.Note("\n%s", bytes.TrimSpace(out))
 		if err != nil {
 			return fmt.Errorf("dsvctl log rebuild: %w: %s", err, out)
