@@ -61,6 +61,8 @@ func TestKeysBounded(t *testing.T) {
 // Opening never panics, and opens only what was sealed for the place.
 func FuzzOpen(f *testing.F) {
 	s := testSealer(f, dsv.Incarnation{1})
+	s.hi = 0 // the fuzzer's processes have to make the same record
+	s.lo.Store(0)
 	good := s.seal("t", 3, []byte("body"))
 	f.Add(good, "t", int32(3))
 	f.Add(good, "t", int32(2))
