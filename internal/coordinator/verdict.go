@@ -29,7 +29,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.State == "stopping":
 			why(dsv.Degraded, "%s is stopping", m.Node)
 		case m.State == "diskless":
-			why(dsv.Degraded, "%s says that its store was deleted or moved: before you restart it, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
+			why(dsv.Degraded, "%s says that its store was deleted, moved or mounted over: before you restart it, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
 		case m.Stopped != nil && m.Node != st.Node:
 			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):

@@ -37,7 +37,7 @@ func (n *Node) checks() []api.Check {
 	}
 	shards := api.Check{Name: "shards", OK: true}
 	if n.diskless() {
-		shards.OK, shards.Reason = false, `the store was deleted or moved: before you restart this node, see "A store was deleted" in docs/OPERATIONS.md`
+		shards.OK, shards.Reason = false, `the store was deleted, moved or mounted over: before you restart this node, see "A store was deleted" in docs/OPERATIONS.md`
 	} else if o.rep.Filling() {
 		shards.OK, shards.Reason = false, "the disk is new, and this node still makes its shards again"
 	} else if o.rep.Stats().Holes > 0 { // a hostile node can give all others holes, and would then get every caller
