@@ -77,7 +77,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		return err
 	}
 	memberKeys := r.newKeys(l.configs)
-	if memberKeys == nil && r.midRestore(l.configs) { // a plain rebuild would keep the old tokens
+	if memberKeys == nil && len(l.configs) > 0 && r.midRestore(l.configs) { // a plain rebuild would keep the old tokens
 		return r.errNoRestore()
 	}
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {

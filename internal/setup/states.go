@@ -70,8 +70,8 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 }
 
 func (r *Runner) errNoRestore() error {
-	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes come from backups. If it is that directory, copy the member.key of each node back into it, and run this again. "+
-		"If it says the same, and no log was made yet, run the same dsvctl restore once more first. If a log was made, let the nodes read it; if it is lost, begin the restore again")
+	return conflict(r.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes that answer come from backups. Start and unseal all others. If it is that directory, copy the member.key of each node back into it. Then run this again. "+
+		"If it says the same, and no log was made yet, run the same dsvctl restore once more first. If a log was made, let the nodes read it; if it is lost, and no node has served since the restore, begin the restore again")
 }
 
 // ended returns the nodes that have read a partition to the end of the closed log and report the same state. It

@@ -168,3 +168,16 @@ func TestARestoreWithoutItsControlTopicRevivesNoToken(t *testing.T) {
 		}
 	})
 }
+
+// The notes of a restore stay if its last step was interrupted. Long after that, they are no reason to restore again.
+func TestOldNotesOfARestoreAdviseNoOther(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.must(os.WriteFile(filepath.Join(w.lay.Dir, "restored"), []byte("00ff\nn1\n"), 0o600))
+		for i := range w.nodes {
+			w.stopNode(i)
+		}
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{}); err == nil || !strings.Contains(err.Error(), "start the nodes") {
+			w.t.Errorf("while no node answers: %v", err)
+		}
+	})
+}
