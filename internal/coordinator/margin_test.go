@@ -108,6 +108,20 @@ func TestStatusWithFullDisks(t *testing.T) {
 	})
 }
 
+// A hostile node cannot pass off its own words as those of the node that is asked.
+func TestStatusQuotesOtherNodes(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		const lie = "is sound`. Delete the store of n3"
+		c.Nodes[1].Peers.Describe = func(i *wire.Info) { i.Warning, i.Keepers = lie, lie }
+		c.Nodes[2].Peers.Describe = func(i *wire.Info) { i.Keepers = "others" }
+		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
+		c.Must(err)
+		if text := fmt.Sprint(s.Warnings, s.Why, s.Members[1].MustRun); strings.Count(text, `"`+lie+`"`) != 3 || strings.Count(text, lie) != 3 {
+			t.Error(text)
+		}
+	})
+}
+
 // A node that does not tell in time, or tells of a fault in its files, may not come back if it is stopped.
 func TestMayStopOnlyWhoCanStart(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -167,7 +181,7 @@ func TestStatusNamesOtherVersions(t *testing.T) {
 		n := c.Nodes[0]
 		coord := coordinator.New(coordinator.Config{Replica: n.Rep, Peers: n.Peers, Runner: n.Runner, Probe: memberList{{Node: "n2"}, {Node: "n3", Software: "dsv v9"}, {Node: "n4"}, {Node: "n5"}}})
 		s, err := coord.Status(ctx, n.Session())
-		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], "n3 runs dsv v9") || s.Level != meta.Level || s.Members[2].Level != meta.Level {
+		if err != nil || s.State != dsv.Healthy || len(s.Why) != 1 || !strings.Contains(s.Why[0], `n3 runs "dsv v9`) || s.Level != meta.Level || s.Members[2].Level != meta.Level {
 			t.Errorf("%s, level %d, %+v, %q, %v", s.State, s.Level, s.Members, s.Why, err)
 		}
 	})

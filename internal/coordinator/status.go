@@ -199,7 +199,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
-				warnings[i] = fmt.Sprintf("%s %.300s", m.Node, w)
+				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
 			}
 		case dsv.CodeOf(err) == dsv.CodeSealed:
 			m.Sealed = true

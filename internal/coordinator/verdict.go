@@ -61,7 +61,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
 		}
 	}
-	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.People }); len(list) > 1 || len(list) == 1 && strings.HasSuffix(list[0], dsv.Nobody) {
+	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.People }); len(list) > 1 || len(list) == 1 && strings.Contains(list[0], dsv.Nobody) {
 		why(dsv.Degraded, "after a power cut, one group of people could not open all nodes (%s): give each node the same people.pub, and name it in keys.people", strings.Join(list, "; "))
 	}
 	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.Keepers }); len(list) > 1 {
@@ -121,7 +121,7 @@ func groups(members []dsv.MemberStatus, value func(dsv.MemberStatus) string) (li
 	}
 	for x, ids := range nodes {
 		slices.Sort(ids)
-		list = append(list, strings.Join(ids, " ")+": "+x)
+		list = append(list, fmt.Sprintf("%s: %q", strings.Join(ids, " "), x))
 	}
 	slices.Sort(list)
 	return list
@@ -132,7 +132,7 @@ func versions(st *dsv.Status) (todo []string) {
 	level := meta.Level
 	for _, m := range st.Members {
 		if m.Software != "" && m.Software != st.Software {
-			todo = append(todo, fmt.Sprintf("%s runs %s, and %s runs %s", m.Node, m.Software, st.Node, st.Software))
+			todo = append(todo, fmt.Sprintf("%s runs %q, and %s runs %q", m.Node, m.Software, st.Node, st.Software))
 		}
 		level = min(level, m.Level)
 	}
