@@ -5,7 +5,7 @@ BROKERS ?= 1
 # A bare `make test` is for a machine of any size: packages one per core, and
 # a limit that only a test that hangs meets.
 TESTFLAGS ?= -timeout 30m
-FUZZTIME ?= 10s
+FUZZTIME ?= 10000x
 
 # What runs again on a real Kafka: all that speaks to the log.
 KAFKASUITE ?= ./internal/commitlog/... ./internal/setup/... ./tests/barelog ./tests/kafka ./tests/integration
@@ -48,7 +48,7 @@ race: ## the same under the race detector
 	CGO_ENABLED=1 go test -race -timeout 30m ./...
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME (10s) each
+fuzz: ## every fuzz target for FUZZTIME each (10000x executions)
 	FUZZTIME=$(FUZZTIME) tests/fuzz.sh
 
 .PHONY: sim
