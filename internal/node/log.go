@@ -213,7 +213,7 @@ func (n *Node) connect(ctx context.Context, o *opened, from map[dsv.Partition]co
 			return nil
 		}
 		if wrong {
-			err = fmt.Errorf("%w; dsvctl init with the directory and file of the first time corrects them", err)
+			err = fmt.Errorf("%w; dsvctl init --dir DIR corrects settings, and makes the topics of a new cluster. After a restore or a move, the node waits for the new log", err)
 			alarm, missing, empty := err.Error(), s.Missing(), n.Replica().Readable() != nil
 			switch {
 			case missing == "" && empty: // else it serves what it has, or waits for a log

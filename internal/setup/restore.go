@@ -119,7 +119,7 @@ func (r *Runner) tellRestore() error {
 	} else {
 		r.say("\nEnough backups have what was written until %s: count the rest as lost.", r.asOf.Format("2006-01-02 15:04:05 MST"))
 	}
-	r.say("\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, fetch its backup:")
+	r.say("\nTo bring the secrets back:\n1. Carry each folder of nodes/ to its machine. There, as the user of the node, and before the node starts, fetch its backup:")
 	var with []byte
 	for _, n := range r.t.Nodes {
 		with = fmt.Appendf(with, "%x\n", r.memberKey(n.ID))
