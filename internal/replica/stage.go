@@ -256,6 +256,10 @@ func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status met
 	return r.Refill(ctx, late)
 }
 
+// revokeWithin bounds the age of a stage that may be revoked. A coordinator gives up within seconds. Whoever takes it
+// later could else destroy an acknowledged write at the holders that have not read its COMMIT.
+const revokeWithin = time.Minute
+
 // Revoke removes the shards of a transaction for which its coordinator has handed no COMMIT to
 // the log, and never will. Reads still name the transaction until its time is over: a false
 // coordinator could commit it all the same.
@@ -269,8 +273,8 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	defer r.latch.lock(t)()
 	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
 		st, err := readStaged(tx, t)
-		if err != nil || st == nil || st.Revoked {
-			return err // decided, never here, or done
+		if err != nil || st == nil || st.Revoked || time.Since(time.UnixMicro(st.SinceUs)).Abs() > revokeWithin {
+			return err // decided, never here, done, or left to the log's clock
 		}
 		if st.Coordinator != string(from) {
 			return ErrNotCoordinator

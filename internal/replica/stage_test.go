@@ -363,3 +363,17 @@ func TestSweep(t *testing.T) {
 		}
 	})
 }
+
+// Who takes a node does not destroy what it has coordinated long before, at holders that have not read the COMMIT.
+func TestALateRevokeDestroysNothing(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		c.CutLog(4)
+		h := c.Begin("app", create("K", "v"))
+		at := h.All()
+		time.Sleep(10 * time.Minute)
+		c.Must(h.Revoke(4))
+		c.HealLog(4)
+		c.Nodes[4].Applied(0, at)
+		quiet(t, c.Nodes[4], 1, 0)
+	})
+}
