@@ -115,7 +115,7 @@ func (n *Node) report(ctx context.Context, q question, with ...[]byte) (r Report
 		return r, err
 	}
 	known := map[string]error{ErrNew.Error(): ErrNew, ErrKey.Error(): ErrKey}
-	return r, cmp.Or(known[r.Error], fmt.Errorf("says: %#q", r.Error)) // quoted: a hostile node would give advice about others
+	return r, cmp.Or(known[r.Error], fmt.Errorf("it says %#q", r.Error)) // quoted: a hostile node would give advice about others
 }
 
 // Close has a node that reads the log close it with a CONFIG.

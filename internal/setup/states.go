@@ -318,6 +318,9 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 		for _, path := range s.shardless {
 			r.say("lost, since too few of these backups have its shards: a version of %s", path)
 		}
+		if len(s.shardless) > 0 {
+			r.say("WARNING: if such a version is the newest, reads of its secret fail. Write it anew, or take an older value with dsvctl secret rollback")
+		}
 		for _, what := range s.unsure {
 			r.say("may be lost: %s", what)
 		}

@@ -60,7 +60,7 @@ func TestADisklessNodeDoesNotRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	args := []string{"log", "rebuild", "--dir", lay.Dir, "--with", lay.OperatorKey(1)}
-	if out, err := w.Ctl(t.Context(), append(args, "--close")...).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("n2: its store is gone")) {
+	if out, err := w.Ctl(t.Context(), append(args, "--close")...).CombinedOutput(); err == nil || !bytes.Contains(out, []byte("n2: it says `its store is gone")) {
 		t.Fatalf("the log is closed, and n2 cannot follow: %v\n%s", err, out)
 	}
 	rebuild := w.Ctl(t.Context(), args...)
