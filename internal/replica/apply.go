@@ -123,7 +123,7 @@ func (r *Replica) Room() error {
 
 func (r *Replica) errFull() error {
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeDiskFull, RetryAfter: time.Second,
-		Detail: fmt.Sprintf("the disk of %s is full, so it cannot follow the log until there is room; use another node", r.cfg.Node)}
+		Detail: fmt.Sprintf("the disk of %s is full: use another node, or make room", r.cfg.Node)}
 }
 
 func (r *Replica) applyLatched(ctx context.Context, records []entry) error {
