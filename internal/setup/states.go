@@ -319,7 +319,7 @@ func (r *Runner) commonStates(ctx context.Context, nodes []*reported, newest boo
 			r.say("lost, since too few of these backups have its shards: a version of %s", path)
 		}
 		if len(s.shardless) > 0 {
-			r.say("WARNING: if such a version is the newest, reads of its secret fail. Write it anew, or take an older value with dsvctl secret rollback")
+			r.say("WARNING: such a version may also have been destroyed between the backups. If it is the newest, reads of its secret fail: see \"Backups\" in docs/OPERATIONS.md")
 		}
 		for _, what := range s.unsure {
 			r.say("may be lost: %s", what)
