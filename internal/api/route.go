@@ -165,7 +165,7 @@ func (c *call) open() error {
 	return nil
 }
 
-func (c *call) authenticate() error {
+func (c *call) authenticate() (err error) {
 	v := c.r.Header["Authorization"]
 	if len(v) != 1 {
 		return errNoIdentity
@@ -176,8 +176,9 @@ func (c *call) authenticate() error {
 	if !ok || !strings.EqualFold(scheme, "Bearer") || token == "" {
 		return errNoIdentity
 	}
-	var err error
-	c.session, err = c.coord.Authenticate(c.ctx, dsv.SecretOf([]byte(token)))
+	text := dsv.SecretOf([]byte(token))
+	defer text.Wipe()
+	c.session, err = c.coord.Authenticate(c.ctx, text)
 	if err == nil {
 		c.session.Hold, c.session.MaxValue = c.hold, c.s.cfg.MaxValue
 	}
