@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -261,5 +263,36 @@ func TestATokenEndsWhileItWaits(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		put(t, n, "LATER", "1")
 		kind(t, "the list", <-got, dsv.KindUnauthenticated)
+	})
+}
+
+// overtaken lets something happen just after a file has first found its idempotency key unused.
+type overtaken struct {
+	*coordinator.Coordinator
+	by func()
+}
+
+func (o overtaken) Answered(s *coordinator.Session, ns dsv.Namespace, key string) (meta.TxState, error) {
+	defer o.by()
+	return o.Coordinator.Answered(s, ns, key)
+}
+
+// A file that is sent twice is not answered with the write of its twin, and with what it has read before that.
+func TestAFileThatItsTwinOvertakesReadsAgain(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		a, b, y := c.Nodes[0], c.Nodes[1], core.Path("app", "Y")
+		_, err := a.Put(y, "y1")
+		c.Must(err)
+		q, m := dsv.EnvRequest{Text: []byte("X=enc(\"x\")\nY=secret(Y)\n")}, coordinator.Meta{IdempotencyKey: "k"}
+		e, err := coordinator.Env(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
+			_, err := a.Put(y, "y2")
+			c.Must(err)
+			_, err = coordinator.Env(ctx, a.Coord, a.Session(), y.NS, q, m)
+			c.Must(err)
+			time.Sleep(10 * time.Millisecond)
+		})}, b.Session(), y.NS, q, m)
+		if err != nil || !strings.Contains(string(e.Rendered), "Y=y2") {
+			t.Errorf("%q, %v", e.Rendered, err)
+		}
 	})
 }

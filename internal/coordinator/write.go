@@ -86,7 +86,7 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	if known {
+	if known && len(req.Checks) == 0 { // a file with reads is tried again: see below
 		return c.repeat(ctx, s, req, first)
 	}
 	todo := req
