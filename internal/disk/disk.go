@@ -40,11 +40,14 @@ func SyncDir(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Free returns how many bytes an unprivileged process can still write into a directory.
+// Free returns how many bytes an unprivileged process can still write into a directory. It is 0 if hardly an inode is left.
 func Free(dir string) (int64, error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
+	}
+	if st.Files > 0 && uint64(st.Ffree) < 64 { // some file systems count no inodes
+		return 0, nil
 	}
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }

@@ -207,7 +207,10 @@ func (s *Badger) Close() error {
 	if failed := s.failed.Swap(&ended); failed != nil {
 		err = *failed
 	}
-	last := s.db.MaxVersion()
+	var last uint64
+	if err == nil { // else Badger may have no memtable, and would panic
+		last = s.db.MaxVersion()
+	}
 	if full := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1)); full != nil {
 		err = errors.Join(err, full) // Badger would write a table now, and the process would die of it
 	} else {
