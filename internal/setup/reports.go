@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -146,4 +147,13 @@ func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue
 
 func wholeOf(nodes []*reported) []dsv.NodeID {
 	return lists.Pick(nodes, func(n *reported) (dsv.NodeID, bool) { return n.ID, n.err == nil && n.Whole })
+}
+
+// those returns the nodes for which is holds.
+func those(nodes []*reported, is func(*reported) bool) []*reported {
+	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !is(n) })
+}
+
+func without(nodes, some []*reported) []*reported {
+	return those(nodes, func(n *reported) bool { return !slices.Contains(some, n) })
 }

@@ -360,15 +360,6 @@ func (r *Runner) decidingBackup(ctx context.Context, nodes []*reported, now meta
 	return trusted[len(trusted)-1]
 }
 
-// those returns the nodes for which is holds.
-func those(nodes []*reported, is func(*reported) bool) []*reported {
-	return slices.DeleteFunc(slices.Clone(nodes), func(n *reported) bool { return !is(n) })
-}
-
-func without(nodes, some []*reported) []*reported {
-	return those(nodes, func(n *reported) bool { return !slices.Contains(some, n) })
-}
-
 // damagedIn returns the nodes that have applied records of a partition which the log has lost.
 func damagedIn(nodes []*reported, p int) []*reported {
 	return those(nodes, func(n *reported) bool { return slices.Contains(n.Damaged, p) })
