@@ -157,7 +157,7 @@ func TestCertificates(t *testing.T) {
 		}
 		until(t, "status tells who trusts the old authority", func() error {
 			s, err := w.at[0].Status(t.Context())
-			if err == nil && strings.Contains(fmt.Sprint(s.Why), "k1: 2 authorities") != (step == 0) {
+			if err == nil && strings.Contains(fmt.Sprint(s.Why), `k1: "2 authorities`) != (step == 0) {
 				err = fmt.Errorf("it says %q", s.Why)
 			}
 			return err
