@@ -200,3 +200,17 @@ func TestStatusOfUnreadableVersions(t *testing.T) {
 		}
 	})
 }
+
+// Nodes that agree on their people are sound, unless they agree that nobody can open them.
+func TestStatusOfNodesThatNobodyCanOpen(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		for people, want := range map[string]string{"2 of 3": dsv.Healthy, dsv.Nobody: dsv.Degraded} {
+			for _, n := range c.Nodes {
+				n.Peers.Describe = func(i *wire.Info) { i.People = people }
+			}
+			if s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session()); err != nil || s.State != want {
+				t.Errorf("%s: %s, %q, %v", people, s.State, s.Why, err)
+			}
+		}
+	})
+}

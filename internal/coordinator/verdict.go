@@ -61,7 +61,8 @@ func (c *Coordinator) setState(st *dsv.Status) {
 			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
 		}
 	}
-	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.People }); len(list) > 1 || len(list) == 1 && strings.HasSuffix(list[0], dsv.Nobody+`"`) {
+	nobody := slices.ContainsFunc(st.Members, func(m dsv.MemberStatus) bool { return m.People == dsv.Nobody })
+	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.People }); len(list) > 1 || nobody {
 		why(dsv.Degraded, "after a power cut, one group of people could not open all nodes (%s): give each node the same people.pub, and name it in keys.people", strings.Join(list, "; "))
 	}
 	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.Keepers }); len(list) > 1 {
