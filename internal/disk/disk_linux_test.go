@@ -1,21 +1,19 @@
-package disk
+package disk_test
 
 import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/disk"
+	testdisk "github.com/dsvault/dsv/tests/disk"
 )
 
 // Badger needs new files all the time. Without inodes a node said HEALTHY until it died.
 func TestADiskWithoutInodesIsFull(t *testing.T) {
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=1m,nr_inodes=100"); err != nil {
-		t.Skip("it takes root to make a small disk: ", err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
-	if free, err := Free(dir); free != 1<<20 {
+	dir := testdisk.Small(t, "size=1m,nr_inodes=100")
+	if free, err := disk.Free(dir); free != 1<<20 {
 		t.Errorf("with inodes, %d bytes are free: %v", free, err)
 	}
 	for i := range 90 {
@@ -23,7 +21,7 @@ func TestADiskWithoutInodesIsFull(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if free, err := Free(dir); free != 0 || err != nil {
+	if free, err := disk.Free(dir); free != 0 || err != nil {
 		t.Errorf("without, %d bytes are free: %v", free, err)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -21,17 +20,14 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/tests/disk"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // The generation of a root key grows while a node runs. That alone must not keep it from
 // starting on a disk without a free byte; another key may not be used before it is stored.
 func TestNewerGenerationOnAFullDisk(t *testing.T) {
-	dir := t.TempDir()
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=8k"); err != nil {
-		t.Skip("it takes root to make a small disk: ", err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
+	dir := disk.Small(t, "size=8k")
 	n := &Node{log: slog.New(slog.DiscardHandler), cfg: Config{Node: SelfConfig{ID: "n1", DataDir: dir}}}
 	known := keeper.Check{Generation: 1, Value: [32]byte{1}}
 	if err := n.remember(t.Context(), nil, known); err != nil {
@@ -57,12 +53,8 @@ func TestBackupOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := t.TempDir()
+	dir := disk.Small(t, "size=32k")
 	cfg.Node.DataDir = dir
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=32k"); err != nil {
-		t.Skip("it takes root to make a small disk: ", err)
-	}
-	t.Cleanup(func() { _ = syscall.Unmount(dir, 0) })
 	giveBackup(t, &cfg)
 	filler := filepath.Join(dir, "filler")
 	if err := os.WriteFile(filler, make([]byte, 32<<10), 0o600); err == nil {
