@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -43,9 +44,7 @@ func (d Damage) Do(r *rand.Rand, dataDir string) (string, error) {
 // ways to change the bytes of a file, by name.
 func ways() map[string]func(*rand.Rand, []byte) []byte {
 	flip := func(r *rand.Rand, b []byte) []byte {
-		if used := lastUsed(b); used > 0 {
-			b[r.IntN(used)] ^= 1 << r.IntN(8)
-		}
+		b[r.IntN(cmp.Or(lastUsed(b), len(b)))] ^= 1 << r.IntN(8)
 		return b
 	}
 	cut := func(r *rand.Rand, b []byte) []byte { return b[:r.IntN(max(1, lastUsed(b)))] }

@@ -53,7 +53,7 @@ func TestExact(t *testing.T) {
 
 func playAlone(t *testing.T, seed uint64) (r result) {
 	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExact$", "-test.cpu=1", "-alone",
-		fmt.Sprint("-seed=", seed), fmt.Sprint("-length=", *length), fmt.Sprint("-logs=", *logs), "-quorum="+*quorum).CombinedOutput()
+		fmt.Sprint("-seed=", seed), fmt.Sprint("-length=", *length), fmt.Sprint("-flips=", *flips), fmt.Sprint("-logs=", *logs), "-quorum="+*quorum).CombinedOutput()
 	said, rest, _ := bytes.Cut(out, []byte(resultMark))
 	if err == nil {
 		err = json.NewDecoder(bytes.NewReader(rest)).Decode(&r)

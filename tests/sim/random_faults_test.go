@@ -65,6 +65,21 @@ func schedule(rnd *rand.Rand, length time.Duration) (steps []step) {
 	return steps
 }
 
+// randomFaults plays the schedule of the seed.
+func (r *run) randomFaults() {
+	leaders := r.random(2)
+	for _, s := range schedule(r.random(1), *length) {
+		if r.brokers > 1 {
+			r.after(aWhile(leaders), r.moveLeaders)
+		}
+		r.pass(s.pause)
+		if what := s.do(r, rand.New(rand.NewPCG(r.seed, s.stream))); what != "" {
+			r.say("%s: %s", s.name, what)
+			r.done.add(s.name)
+		}
+	}
+}
+
 // aWhile is how long a fault lasts. Some outlast a transaction, and the records in the log.
 func aWhile(rnd *rand.Rand) time.Duration {
 	return time.Duration(1+rnd.IntN(pick(rnd, []int{1000, 5000, 5000, 15_000, 40_000}))) * time.Millisecond

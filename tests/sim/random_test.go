@@ -48,7 +48,15 @@ type result struct {
 	Counts      map[string]int
 }
 
-func playSeed(t *testing.T, seed uint64) (out result) {
+func playSeed(t *testing.T, seed uint64) result {
+	if *flips > 0 {
+		return playWith(t, seed, func(r *run) { r.flipBits(*flips) })
+	}
+	return playWith(t, seed, (*run).randomFaults)
+}
+
+// playWith runs the cluster and the clients of a seed while some faults come.
+func playWith(t *testing.T, seed uint64, faults func(*run)) (out result) {
 	dir := t.TempDir()
 	cryptotest.SetGlobalRandom(t, seed)
 	defer time.AfterFunc(5*time.Minute+*length, func() {
@@ -59,7 +67,7 @@ func playSeed(t *testing.T, seed uint64) (out result) {
 		from, done := time.Now(), &counts{}
 		r := newRun(t, dir, seed, done)
 		defer r.close()
-		r.play()
+		r.play(faults)
 		out = result{time.Since(from), r.fingerprint(), done.n}
 	})
 	return out
@@ -121,7 +129,8 @@ type run struct {
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
 
-	intact map[*slot]bool // the first members, while they have their first directory
+	intact  map[*slot]bool   // the first members, while they have their first directory
+	damaged map[*slot]string // the class of the file that was harmed, until the node is whole or has ended
 }
 
 // The seed's remainder by 4 chooses the cluster. With 2 of 4, a read and a write may have only one
@@ -139,7 +148,7 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	}
 	r := &run{seed: seed, done: done, story: lockedWriter{new(sync.Mutex), new(bytes.Buffer)}, slots: o.quorum.N}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	if seed%4 == 2 {
+	if seed%4 == 2 && *flips == 0 { // with n-k disks damaged, no node is left that may lie
 		r.enemy = &enemy{run: r, id: dsv.NodeID(fmt.Sprint("n", 1+r.random(0).IntN(o.quorum.N)))}
 		o.between = r.enemy.between
 	}
@@ -152,7 +161,7 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 // random is one of the seed's streams.
 func (r *run) random(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(r.seed, stream)) }
 
-func (r *run) play() {
+func (r *run) play(faults func(*run)) {
 	r.intact = map[*slot]bool{}
 	for i, s := range r.nodes {
 		r.intact[s] = true
@@ -171,17 +180,7 @@ func (r *run) play() {
 	if r.enemy != nil {
 		r.enemy.begin()
 	}
-	leaders := r.random(2)
-	for _, s := range schedule(r.random(1), *length) {
-		if r.brokers > 1 {
-			r.after(aWhile(leaders), r.moveLeaders)
-		}
-		r.pass(s.pause)
-		if what := s.do(r, rand.New(rand.NewPCG(r.seed, s.stream))); what != "" {
-			r.say("%s: %s", s.name, what)
-			r.done.add(s.name)
-		}
-	}
+	faults(r)
 	r.say("all faults end")
 	r.mending = true
 	r.until(10*time.Minute, "faults and commands have not ended", func() error {
@@ -270,6 +269,8 @@ func (r *run) supervise() {
 			r.done.add("(node takes a state from the log)")
 			r.boot(s, true)
 		case s.leaving:
+		case r.damaged[s] != "":
+			r.setAside(s, n.Err())
 		case r.enemy.is(s):
 			r.boot(s, false)
 		default:
@@ -309,7 +310,7 @@ func (r *run) close() {
 		_, _ = os.Stdout.Write(r.story.b.Bytes())
 	}
 	if r.t.Failed() {
-		r.t.Logf("make sim SEED=%d SIMFLAGS='-length=%v -quorum=%d,%d,%d' has this schedule again:\n%s", r.seed, *length, r.quorum.N, r.quorum.K, r.quorum.W, strings.Join(r.steps, "\n"))
+		r.t.Logf("make sim SEED=%d SIMFLAGS='-length=%v -flips=%d -quorum=%d,%d,%d' has this schedule again:\n%s", r.seed, *length, *flips, r.quorum.N, r.quorum.K, r.quorum.W, strings.Join(r.steps, "\n"))
 		if f, err := os.CreateTemp("", fmt.Sprintf("dsv-sim-%d-*.log", r.seed)); err == nil {
 			_, _ = f.Write(r.story.b.Bytes())
 			_ = f.Close()

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
@@ -72,8 +73,10 @@ func (s *slot) whole() bool {
 
 func (w *world) start(i int) { w.boot(w.nodes[i], false) }
 
-// boot builds the node of a slot from its configuration file and starts it.
-func (w *world) boot(s *slot, newLog bool) {
+func (w *world) boot(s *slot, newLog bool) { w.must(w.tryBoot(s, newLog)) }
+
+// tryBoot builds the node of a slot from its configuration file and starts it. It returns why the node refuses.
+func (w *world) tryBoot(s *slot, newLog bool) error {
 	host, data := s.host, s.data
 	file := func() (node.Config, error) {
 		cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
@@ -110,10 +113,13 @@ func (w *world) boot(s *slot, newLog bool) {
 		Logger: w.log, Listen: w.net.Listen, Dial: dial, Gossip: transport, Insecure: !w.tls, PollKeepers: 5 * time.Second, NewLog: newLog, Config: file,
 	})
 	w.must(err)
-	w.must(n.Start(context.Background()))
+	if err := n.Start(context.Background()); err != nil {
+		return errors.Join(err, transport.Shutdown())
+	}
 	s.mu.Lock()
 	s.node, s.dead = n, dead
 	s.mu.Unlock()
+	return nil
 }
 
 // session is a caller at node i; ok is false while that does not serve.
