@@ -46,10 +46,16 @@ func Free(dir string) (int64, error) {
 	if err := syscall.Statfs(dir, &st); err != nil {
 		return 0, &os.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	if st.Files > 0 && uint64(st.Ffree) < 64 { // some file systems count no inodes
+	if LacksInodes(dir) {
 		return 0, nil
 	}
 	return int64(st.Bavail) * int64(st.Bsize), nil
+}
+
+// LacksInodes reports whether fewer than 64 more files can be made in a directory.
+func LacksInodes(dir string) bool {
+	var st syscall.Statfs_t
+	return syscall.Statfs(dir, &st) == nil && st.Files > 0 && uint64(st.Ffree) < 64 // some file systems count no inodes
 }
 
 // Used returns how many bytes the files directly in a directory take on the disk. It leaves out those

@@ -115,7 +115,7 @@ func (n *Node) refusal() string {
 	case n.staleKeepers() && !n.reshared():
 		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"
 	case floor > 0 && free >= 0 && !store.CouldOpen(n.storeDir(), free):
-		return "has no room to open its store again, and no ballast to give up: make room before it restarts"
+		return "has no room to open its store again: free bytes or inodes on its disk before it restarts"
 	}
 	return ""
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -49,6 +50,9 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	}
 	if free, floor := n.disk(); free < floor+disk.Used(n.storeDir()) {
 		why = append(why, "its disk has no room for a second store")
+	}
+	if err := syscall.Rmdir(n.storeDir()); !errors.Is(err, fs.ErrExist) { // a plain directory answers "not empty", and stays
+		why = append(why, "it could not move its store away: that must be a plain directory, and no link or mount point")
 	}
 	if err := n.sameDisk(); errors.Is(err, errOtherDisk) {
 		why = append(why, err.Error())

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -94,7 +95,7 @@ func makeRoom(opt Options) (full bool, err error) {
 // CouldOpen reports whether the store in dir would surely have room to open, with so many bytes free.
 func CouldOpen(dir string, free int64) bool {
 	_, err := os.Stat(filepath.Join(dir, ballastName))
-	return err == nil || free >= memTableSize/3+2*memTableSize // see makeRoom
+	return err == nil && !disk.LacksInodes(dir) || free >= memTableSize/3+2*memTableSize // see makeRoom
 }
 
 const (

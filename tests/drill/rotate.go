@@ -26,6 +26,16 @@ func (d *drill) rotate() {
 		}
 		return d.c.Node(4).Start()
 	})
+	d.Step("while its store is a link, n1 keeps its key", func(ctx context.Context) error {
+		store, n1 := filepath.Join(d.c.DataDir(0), "store"), d.c.Node(0)
+		if err := errors.Join(n1.Stop(), os.Rename(store, store+".there"), os.Symlink(store+".there", store), n1.Start(), d.healthy(ctx)); err != nil {
+			return err
+		}
+		if out, err := d.c.Ctl(ctx, "keys", "rotate", "n1").CombinedOutput(); err == nil || !bytes.Contains(out, []byte("no link or mount point")) {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return errors.Join(n1.Stop(), os.Remove(store), os.Rename(store+".there", store), n1.Start())
+	})
 	for i := range 2 {
 		d.Step(fmt.Sprintf("under writes, dsvctl keys rotate n%d", i+1), d.newKey(i, func(ctx context.Context) error {
 			if i == 1 { // then only its memory tells which key the node gives up
