@@ -48,8 +48,8 @@ race: ## the same under the race detector
 	CGO_ENABLED=1 go test -race -timeout 30m ./...
 
 .PHONY: fuzz
-fuzz: ## every fuzz target for FUZZTIME each (10000x executions)
-	FUZZTIME=$(FUZZTIME) tests/fuzz.sh
+fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token runs those whose names match
+	FUZZ='$(FUZZ)' FUZZTIME=$(FUZZTIME) tests/fuzz.sh
 
 .PHONY: sim
 sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 replays that one

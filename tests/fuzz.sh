@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
-# Runs every fuzz target of the module for FUZZTIME each, one after the other. Give a count: before Go 1.27, a run
-# that ends by time can fail with "context deadline exceeded" (go.dev/issue/75804).
+# Runs the fuzz targets of the module whose names match FUZZ, for FUZZTIME each, one after the other. Give a count: before
+# Go 1.27, a run that ends by time can fail with "context deadline exceeded" (go.dev/issue/75804).
+#
+# "go test -fuzz" counts the branches of all libraries, and reads all counters after each input. Here only those of
+# this module are counted. That is several times faster, but gives no guidance inside a library.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 time=${FUZZTIME:-10000x}
-grep -rl --include='*_test.go' '^func Fuzz' . | while IFS= read -r file; do
+bin=$(mktemp -d)
+trap 'rm -rf "$bin"' EXIT
+grep -r --include='*_test.go' -o '^func Fuzz[A-Za-z0-9_]*' . | sort | while IFS=': ' read -r file _ name; do
+	[[ $name =~ ${FUZZ:-.} ]] || continue
 	dir=$(dirname "$file")
-	grep -ho '^func Fuzz[A-Za-z0-9_]*' "$file" | while read -r _ name; do
-		echo "== $dir $name"
-		go test -run '^$' -fuzz "^$name\$" -fuzztime "$time" -fuzzminimizetime 1x "$dir" </dev/null
-	done
+	echo "== $dir $name"
+	go test -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
+	(cd "$dir" && "$bin/test" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 1x \
+		-test.fuzzcachedir "$(go env GOCACHE)/fuzz/$(go list .)" </dev/null)
 done

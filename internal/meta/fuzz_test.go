@@ -52,8 +52,8 @@ func FuzzDecodeApply(f *testing.F) {
 		f.Add(packLog(generate(1000 + seed)[:30]))
 	}
 	f.Add([]byte{})
+	st := newStore(f) // it stays empty
 	f.Fuzz(func(t *testing.T, data []byte) {
-		st := newStore(t)
 		tx, err := st.Begin(context.Background(), store.ReadWrite)
 		if err != nil {
 			t.Fatal(err)
