@@ -201,7 +201,7 @@ func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog
 	if newest == now.Number {
 		switch t.settings = now.Whole && newest > 0 && t.own.Epoch == 0; {
 		case now.Restored:
-			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's; if its cluster still runs, it needs no backup: start it with an empty data directory")
+			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's; a backup cannot join a living cluster. If k others still have their shards, start this node with an empty data directory. Else see \"Backups\" in docs/OPERATIONS.md")
 		case now.Whole && !t.settings:
 			if lacks, err := lacking(ctx, st, cfg); err != nil || len(lacks) == 0 { // else the replica will say why
 				return *now, nil

@@ -259,7 +259,7 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 	case len(unheard) > 0:
 		r.say("all that the log had is kept. Only if Kafka has lost records, %s may know more", ids(unheard))
 	default:
-		r.say("%s", nothing)
+		r.say("%s of what the answering nodes have", nothing)
 	}
 	return places, from, nil
 }

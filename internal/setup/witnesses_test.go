@@ -137,7 +137,7 @@ func (a *apart) dropTail() func(store.Store) {
 func TestTailsProveTheNewestState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
-		if got := a.taken(a.honest(0, 1, 2, 3, 4), false); got != "n5" || !strings.HasSuffix(a.said.String(), "nothing is lost\n") {
+		if got := a.taken(a.honest(0, 1, 2, 3, 4), false); got != "n5" || !strings.HasSuffix(a.said.String(), "nothing is lost of what the answering nodes have\n") {
 			t.Errorf("%s; it says:\n%s", got, a.said)
 		}
 		if got := a.taken(a.honest(0, 2, 3), true); got != "n4" || strings.Contains(a.said.String(), "rests on") {
