@@ -305,7 +305,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 		select {
 		case <-ctx.Done():
 		case <-o.rep.Failed():
-			n.fail(o.rep.Err())
+			n.fail(n.damaged(o.rep.Err()))
 		}
 	})
 	n.wg.Go(func() { n.watchGenerations(ctx, o, generation) })

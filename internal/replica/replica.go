@@ -215,7 +215,7 @@ func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error 
 		return err
 	}
 	r.leaveEnded()
-	for _, loop := range []func(context.Context){r.applyLoop, r.joinLoop, r.membersLoop, r.settleLoop, r.auditLoop, r.missingLoop, r.trimLoop} {
+	for _, loop := range []func(context.Context){r.applyLoop, r.joinLoop, r.membersLoop, r.settleLoop, r.auditLoop, r.scrubLoop, r.missingLoop, r.trimLoop} {
 		r.tasks.Go(func() { loop(r.tasks.Ctx) })
 	}
 	r.tasks.Go(func() { r.ownersLoop(r.tasks.Ctx, ask) })

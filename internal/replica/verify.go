@@ -2,13 +2,16 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -26,28 +29,53 @@ var ErrSettings = errors.New("replica: the settings on disk were damaged")
 // with the digest in its head. Settings that do not match theirs are removed, and read from
 // the control topic again before the node serves.
 func (r *Replica) verify() error {
-	for _, p := range r.parts {
-		if err := r.View(func(tx store.Txn) error { return verifyPartition(tx, p.id) }); err != nil {
-			return err
-		}
-	}
-	var g Generation
-	sound := false
-	err := r.View(func(tx store.Txn) error {
-		noted, err := store.Value(tx, settingsDigestKey)
-		found, bad := sumOfSettings(tx)
-		if sound = bad == nil && bytes.Equal(found[:], noted); err == nil && !sound {
-			g, err = ReadGeneration(tx)
-		}
+	if err := r.verifyPartitions(context.Background()); err != nil {
 		return err
-	})
-	if err == nil && !sound { // the digest goes first, so that a crash in between is noticed
+	}
+	if err := r.View(verifySettings); !errors.Is(err, ErrDamaged) {
+		return err
+	}
+	g, err := Read(r, ReadGeneration)
+	if err == nil { // the digest goes first, so that a crash in between is noticed
 		err = drop(context.Background(), r.cfg.Store, [][]byte{settingsDigestKey, settingsKey, meta.Prefix(commitlog.Control), []byte(tokens), []byte(RemovedTokens)})
 	}
 	if err == nil && g.Number > 0 {
 		err = ErrSettings
 	}
 	return err
+}
+
+// scrubLoop compares the rows with their digests while the node runs, and stops it if they differ. The store
+// does not notice each damage, and a merge of its tables can drop rows without a trace. The loop rests a
+// hundred times as long as it has worked, and a minute at least.
+func (r *Replica) scrubLoop(ctx context.Context) {
+	for took := time.Duration(0); sleep.For(ctx, max(time.Minute, 100*took)); {
+		began := time.Now()
+		err := r.verifyPartitions(ctx)
+		if err == nil && r.control.conf.Load() != nil { // till then there is no digest
+			err = r.View(verifySettings)
+		}
+		if took = time.Since(began); errors.Is(err, ErrDamaged) { // the note makes the next start look again
+			r.fail(errors.Join(err, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(uncheckedKey, nil) })))
+		}
+	}
+}
+
+func verifySettings(tx store.Txn) error {
+	noted, err := store.Value(tx, settingsDigestKey)
+	if found, bad := sumOfSettings(tx); err == nil && (bad != nil || !bytes.Equal(found[:], noted)) {
+		return fmt.Errorf("%w: the settings do not match their digest", ErrDamaged)
+	}
+	return err
+}
+
+func (r *Replica) verifyPartitions(ctx context.Context) error {
+	for _, p := range r.parts {
+		if err := cmp.Or(ctx.Err(), r.View(func(tx store.Txn) error { return verifyPartition(tx, p.id) })); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func verifyPartition(tx store.Txn, p dsv.Partition) error {

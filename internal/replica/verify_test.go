@@ -111,6 +111,38 @@ func TestOlderMetadataIsNoticed(t *testing.T) {
 	})
 }
 
+// Rows that change under a running node, as after a merge of damaged tables, stop it within a minute. Its close
+// is clean then, and yet the next start must not believe them.
+func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
+	for prefix, next := range map[string]error{"m\x00\x00v": replica.ErrDamaged, "dtoken:": nil} { // tokens come back from the log
+		bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
+			n := c.Nodes[0]
+			n.Applied(0, c.Begin("app", create("K", "v")).All())
+			if time.Sleep(3 * time.Minute); n.Rep.Err() != nil {
+				t.Fatalf("with sound rows: %v", n.Rep.Err())
+			}
+			change(c, n, func(tx store.Txn) error {
+				items, _, err := tx.Scan([]byte(prefix), store.Page{Limit: 1})
+				c.Must(err)
+				_, err = tx.Delete(items[0].Key)
+				return err
+			})
+			if time.Sleep(time.Minute + time.Second); !errors.Is(n.Rep.Err(), replica.ErrDamaged) {
+				t.Fatalf("without a row of %q it goes on, or says %v", prefix, n.Rep.Err())
+			}
+			n.Stop()
+			if err := n.Open(n.Config()); !errors.Is(err, next) {
+				t.Fatalf("without a row of %q the next start says %v", prefix, err)
+			} else if err == nil {
+				n.Ready()
+				if got := n.Rep.Book().IDs(""); len(got) != 2 {
+					t.Errorf("the tokens are %v", got)
+				}
+			}
+		})
+	}
+}
+
 // After a crash the tokens are those of the log, whatever the store shows: one
 // that was revoked does not come back with an old row.
 func TestRevokedTokenStaysRevoked(t *testing.T) {

@@ -24,7 +24,7 @@ var (
 	ErrClosed    = errors.New("store: closed")
 	ErrDiskFull  = errors.New("store: free space below its floor")
 	ErrGone      = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull) // callers wait as for room, but the text does not say so
-	ErrFailed    = errors.New("store: a write failed, nothing begins until the store is opened again")
+	ErrFailed    = errors.New("store: the disk has failed, nothing begins until the store is opened again")
 	ErrCorrupt   = errors.New("store: data damaged")
 	ErrVersion   = errors.New("store: written by another version of DSV")
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")

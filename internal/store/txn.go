@@ -112,6 +112,8 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		}
 		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
+		} else if err := t.s.sound(); err != nil {
+			return nil, err
 		}
 		t.s.cache.add(key, value, t.at)
 	}
@@ -180,7 +182,7 @@ func (t *txn) Count(prefix []byte) (n int, err error) {
 	for it.Seek(prefix); it.Valid(); it.Next() {
 		n++
 	}
-	return n, nil
+	return n, t.s.sound()
 }
 
 func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) {
@@ -200,7 +202,7 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 	it.Seek(from)
 	for size := 0; it.Valid(); it.Next() {
 		if page.Limit > 0 && len(rows) == page.Limit || page.Bytes > 0 && size >= page.Bytes {
-			return rows, true, nil
+			return rows, true, t.s.sound()
 		}
 		value, err := it.Item().ValueCopy([]byte{})
 		if err != nil {
@@ -208,7 +210,7 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 		}
 		rows, size = append(rows, Row{it.Item().KeyCopy(nil), value}), size+len(value)
 	}
-	return rows, false, nil
+	return rows, false, t.s.sound()
 }
 
 func (t *txn) Commit() error {

@@ -9,10 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2"
 )
 
@@ -87,6 +89,29 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistr
 	}
 	if err != nil {
 		return engineError(err)
+	}
+	return nil
+}
+
+// mismatches counts the blocks with a wrong checksum that Badger has read in this process. It takes such a block
+// for the end of its table and tells nobody, so rows would seem older, or not to exist. But it first puts
+// its error into words, and that is counted (TestDamageUnderAnOpenStore fails if it no longer does).
+var mismatches atomic.Uint64
+
+type counted struct{ error }
+
+func (e counted) Error() string { mismatches.Add(1); return e.error.Error() }
+
+func init() { y.ErrChecksumMismatch = counted{y.ErrChecksumMismatch} }
+
+// sound is called after each read from Badger. If there was a new mismatch, and it is in this store, the store fails.
+func (s *Badger) sound() error {
+	if seen := mismatches.Load(); seen != s.foreign.Load() {
+		err := func() (err error) { defer recovered(&err); return s.db.VerifyChecksum() }()
+		if err != nil {
+			return s.fail(fmt.Errorf("%w: a block of a table has a wrong checksum", ErrCorrupt))
+		}
+		s.foreign.Store(seen)
 	}
 	return nil
 }

@@ -1,0 +1,96 @@
+package store
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var everyByte = flag.Bool("everybyte", false, "TestDamageUnderAnOpenStore flips a bit in each byte of a table, and counts what comes of it")
+
+// Badger takes a damaged block for the end of its table. The rows of an older table must not show instead.
+func TestDamageUnderAnOpenStore(t *testing.T) {
+	dir, value := t.TempDir(), ""
+	for _, v := range []string{"old", "new"} {
+		s := openTest(t, dir, Options{memTable: 1 << 20})
+		value = strings.Repeat(v, 60)
+		var rows []string
+		for i := range 40 { // these fill two blocks, and begin a third
+			rows = append(rows, fmt.Sprint("key-", 10+i), value)
+		}
+		put(t, s, rows...)
+		must(t, s.Close())
+	}
+	get := func(tx Txn) error {
+		for i := range 40 {
+			if got, err := tx.Get(fmt.Append(nil, "key-", 10+i)); err != nil || string(got) != value {
+				return orWrong(err)
+			}
+		}
+		return nil
+	}
+	scan := func(page Page) func(Txn) error {
+		return func(tx Txn) error {
+			rows, _, err := tx.Scan([]byte("key-"), page)
+			if err != nil || string(rows[0].Value) != value || string(rows[len(rows)-1].Value) != value {
+				return orWrong(err)
+			}
+			return nil
+		}
+	}
+	count := func(tx Txn) error { _, err := tx.Count([]byte("key-")); return err }
+	for name, read := range map[string]func(Txn) error{"Get": get, "Scan": scan(Page{}), "a page": scan(Page{Limit: 1}), "Count": count} {
+		if err := readDamaged(t, dir, 100, read); !errors.Is(err, ErrFailed) || !errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	other := openTest(t, dir, Options{memTable: 1 << 20})
+	wantErr(t, readDamaged(t, dir, 100, get), ErrCorrupt)
+	tx := begin(t, other, ReadOnly)
+	if err := errors.Join(get(tx), tx.Abort(), other.Close()); err != nil {
+		t.Errorf("a sound store of the same process: %v", err)
+	}
+	if *everyByte {
+		info, err := os.Stat(filepath.Join(dir, "000002.sst"))
+		must(t, err)
+		seen := map[string]int{}
+		for at := range info.Size() {
+			seen[fmt.Sprint(readDamaged(t, dir, at, get))]++
+		}
+		t.Log(info.Size(), "bytes:", seen)
+	}
+}
+
+func orWrong(err error) error {
+	if err == nil || errors.Is(err, ErrNotFound) {
+		return errors.New("a wrong answer")
+	}
+	return err
+}
+
+// readDamaged opens a copy of a store, flips a bit of its second table, and reads.
+func readDamaged(t *testing.T, dir string, at int64, read func(Txn) error) (err error) {
+	defer func() {
+		if recover() != nil {
+			err = errors.New("a panic")
+		}
+	}()
+	dir = copyDir(t, dir)
+	defer os.RemoveAll(dir)
+	s := openTest(t, dir, Options{memTable: 1 << 20})
+	defer s.Close()
+	f, err := os.OpenFile(filepath.Join(dir, "000002.sst"), os.O_RDWR, 0)
+	must(t, err)
+	var b [1]byte
+	_, err = f.ReadAt(b[:], at)
+	must(t, err)
+	_, err = f.WriteAt([]byte{b[0] ^ 1<<(at%8)}, at)
+	must(t, errors.Join(err, f.Close()))
+	tx := begin(t, s, ReadOnly)
+	defer tx.Abort()
+	return read(tx)
+}
