@@ -105,8 +105,7 @@ type counters struct {
 	stagedBytes                    crowd.Share // by coordinator, so that one that stages without end cannot keep the others from writing
 }
 
-// New reads the state from the store. After an unclean close it checks all metadata, and
-// returns ErrDamaged if some are lost.
+// New reads the state from the store. It checks all metadata, and returns ErrDamaged if some are lost.
 func New(cfg Config) (*Replica, error) {
 	if cfg.RowKey.Len() != 32 || cfg.MemberKey.Len() != 32 {
 		return nil, errors.New("replica: the row key and the member key must have 32 bytes")
@@ -136,10 +135,8 @@ func New(cfg Config) (*Replica, error) {
 	r.roots.good, _ = lru.New[meta.Root, bool](rememberedRoots) // it only refuses a size below 1
 	r.changes, _ = lru.New[dsv.Path, *wire.Change](MaxChanges)
 	r.signer.keys, r.signer.roots, r.roots.cluster = r.keys, &r.roots, cfg.ClusterID
-	if !r.cfg.Clean {
-		if err := r.verify(); err != nil {
-			return nil, err
-		}
+	if err := r.verify(); err != nil {
+		return nil, err
 	}
 	if err := r.View(r.load); err != nil {
 		return nil, err

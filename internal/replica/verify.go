@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,14 +22,16 @@ var ErrDamaged = errors.New("replica: the metadata on disk are damaged")
 // with them as a state, which package rescue takes from it.
 var ErrSettings = errors.New("replica: the settings on disk were damaged")
 
-// verify checks the metadata after an unclean close. The store may lack its newest
+// verify checks the metadata at each start. After a crash the store may lack its newest
 // commits, which does no harm: the log has them. But it may also have lost rows of earlier
 // commits, with a table or a write-ahead log. So the rows of each partition are compared
 // with the digest in its head. Settings that do not match theirs are removed, and read from
 // the control topic again before the node serves.
 func (r *Replica) verify() error {
-	if err := r.verifyPartitions(context.Background()); err != nil {
-		return err
+	for _, p := range r.parts {
+		if err := r.View(func(tx store.Txn) error { return verifyPartition(tx, p.id) }); err != nil {
+			return err
+		}
 	}
 	if err := r.View(verifySettings); !errors.Is(err, ErrDamaged) {
 		return err
@@ -45,20 +46,29 @@ func (r *Replica) verify() error {
 	return err
 }
 
-// scrubLoop compares the rows with their digests while the node runs, and stops it if they differ. The store
-// does not notice each damage, and a merge of its tables can drop rows without a trace. The loop rests a
-// hundred times as long as it has worked, and a minute at least.
+// scrubLoop runs Verify while the node runs, and stops it on damage. It rests a hundred times as long as
+// it has worked, and a minute at least.
 func (r *Replica) scrubLoop(ctx context.Context) {
 	for took := time.Duration(0); sleep.For(ctx, max(time.Minute, 100*took)); {
 		began := time.Now()
-		err := r.verifyPartitions(ctx)
-		if err == nil && r.control.conf.Load() != nil { // till then there is no digest
-			err = r.View(verifySettings)
+		if err := r.View(func(tx store.Txn) error { return Verify(tx, len(r.parts)) }); errors.Is(err, ErrDamaged) {
+			r.fail(err)
 		}
-		if took = time.Since(began); errors.Is(err, ErrDamaged) { // the note makes the next start look again
-			r.fail(errors.Join(err, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(uncheckedKey, nil) })))
-		}
+		took = time.Since(began)
 	}
+}
+
+// Verify reads all of a store with so many partitions. It returns store.ErrCorrupt if a table is damaged. It returns
+// ErrDamaged if rows do not match their digest: a merge of damaged tables drops rows, and leaves no other trace.
+func Verify(tx store.Txn, partitions int) error {
+	err := tx.Verify()
+	if err == nil && !absent(tx, settingsDigestKey) { // it comes with the first CONFIG
+		err = verifySettings(tx)
+	}
+	for p := 0; p < partitions && err == nil; p++ {
+		err = verifyPartition(tx, dsv.Partition(p))
+	}
+	return err
 }
 
 func verifySettings(tx store.Txn) error {
@@ -67,15 +77,6 @@ func verifySettings(tx store.Txn) error {
 		return fmt.Errorf("%w: the settings do not match their digest", ErrDamaged)
 	}
 	return err
-}
-
-func (r *Replica) verifyPartitions(ctx context.Context) error {
-	for _, p := range r.parts {
-		if err := cmp.Or(ctx.Err(), r.View(func(tx store.Txn) error { return verifyPartition(tx, p.id) })); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func verifyPartition(tx store.Txn, p dsv.Partition) error {

@@ -36,8 +36,8 @@
 //   - If MANIFEST ends early, newer tables are missing, but not the newest commits.
 //   - If a block of a table is damaged after Open, its rows seem older, or not to exist.
 //
-// Whole reports whether the first two can have happened. The third is ErrFailed and ErrCorrupt,
-// unless the end of the block is hit. To be sure that no row is missing, keep a digest of the rows.
+// Whole reports whether the first two can have happened. The third is ErrFailed and ErrCorrupt; if the
+// end of the block is hit, only Txn.Verify finds it. To be sure that no row is missing, keep a digest of the rows.
 //
 // Badger writes through memory maps, so a full disk would kill the process. Options.FreeFloor
 // refuses writes before that.

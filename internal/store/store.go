@@ -77,6 +77,8 @@ type Txn interface {
 	// Scan returns rows whose key has the prefix, in byte order; more tells
 	// that another page follows. An empty prefix is the whole store.
 	Scan(prefix []byte, page Page) (rows []Row, more bool, err error)
+	// Verify reads all tables of the store. If one is damaged, it returns ErrFailed and ErrCorrupt.
+	Verify() error
 	// Commit returns when all that the transaction wrote, and all that it could see, is on
 	// the disk. So use it also after reading a row that others are told of. It returns
 	// ErrDiskFull if the transaction puts while space is low. After an error nothing was

@@ -104,16 +104,29 @@ func (e counted) Error() string { mismatches.Add(1); return e.error.Error() }
 
 func init() { y.ErrChecksumMismatch = counted{y.ErrChecksumMismatch} }
 
-// sound is called after each read from Badger. If there was a new mismatch, and it is in this store, the store fails.
+// sound is called after each read from Badger. If there was a new mismatch, it looks whether that is in this store.
 func (s *Badger) sound() error {
-	if seen := mismatches.Load(); seen != s.foreign.Load() {
-		err := func() (err error) { defer recovered(&err); return s.db.VerifyChecksum() }()
-		if err != nil {
-			return s.fail(fmt.Errorf("%w: a block of a table has a wrong checksum", ErrCorrupt))
-		}
-		s.foreign.Store(seen)
+	if mismatches.Load() == s.foreign.Load() {
+		return nil
 	}
+	return s.verifyTables()
+}
+
+func (s *Badger) verifyTables() error {
+	seen := mismatches.Load()
+	if err := func() (err error) { defer recovered(&err); return s.db.VerifyChecksum() }(); err != nil { // Badger's own words are a panic
+		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
+	}
+	s.foreign.Store(seen)
 	return nil
+}
+
+func (t *txn) Verify() error {
+	if err := t.enter(false); err != nil {
+		return err
+	}
+	defer t.leave()
+	return t.s.verifyTables()
 }
 
 type indexCache = ristretto.Cache[uint64, *fb.TableIndex]
