@@ -197,22 +197,14 @@ func (s *source) ReadAt(p []byte, at int64) (int, error) {
 // fetch does a call whose 2xx answer is JSON. With an error it returns the zero answer.
 func (c *Client) fetch(ctx context.Context, q *call, v any) (answer, error) {
 	a, err := c.do(ctx, q)
-	if err == nil {
-		err = a.decode(q, v)
-		clear(a.body) // it may hold a value
-	}
 	if err != nil {
 		return answer{}, err
 	}
-	return *a, nil
-}
-
-// decode reads a 2xx answer into v.
-func (a *answer) decode(q *call, v any) error {
+	defer clear(a.body) // it may hold a value
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return q.malformed(err)
+		return answer{}, q.malformed(err)
 	}
-	return nil
+	return *a, nil
 }
 
 // malformed returns the error for an answer that does not have the form of the API.

@@ -115,8 +115,8 @@ func (c *Client) written(ctx context.Context, q *call) (w dsv.Written, err error
 		w.Version, _ = strconv.ParseUint(a.header.Get("DSV-Version"), 10, 64)
 		w.PreviousValidTo = headerTime(a.header, "DSV-Valid-To")
 		w.Operation = a.header.Get("DSV-Operation")
-	} else if err := a.decode(q, &w); err != nil {
-		return dsv.Written{}, err
+	} else if err := json.Unmarshal(a.body, &w); err != nil {
+		return dsv.Written{}, q.malformed(err)
 	}
 	w.Position = a.position
 	return w, nil
