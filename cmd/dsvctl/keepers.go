@@ -53,7 +53,6 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		c, _, err := a.clientOf(cmd.Context(), m)
 		if err == nil {
 			err = c.ReshareKeepers(cmd.Context(), k, admin.SignCommand)
-			c.Close()
 		}
 		switch dsv.KindOf(err) {
 		case dsv.KindInvalid, dsv.KindDenied, dsv.KindUnauthenticated:

@@ -30,7 +30,6 @@ func keysCommand(a *app) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		defer c.Close()
 		return a.rotate(cmd.Context(), c, before)
 	})
 	a.adminFlag(cmd)

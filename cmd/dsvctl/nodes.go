@@ -57,7 +57,7 @@ func memberStatus(ctx context.Context, c *client.Client, node string) (dsv.Membe
 	return s.Members[i], nil
 }
 
-// clientOf returns a client of one member alone, and the status that this member gives. The caller closes it.
+// clientOf returns a client of one member alone, and the status that this member gives.
 func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client, dsv.Status, error) {
 	a.set.Addr, a.set.node = []string{m.Addr}, m.Node
 	c, err := a.client()
@@ -67,9 +67,6 @@ func (a *app) clientOf(ctx context.Context, m dsv.MemberStatus) (*client.Client,
 	s, err := c.Status(ctx)
 	if err == nil && s.Node != m.Node {
 		err = dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s answers at %s, the address of %s: this command must reach the node itself", s.Node, m.Addr, m.Node))
-	}
-	if err != nil {
-		c.Close()
 	}
 	return c, s, err
 }
