@@ -59,6 +59,7 @@ const (
 	Shards = "shards" // which ones the node has there, see replica.EachOfShards
 )
 
+// fields are what both sides sign: the one who asks, and the member that answers.
 func (q *question) fields(c *tls.Conn) ([][]byte, error) {
 	state := c.ConnectionState()
 	exported, err := state.ExportKeyingMaterial(dsv.CommandExporter, nil, 32)
@@ -110,13 +111,14 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	_ = conn.SetDeadline(time.Now().Add(5 * time.Second))
 	q := new(question)
 	b, err := readFrame(conn, 4096)
-	if err == nil {
-		err = json.Unmarshal(b, q)
-	}
-	if err != nil || q.Prove && writeFrame(conn, from.prove(conn, q)) != nil {
+	if err != nil || json.Unmarshal(b, q) != nil {
 		return
 	}
-	if err := from.judge(conn, q); err != nil {
+	fields, err := q.fields(conn)
+	if err != nil || q.Prove && writeFrame(conn, from.sign(proof.Answer, fields...)) != nil {
+		return
+	}
+	if err := from.judge(q, fields); err != nil {
 		_ = answer(conn, Report{}, err)
 		return
 	}
@@ -125,7 +127,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		log.Warn("this node gives a copy of what it has", "to", q.Author, "what", q.Want, "partition", q.Partition)
 	}
 	_ = conn.SetDeadline(time.Now().Add(talkTime))
-	out := judged{conn, func() error { return from.judge(conn, q) }}
+	out := judged{conn, func() error { return from.judge(q, fields) }}
 	switch q.Want {
 	case wantReport:
 		if q.Closing {
@@ -177,28 +179,19 @@ func (j judged) Write(b []byte) (int, error) {
 	return j.to.Write(b)
 }
 
-// prove signs that this member answers a question on this connection.
-func (s *Source) prove(conn *tls.Conn, q *question) []byte {
-	fields, err := q.fields(conn)
-	if s == nil || err != nil {
+// sign signs as this member. Before the store is open, the signature is empty.
+func (s *Source) sign(l proof.Label, fields ...[]byte) []byte {
+	if s == nil {
 		return nil
 	}
-	return s.sign(proof.Answer, fields...)
-}
-
-func (s *Source) sign(l proof.Label, fields ...[]byte) []byte {
 	member := ed25519.NewKeyFromSeed(s.Backup.Member.Reveal())
 	defer clear(member)
 	return proof.Sign(member, l, s.ClusterID, fields...)
 }
 
-func (s *Source) judge(conn *tls.Conn, q *question) error {
+func (s *Source) judge(q *question, fields [][]byte) error {
 	if s == nil {
 		return ErrNotOpen
-	}
-	fields, err := q.fields(conn)
-	if err != nil {
-		return err
 	}
 	signed := func(key []byte) bool { return proof.Verify(key, q.Signature, proof.Command, s.ClusterID, fields...) }
 	if q.Author != auth.Operator {
