@@ -19,6 +19,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -120,10 +121,7 @@ func (n *Node) report(ctx context.Context, q question, with ...[]byte) (r Report
 
 // Close has a node that reads the log close it with a CONFIG.
 func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
-	b, err := proto.Marshal(last)
-	if err == nil {
-		_, err = n.report(ctx, question{Want: wantClose}, b)
-	}
+	_, err := n.report(ctx, question{Want: wantClose}, crypt.Must(proto.Marshal(last)))
 	return err
 }
 

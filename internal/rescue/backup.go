@@ -148,10 +148,7 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 		return err
 	}
 	if err := cut(tx, key, func(rows []*metapb.Row) error {
-		b, err := proto.Marshal(&metapb.State{Rows: rows})
-		if err != nil {
-			return err
-		}
+		b := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
 		nonce := mac(key, "nonce", b)[:nonceSize:nonceSize]
 		return writeFrame(out, aead.Seal(nonce, nonce, b, nil))
 	}); err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -143,11 +144,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 		err = answer(conn, r, fault)
 	case State, Tail, Shards:
 		err = from.Rows(context.Background(), q.Want, q.Partition, func(piece *metapb.State) error {
-			b, err := proto.Marshal(piece)
-			if err != nil {
-				return err
-			}
-			return writeFrame(out, b)
+			return writeFrame(out, crypt.Must(proto.Marshal(piece)))
 		})
 	case wantBackup:
 		select {
