@@ -33,7 +33,7 @@ const backdate = 5 * time.Minute
 type CA struct {
 	cert   *x509.Certificate
 	key    *ecdsa.PrivateKey
-	others []*x509.Certificate // authorities that are trusted too, while one takes over from another
+	others []byte // PEM of the authorities that are trusted too, while one takes over from another
 }
 
 // NewCA makes a self-signed authority (ECDSA P-256) that is valid from a few
@@ -75,13 +75,7 @@ func (ca *CA) Cluster() string { return ca.cert.URIs[0].Host }
 
 // PEM is the CA's certificate, and those of the other authorities that are trusted: the
 // content of Files.CA.
-func (ca *CA) PEM() []byte {
-	text := certPEM(ca.cert.Raw)
-	for _, c := range ca.others {
-		text = append(text, certPEM(c.Raw)...)
-	}
-	return text
-}
+func (ca *CA) PEM() []byte { return append(certPEM(ca.cert.Raw), ca.others...) }
 
 // Alone reports whether no other authority is trusted.
 func (ca *CA) Alone() bool { return len(ca.others) == 0 }
@@ -90,7 +84,7 @@ func (ca *CA) Alone() bool { return len(ca.others) == 0 }
 func (ca *CA) Successor(validity time.Duration) (*CA, error) {
 	next, err := NewCA(ca.Cluster(), validity)
 	if err == nil {
-		next.others = []*x509.Certificate{ca.cert}
+		next.others = certPEM(ca.cert.Raw)
 	}
 	return next, err
 }
@@ -151,7 +145,7 @@ func LoadCA(dir string) (*CA, error) {
 		if key, ok := keyOf(c, keys).(*ecdsa.PrivateKey); ok && ca.cert == nil {
 			ca.cert, ca.key = c, key
 		} else {
-			ca.others = append(ca.others, c)
+			ca.others = append(ca.others, certPEM(c.Raw)...)
 		}
 	}
 	switch {
