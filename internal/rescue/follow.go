@@ -176,53 +176,52 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 // error.
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
-	now := &t.now
 	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
-		if *now, err = replica.ReadGeneration(tx); err == nil {
+		if t.now, err = replica.ReadGeneration(tx); err == nil {
 			t.own, t.known, err = configs(tx)
 		}
 		return err
 	}); err != nil {
-		return *now, err
+		return t.now, err
 	}
-	if !now.Whole { // its partitions may be from a log that was given up, or from different moments of a backup
+	if !t.now.Whole { // its partitions may be from a log that was given up, or from different moments of a backup
 		t.known = t.own
 	}
-	if !now.Whole && !now.Restored { // it has stopped while it took a state
-		if done, err := replica.Unspool(ctx, st, now.Number); done || err != nil {
-			return replica.Generation{Number: now.Number, Whole: done}, err
+	if !t.now.Whole && !t.now.Restored { // it has stopped while it took a state
+		if done, err := replica.Unspool(ctx, st, t.now.Number); done || err != nil {
+			return replica.Generation{Number: t.now.Number, Whole: done}, err
 		}
 	}
-	cfg.Generation = now.Number
+	cfg.Generation = t.now.Number
 	newest, err := Newer(ctx, cfg, t.known)
 	if err != nil {
-		return *now, err
+		return t.now, err
 	}
-	if newest == now.Number {
-		switch t.settings = now.Whole && newest > 0 && t.own.Epoch == 0; {
-		case now.Restored:
-			return *now, errors.New("this node was made from a backup, and there is no log newer than the backup's; a backup cannot join a living cluster. If k others still have their shards, start this node with an empty data directory. Else see \"Backups\" in docs/OPERATIONS.md")
-		case now.Whole && !t.settings:
+	if newest == t.now.Number {
+		switch t.settings = t.now.Whole && newest > 0 && t.own.Epoch == 0; {
+		case t.now.Restored:
+			return t.now, errors.New("this node was made from a backup, and there is no log newer than the backup's; a backup cannot join a living cluster. If k others still have their shards, start this node with an empty data directory. Else see \"Backups\" in docs/OPERATIONS.md")
+		case t.now.Whole && !t.settings:
 			if lacks, err := lacking(ctx, st, cfg); err != nil || len(lacks) == 0 { // else the replica will say why
-				return *now, nil
+				return t.now, nil
 			}
 		}
 	}
 	cfg.Generation = newest
 	if err := t.plan(cfg); err != nil {
-		return *now, err
+		return t.now, err
 	}
 	next := replica.Generation{Number: newest, Whole: true}
 	if len(t.drop) > 0 {
 		log.Warn("this node takes the state of some partitions from the log", "generation", newest, "partitions", t.drop)
 		if err := t.spool(cfg); err != nil {
-			return *now, errors.Join(err, replica.DropSpool(ctx, st))
+			return t.now, errors.Join(err, replica.DropSpool(ctx, st))
 		}
 		next.Whole, err = replica.Unspool(ctx, st, newest)
 	} else {
 		err = replica.SetGeneration(ctx, st, next, false)
 	}
-	if err == nil && newest > now.Number {
+	if err == nil && newest > t.now.Number {
 		log.Warn("the log was made anew; this node follows it", "generation", newest)
 	}
 	return next, err
