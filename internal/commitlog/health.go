@@ -222,10 +222,8 @@ func (l *Log) guard() {
 			if errors.Is(err, ErrRefused) {
 				missing = err.Error()
 			}
-			if missing != "" {
-				l.health.refused.Store(true)
-			}
 			if missing != "" && missing != told {
+				l.health.refused.Store(true)
 				told, since = missing, time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
