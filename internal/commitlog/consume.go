@@ -162,10 +162,7 @@ func (c *consumer) stopped(p dsv.Partition) bool {
 //
 // Errors: ErrClosed, or that of ctx.
 func (l *Log) Poll(ctx context.Context) (Batch, error) {
-	for {
-		if l.life.Err() != nil {
-			return Batch{}, ErrClosed
-		}
+	for l.life.Err() == nil {
 		wait, cancel := context.WithCancel(ctx)
 		b := Batch{Diverged: l.consumer.take(cancel)}
 		if len(b.Diverged) > 0 {
@@ -187,6 +184,7 @@ func (l *Log) Poll(ctx context.Context) (Batch, error) {
 		}
 		sleep.For(ctx, errorPause)
 	}
+	return Batch{}, ErrClosed
 }
 
 // take returns the divergences not yet returned; a later one calls wake.

@@ -174,10 +174,7 @@ func (l *Log) Ends(ctx context.Context) map[dsv.Partition]int64 {
 }
 
 func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map[dsv.Partition]int64, error) {
-	for {
-		if l.life.Err() != nil {
-			return nil, ErrClosed
-		}
+	for l.life.Err() == nil {
 		if slices.ContainsFunc(ps, l.Silent) {
 			return nil, ErrSilent
 		}
@@ -189,6 +186,7 @@ func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map
 			return nil, fmt.Errorf("commitlog: offset: %w", errors.Join(ctx.Err(), err))
 		}
 	}
+	return nil, ErrClosed
 }
 
 // FromOldest returns the cursors with which Start reads all that is left in the log.
