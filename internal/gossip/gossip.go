@@ -216,14 +216,11 @@ func (g *Gossip) Leave(limit time.Duration) error {
 	return g.ml.Leave(limit)
 }
 
-// Close ends it, within about two seconds. Without Leave the others find out by
+// Close ends what Start has begun, within about two seconds. Without Leave the others find out by
 // themselves that this node is gone. Memberlist's own goroutines end a little later.
 func (g *Gossip) Close() error {
 	g.stop()
-	var err error
-	if g.ml != nil {
-		err = g.ml.Shutdown()
-	}
+	err := g.ml.Shutdown()
 	g.wg.Wait()
 	return err
 }
