@@ -11,7 +11,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -167,8 +167,7 @@ func (g *Gossip) rejoin() {
 	g.mu.Lock()
 	join := g.join
 	g.mu.Unlock()
-	met := slices.DeleteFunc(g.alive(), func(m member) bool { return !m.current() }) // where no packet arrives, only this brings States
-	if len(met) >= len(join) {
+	if lists.Count(g.alive(), member.current) >= len(join) { // where no packet arrives, only joining brings States
 		return
 	}
 	for _, addr := range join {

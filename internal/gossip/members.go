@@ -48,7 +48,7 @@ type member struct {
 	last  []byte    // incarnation in the last State that came, even if it was not taken
 }
 
-func (m *member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
+func (m member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
 
 // Member is another member of the cluster.
 func (g *Gossip) Member(id dsv.NodeID) Member {
