@@ -187,11 +187,9 @@ func (n *Node) damaged(err error) error {
 	if errors.Is(err, store.ErrVersion) {
 		return fmt.Errorf("%w: nothing was changed; keep the directory, and start this node with the version of DSV that wrote it. If it never ran with another one, see \"A damaged disk\" in docs/OPERATIONS.md", err)
 	}
-	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, replica.ErrDamaged} {
-		if errors.Is(err, cause) {
-			return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
-				"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
-		}
+	if errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrWrongKey) || errors.Is(err, replica.ErrDamaged) {
+		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
+			"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
 	}
 	return err
 }
