@@ -22,9 +22,7 @@ func (c Config) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if tls.ServerName, _, err = net.SplitHostPort(c.Self().API); err != nil {
-		return err
-	}
+	tls.ServerName, _, _ = net.SplitHostPort(c.Self().API) // Check has refused any other form
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+here(c.API.Listen)+"/readyz?verbose", nil)
