@@ -322,7 +322,6 @@ func (n *Node) untilConnected(ctx context.Context) {
 // waitFor notes what a node that does not serve yet is waiting for.
 func (n *Node) waitFor(err error) {
 	if was := n.sealed.Load(); was != nil {
-		reason := err.Error()
-		n.sealed.CompareAndSwap(was, &reason)
+		n.sealed.CompareAndSwap(was, new(err.Error()))
 	}
 }

@@ -27,8 +27,7 @@ func (n *Node) Reload() error {
 	if bad != nil {
 		return bad // it has looked at the other files, too
 	}
-	keepers := file.Keepers
-	n.fileKeepers.Store(&keepers)
+	n.fileKeepers.Store(new(file.Keepers))
 	n.setAddresses(file.Members)
 	if file.Keepers = n.cfg.Keepers; !reflect.DeepEqual(file, n.cfg) {
 		n.log.Warn("the configuration file has changed: the addresses of other members count now, and all else from the next start")
