@@ -188,7 +188,10 @@ func TestBootstrapGivesUp(t *testing.T) {
 			drip := f.bad(t, 4, func(c net.Conn) {
 				s := tls.Server(c, own)
 				defer s.Close()
-				_, err := io.WriteString(s, "HTTP/1.1 204 No Content\r\nX-Slow: ")
+				_, err := s.Read(make([]byte, 1)) // net/http has other words for an answer that comes before its request
+				if err == nil {
+					_, err = io.WriteString(s, "HTTP/1.1 204 No Content\r\nX-Slow: ")
+				}
 				for tick := time.NewTicker(20 * time.Millisecond); err == nil; <-tick.C {
 					_, err = s.Write([]byte("x"))
 				}

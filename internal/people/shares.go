@@ -45,7 +45,7 @@ func (s Share) open(k *Key, node dsv.NodeID) ([]byte, error) {
 	share, err := hpke.Open(k.key, kdf, aead, s.info(k.Cluster.ID, node), s.Sealed)
 	if err != nil || !s.fits(share) {
 		clear(share)
-		return nil, errors.New("the share is damaged, or was sealed for another node or cluster")
+		return nil, errors.New("the share is damaged, or was sealed for another node or cluster: is the disk of another node attached there?")
 	}
 	return share, nil
 }

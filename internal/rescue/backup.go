@@ -154,7 +154,7 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	}); err != nil {
 		return err
 	}
-	conf, _ := h.Config() // without one, no reader takes the backup
+	conf, _ := h.Config()                                       // without one, no reader takes the backup
 	if err := replica.Verify(tx, conf.Partitions); err != nil { // a scan ends at some damage without an error
 		return err
 	}

@@ -128,7 +128,7 @@ func (r *Runner) tellRestore() error {
 			r.say("   %s  dsvctl backup get %s --sha256 %s --out DATA_DIR", n.ID, ShellWord(b.File), b.SHA256)
 		}
 	}
-	r.say("   Start keepers, brokers and nodes.\n"+
+	r.say("   Each other node needs an empty data directory: move an old one to a safe place. Start keepers, brokers and nodes.\n"+
 		"2. As many of the people who could open the old nodes as it takes run dsvctl unseal FILE --cluster %s, with their old keys. It cannot open the nodes without a backup, and need not.\n"+
 		"3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. It makes two new tokens, and revokes for good all old ones that --keep-token does not name.\n"+
 		"4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.\nIF THIS IS A PRACTICE, end after step 3, and only read. Change no token and no key in it: the living cluster would accept such a change too.",

@@ -18,6 +18,14 @@ import (
 
 var flips = flag.Int("flips", 0, "flip so many bits in the files of nodes in each random run, instead of its other faults")
 
+// What is counted.
+const (
+	flipIn    = "flipped bit in "
+	tableFlip = flipIn + "store/*.sst"
+	goesOn    = ": the node goes on"
+	ends      = ": the node ends, and says what to move away"
+)
+
 // TestFlippedBits: a flipped bit on one disk, or on n-k at once, gives no wrong answer and loses nothing.
 func TestFlippedBits(t *testing.T) {
 	all := newTotals()
@@ -25,13 +33,17 @@ func TestFlippedBits(t *testing.T) {
 		t.Run(fmt.Sprint("seed=", s), func(t *testing.T) { all.add(playWith(t, s, func(r *run) { r.flipBits(25) })) })
 	}
 	t.Log(all)
+	// A few bytes of a table mean nothing. But if nodes went on more often, most flips would only have met rows that nobody reads.
+	if all.n[tableFlip+ends] == 0 || all.n[tableFlip+goesOn] > 1 {
+		t.Error("damaged tables are not noticed")
+	}
 }
 
 // flipBits ends nodes, flips one bit in a file of each, and starts them, until n bits are flipped. Each node
 // must become whole, or end once and name what to move away.
 func (r *run) flipBits(n int) {
 	rnd := r.random(1)
-	r.damaged = map[*slot]string{}
+	r.flips, r.damaged = n, map[*slot]string{}
 	for n > 0 {
 		r.pass(time.Duration(rnd.IntN(2000)) * time.Millisecond)
 		var some []*slot
@@ -57,7 +69,7 @@ func (r *run) flipBits(n int) {
 		}
 		r.awaitWhole()
 		for s, class := range r.damaged {
-			r.done.add("flipped bit in " + class + ": the node goes on")
+			r.done.add(flipIn + class + goesOn)
 			delete(r.damaged, s)
 		}
 		n -= len(some)
@@ -116,7 +128,7 @@ func (r *run) setAside(s *slot, why error) {
 	away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)
 	r.must(err)
 	r.must(os.RemoveAll(away))
-	r.done.add("flipped bit in " + r.damaged[s] + ": the node ends, and says what to move away")
+	r.done.add(flipIn + r.damaged[s] + ends)
 	delete(r.damaged, s)
 	delete(r.intact, s)
 	r.boot(s, false)

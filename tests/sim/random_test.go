@@ -130,6 +130,7 @@ type run struct {
 	seen    seen
 
 	intact  map[*slot]bool   // the first members, while they have their first directory
+	flips   int              // how many bits the run flips, instead of other faults
 	damaged map[*slot]string // the class of the file that was harmed, until the node is whole or has ended
 }
 
@@ -310,7 +311,7 @@ func (r *run) close() {
 		_, _ = os.Stdout.Write(r.story.b.Bytes())
 	}
 	if r.t.Failed() {
-		r.t.Logf("make sim SEED=%d SIMFLAGS='-length=%v -flips=%d -quorum=%d,%d,%d' has this schedule again:\n%s", r.seed, *length, *flips, r.quorum.N, r.quorum.K, r.quorum.W, strings.Join(r.steps, "\n"))
+		r.t.Logf("make sim SEED=%d SIMFLAGS='-length=%v -flips=%d -quorum=%d,%d,%d' has this schedule again:\n%s", r.seed, *length, r.flips, r.quorum.N, r.quorum.K, r.quorum.W, strings.Join(r.steps, "\n"))
 		if f, err := os.CreateTemp("", fmt.Sprintf("dsv-sim-%d-*.log", r.seed)); err == nil {
 			_, _ = f.Write(r.story.b.Bytes())
 			_ = f.Close()

@@ -2,9 +2,11 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,45 +14,55 @@ import (
 	"github.com/dsvault/dsv/tests/disk"
 )
 
-// A table is damaged under a node that runs. Badger then shows the rows of an older table, and strict reads gave
-// their values. Badger cannot even find the checksum of a zeroed block, so that is noticed within a minute only.
+// The shards in a table are zeroed under a node that runs. Badger cannot even find the checksums of their blocks, and
+// leaves out the rest of the table. The node must end within a minute, and seal no backup meanwhile.
 func TestATableIsDamagedUnderItsNode(t *testing.T) {
-	withPartitions(t, 1, func(w *world) {
-		key := func(i int) dsv.Path { return simPath(fmt.Sprint("K", i)) }
-		for _, value := range []string{"old", "new"} {
-			for i := range 50 {
-				w.put(0, key(i), value)
+	for name, next := range map[string]func(*world){
+		"nothing": func(*world) {},
+		"a backup": func(w *world) {
+			if h, err := w.backup(4); err == nil {
+				w.t.Errorf("the backup has no error, and says %q", h.Gap())
 			}
-			time.Sleep(time.Second)
-			w.stopNode(4) // it writes a table
-			w.start(4)
-			w.ready(4)
-		}
-		s := w.nodes[4]
-		f, err := os.OpenFile(filepath.Join(s.data, "store", "000002.sst"), os.O_WRONLY, 0)
-		w.must(err)
-		info, err := f.Stat()
-		w.must(err)
-		_, err = f.WriteAt(make([]byte, info.Size()*3/4), 0) // its index is at the end
-		w.must(err)
-		w.must(f.Close())
+		},
+	} {
+		t.Run(name, func(t *testing.T) { withPartitions(t, 1, func(w *world) { w.zeroShards(next) }) })
+	}
+}
 
-		time.Sleep(time.Minute)
-		n := s.take()
-		why := n.Err()
-		if _ = n.Close(); why == nil {
-			t.Fatal("the node goes on")
+func (w *world) zeroShards(next func(*world)) {
+	key, value := func(i int) dsv.Path { return simPath(fmt.Sprint("K", i)) }, strings.Repeat("v", dsv.MaxValue)
+	for i := range 60 { // 20 MiB of shards: more than Badger keeps in memory
+		w.put(0, key(i), value)
+	}
+	time.Sleep(time.Second)
+	w.stopNode(4) // it writes a table, and most of that is shards
+	w.start(4)
+	w.ready(4)
+	time.Sleep(5 * time.Second)
+	s := w.nodes[4]
+	f, err := os.OpenFile(filepath.Join(s.data, "store", "000001.sst"), os.O_WRONLY, 0)
+	w.must(err)
+	info, err := f.Stat()
+	w.must(err)
+	_, err = f.WriteAt(make([]byte, info.Size()*9/10), info.Size()/20)
+	w.must(errors.Join(err, f.Close()))
+
+	next(w)
+	time.Sleep(time.Minute)
+	n := s.take()
+	why := n.Err()
+	if _ = n.Close(); why == nil {
+		w.t.Fatal("the node goes on")
+	}
+	away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)
+	w.must(err)
+	w.must(os.RemoveAll(away))
+	w.start(4)
+	w.ready(4)
+	c, session, _ := w.session(4)
+	for i := range 60 {
+		if got, err := c.Get(context.Background(), session, key(i), dsv.ReadOptions{}); err != nil || string(got.Value.Reveal()) != value {
+			w.t.Errorf("%s has %d bytes: %v", key(i), got.Value.Len(), err)
 		}
-		away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)
-		w.must(err)
-		w.must(os.RemoveAll(away))
-		w.start(4)
-		w.ready(4)
-		c, session, _ := w.session(4)
-		for i := range 50 {
-			if got, err := c.Get(context.Background(), session, key(i), dsv.ReadOptions{}); err != nil || string(got.Value.Reveal()) != "new" {
-				t.Errorf("%s is %q: %v", key(i), got.Value.Reveal(), err)
-			}
-		}
-	})
+	}
 }
