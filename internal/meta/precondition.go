@@ -39,15 +39,11 @@ func (m *machine) preconditions(t *transaction) ([]*opState, dsv.Code, int, erro
 			return nil, "", 0, err
 		}
 		states[i] = s
-		code, err := m.precondition(s)
-		if err != nil {
-			return nil, "", 0, err
+		if code, err := m.precondition(s); err != nil || code != "" {
+			return nil, code, i + 1, err
 		}
-		if code == "" && !ifVersionHolds(s) {
-			code = dsv.CodeVersionMismatch
-		}
-		if code != "" {
-			return nil, code, i + 1, nil
+		if !ifVersionHolds(s) {
+			return nil, dsv.CodeVersionMismatch, i + 1, nil
 		}
 	}
 	for i, key := range t.Checks {
