@@ -143,13 +143,11 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 
 // appendNextConfig appends the CONFIG of epoch+1, which it takes from the control topic.
 func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
-	return r.View(func(tx store.Txn) error {
-		all, err := Configs(tx)
-		if err != nil || int(epoch) >= len(all) {
-			return err
-		}
-		return r.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
-	})
+	all, err := Read(r, Configs)
+	if err != nil || int(epoch) >= len(all) {
+		return err
+	}
+	return r.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
 }
 
 // PartitionOf returns the partition of a namespace.

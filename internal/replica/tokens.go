@@ -59,12 +59,8 @@ func decodeToken(b []byte) (*metapb.Token, error) {
 
 // Revoked reports whether an id was revoked, and whether a token had it then.
 func (r *Replica) Revoked(id string) (revoked, made bool, err error) {
-	err = r.View(func(tx store.Txn) error {
-		gone, err := RemovedTokens.find(tx, id)
-		revoked, made = gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0
-		return err
-	})
-	return revoked, made, err
+	gone, err := Read(r, func(tx store.Txn) (*metapb.Token, error) { return RemovedTokens.find(tx, id) })
+	return gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0, err
 }
 
 // Token returns a token in force or, with its name alone, one that was revoked; nil if there is none.
