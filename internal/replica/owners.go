@@ -32,10 +32,8 @@ const (
 var ErrOwners = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
 	Detail: "a disk, a member or a key has changed, and too few nodes say that they have read that: dsvctl status shows which are off or slow. Start those, or replace them"}
 
-func (p *part) ownersKnown() bool { return p.headNow().OwnersChangedAt <= p.ownersConfirmedAt.Load() }
-
 func (r *Replica) ownersUnknown() bool {
-	return slices.ContainsFunc(r.parts, func(p *part) bool { return !p.ownersKnown() })
+	return slices.ContainsFunc(r.parts, func(p *part) bool { return p.headNow().OwnersChangedAt > p.ownersConfirmedAt.Load() })
 }
 
 // awaitOwners waits until every change of owners that is applied here is known. It does not wait for
