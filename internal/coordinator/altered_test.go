@@ -1,7 +1,10 @@
 package coordinator_test
 
 import (
+	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -30,22 +33,29 @@ func TestAlteredRows(t *testing.T) {
 		text, id := c.Grant("least", auth.AllVerbs, "other")
 		time.Sleep(5 * time.Second)
 		n.Stop()
-		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
-			alter := func(key []byte, row proto.Message, change func()) {
-				b, err := tx.Get(key)
-				c.Must(err)
-				c.Must(proto.Unmarshal(b, row))
+		alter := func(key []byte, row proto.Message, change func()) (was, is []byte) {
+			c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) (err error) {
+				was, err = tx.Get(key)
+				c.Must(errors.Join(err, proto.Unmarshal(was, row)))
 				change()
-				b, _ = proto.Marshal(row)
-				c.Must(tx.Put(key, b))
+				is, _ = proto.Marshal(row)
+				return tx.Put(key, is)
+			}))
+			return was, is
+		}
+		token, version := new(metapb.Token), new(metapb.VersionRow)
+		was, is := alter([]byte("d"+auth.TokenType+":"+id), token, func() { token.Prefixes = []string{"app"} })
+		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error { // a start looks at the digest
+			sum, err := tx.Get([]byte("rq"))
+			for _, row := range [][]byte{was, is} {
+				part := sha256.Sum256(append([]byte{'t'}, row...))
+				subtle.XORBytes(sum, sum, part[:])
 			}
-			token, version := new(metapb.Token), new(metapb.VersionRow)
-			alter([]byte("d"+auth.TokenType+":"+id), token, func() { token.Prefixes = []string{"app"} })
-			alter(binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00GONE\x00"...), 1), version, func() { version.Destroyed = true })
-			return nil
+			return errors.Join(err, tx.Put([]byte("rq"), sum))
 		}))
 		n.Start()
 		n.Ready()
+		alter(binary.BigEndian.AppendUint64(append(meta.Prefix(0), "vapp\x00GONE\x00"...), 1), version, func() { version.Destroyed = true })
 		his := n.As(text)
 		c.Must(his.Caller.Allow(auth.Read, path("K").NS, path("K").Key))
 		if f, err := n.Coord.Get(ctx, his, path("K"), dsv.ReadOptions{}); err == nil {

@@ -65,6 +65,31 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 	}
 }
 
+// A block is unreadable for a while, and whole again before any check. The older row must not stay in the cache.
+func TestAMisreadIsForgotten(t *testing.T) {
+	dir := t.TempDir()
+	for _, value := range []string{"old", "new"} {
+		s := openTest(t, dir, Options{memTable: 1 << 20})
+		put(t, s, "k", value)
+		must(t, s.Close())
+	}
+	s := openTest(t, dir, Options{memTable: 1 << 20})
+	defer s.Close()
+	f, err := os.OpenFile(filepath.Join(dir, "000002.sst"), os.O_RDWR, 0)
+	must(t, err)
+	defer f.Close()
+	good := make([]byte, 48) // the end of the only block lies in there
+	_, err = f.ReadAt(good, 0)
+	must(t, err)
+	_, err = f.WriteAt(make([]byte, len(good)), 0)
+	must(t, err)
+	same(t, "while Badger cannot find the checksum", get(t, s, "k"), "old")
+	_, err = f.WriteAt(good, 0)
+	tx := begin(t, s, ReadOnly)
+	must(t, errors.Join(err, tx.Verify(), tx.Abort()))
+	same(t, "after the check", get(t, s, "k"), "new")
+}
+
 func orWrong(err error) error {
 	if err == nil || errors.Is(err, ErrNotFound) {
 		return errors.New("a wrong answer")

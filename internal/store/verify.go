@@ -118,6 +118,7 @@ func (s *Badger) verifyTables() error {
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
 	}
 	s.foreign.Store(seen)
+	s.cache.purge() // it may have older rows from a block that was wrong for a while
 	return nil
 }
 
