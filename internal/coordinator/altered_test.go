@@ -1,8 +1,6 @@
 package coordinator_test
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -45,13 +43,8 @@ func TestAlteredRows(t *testing.T) {
 		}
 		token, version := new(metapb.Token), new(metapb.VersionRow)
 		was, is := alter([]byte("d"+auth.TokenType+":"+id), token, func() { token.Prefixes = []string{"app"} })
-		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error { // a start looks at the digest
-			sum, err := tx.Get([]byte("rq"))
-			for _, row := range [][]byte{was, is} {
-				part := sha256.Sum256(append([]byte{'t'}, row...))
-				subtle.XORBytes(sum, sum, part[:])
-			}
-			return errors.Join(err, tx.Put([]byte("rq"), sum))
+		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+			return core.ForgeSettingsDigest(tx, 't', was, is)
 		}))
 		n.Start()
 		n.Ready()

@@ -2,8 +2,6 @@ package rescue_test
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"crypto/subtle"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -113,10 +111,7 @@ func TestFalseTokenOfAState(t *testing.T) {
 		c.Must(err)
 		row, err := tx.Get([]byte("dtoken:" + c.Admin.ID))
 		c.Must(err)
-		sum, err := tx.Get([]byte("rq")) // he forges the digest of the settings too
-		part := sha256.Sum256(append([]byte{'x'}, row...))
-		subtle.XORBytes(sum, sum, part[:])
-		c.Must(errors.Join(err, tx.Put([]byte("dremoved-token:"+c.Admin.ID), row), tx.Put([]byte("rq"), sum), tx.Commit()))
+		c.Must(errors.Join(tx.Put([]byte("dremoved-token:"+c.Admin.ID), row), core.ForgeSettingsDigest(tx, 'x', row), tx.Commit()))
 		begin(c, 0).fill(c, a.Store)
 		follow(c, a)
 		a.Start()
