@@ -189,7 +189,10 @@ func (e *envFile) unfit(template []byte, every bool) []dsv.Fault {
 
 // tellRest lists what can still be read in a template.
 func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
-	file, _ := dotenv.Parse(template) // unfit or RenderTemplate has found no fault in it
+	file, faults := dotenv.Parse(template)
+	if len(faults) > 0 {
+		return
+	}
 	texts := file.PlainValues()
 	for _, x := range file.Assignments() {
 		for _, s := range stored {
