@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -54,7 +55,7 @@ func (r *Replica) trimLoop(ctx context.Context) {
 			}
 			if err == nil && !marked && r.witness(p.id) && r.markDue(p, row, old) {
 				marked = true
-				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, lastMark(row), r.member)}}, nil)
+				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, cmp.Or(row.GetMark(), -1), r.member)}}, nil)
 			}
 			if err != nil && ctx.Err() == nil {
 				r.cfg.Logger.Warn("the log could not be trimmed; this node tries again", "partition", p.id, "err", err)
@@ -65,13 +66,6 @@ func (r *Replica) trimLoop(ctx context.Context) {
 
 func (r *Replica) checkpoint(p dsv.Partition) (*metapb.CheckpointRow, error) {
 	return Read(r, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
-}
-
-func lastMark(row *metapb.CheckpointRow) int64 {
-	if row == nil {
-		return -1
-	}
-	return row.GetMark()
 }
 
 // old reports whether this store has known of the newest whole checkpoint for KeepLog, or there is none.
@@ -177,7 +171,7 @@ func (r *Replica) marked(ctx context.Context, rec entry) error {
 		p.marked.Store(false)
 	}
 	row, err := meta.ReadCheckpoint(tx, p.id)
-	if err != nil || lastMark(row) != rec.Offset || !r.tasks.Go(func() {
+	if err != nil || row.GetMark() != rec.Offset || !r.tasks.Go(func() {
 		defer end()
 		if err := r.keepState(r.tasks.Ctx, tx, p, rec); err != nil && r.tasks.Ctx.Err() == nil {
 			r.cfg.Logger.Warn("this node took no part in a checkpoint of the log", "partition", p.id, "err", err)
@@ -228,7 +222,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 		switch {
 		case err != nil:
 			return err
-		case lastMark(row) != mark:
+		case row.GetMark() != mark:
 			return errors.New("another checkpoint has begun")
 		case bytes.Equal(row.GetWant(), sum):
 			return nil

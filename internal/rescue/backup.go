@@ -2,12 +2,15 @@ package rescue
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"context"
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"io"
 	"os"
 	"slices"
@@ -147,16 +150,20 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	if err := writeJSON(out, h); err != nil {
 		return err
 	}
-	if err := cut(tx, key, func(rows []*metapb.Row) error {
+	sent, again := sha256.New(), sha256.New()
+	if err := cut(tx, key, sent, func(rows []*metapb.Row) error {
 		b := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
 		nonce := mac(key, "nonce", b)[:nonceSize:nonceSize]
 		return writeFrame(out, aead.Seal(nonce, nonce, b, nil))
 	}); err != nil {
 		return err
 	}
-	conf, _ := h.Config()                                       // without one, no reader takes the backup
-	if err := replica.Verify(tx, conf.Partitions); err != nil { // a scan ends at some damage without an error
+	// A scan ends at some damage without an error. Verify finds damage that stays, and a second scan damage that has passed.
+	conf, _ := h.Config() // without one, no reader takes the backup
+	if err := cmp.Or(replica.Verify(tx, conf.Partitions), cut(tx, key, again, func([]*metapb.Row) error { return nil })); err != nil {
 		return err
+	} else if !bytes.Equal(sent.Sum(nil), again.Sum(nil)) {
+		return errors.New("two reads of the store gave different rows: check the disk and the memory of this machine")
 	}
 	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
 	sum := digest.Sum(nil)
@@ -164,12 +171,13 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	return buffer.Flush()
 }
 
-// cut calls each with the rows of every piece of a backup.
-func cut(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) error {
+// cut calls each with the rows of every piece of a backup, and writes their keys and values to sum.
+func cut(tx store.Txn, key dsv.Secret, sum hash.Hash, each func([]*metapb.Row) error) error {
 	var rows []*metapb.Row
 	size := 0
 	if err := replica.EachOfCopy(tx, func(page *metapb.State) error {
 		for _, r := range page.GetRows() {
+			sum.Write(slices.Concat(r.GetKey(), r.GetValue()))
 			n := proto.Size(r)
 			if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
 				if err := each(rows); err != nil {

@@ -41,7 +41,7 @@ type Badger struct {
 	rested   time.Time             // the next sync comes then; set by the one under way
 	durable  uint64                // the newest commit known to be on the disk
 	failed   atomic.Pointer[error] // why nothing begins any more
-	foreign  atomic.Uint64         // so many mismatches are known to be of other stores
+	harmless atomic.Uint64         // the tables were sound after so many mismatches
 	soon     atomic.Bool           // a sync is due within SyncWithin
 
 	unlock func() error
@@ -152,7 +152,7 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.synced = sync.NewCond(&s.syncing)
-	s.foreign.Store(mismatches.Load())
+	s.harmless.Store(mismatches.Load())
 	return s
 }
 

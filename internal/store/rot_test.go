@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dgraph-io/badger/v4/y"
 )
 
 var everyByte = flag.Bool("everybyte", false, "TestDamageUnderAnOpenStore flips a bit in each byte of a table, and counts what comes of it")
@@ -118,4 +120,48 @@ func readDamaged(t *testing.T, dir string, at int64, read func(Txn) error) (err 
 	tx := begin(t, s, ReadOnly)
 	defer tx.Abort()
 	return read(tx)
+}
+
+// healing is a wrong checksum that is right again as soon as Badger has seen it.
+type healing struct {
+	error
+	heal func()
+}
+
+func (h healing) Error() string { h.heal(); return h.error.Error() }
+
+// A block has a wrong checksum once. The check of the tables finds nothing then, and the read must not give the older row.
+func TestAMisreadIsRepeated(t *testing.T) {
+	dir := t.TempDir()
+	for _, value := range []string{"old", "new"} {
+		s := openTest(t, dir, Options{memTable: 1 << 20})
+		put(t, s, "k", value, "k-"+value, value)
+		must(t, s.Close())
+	}
+	for want, read := range map[string]func(Txn) (any, error){
+		"new": func(tx Txn) (any, error) { b, err := tx.Get([]byte("k")); return string(b), err },
+		"3":   func(tx Txn) (any, error) { return tx.Count([]byte("k")) },
+		"3 new": func(tx Txn) (any, error) {
+			rows, _, err := tx.Scan([]byte("k"), Page{})
+			return fmt.Sprintf("%d %s", len(rows), rows[0].Value), err
+		},
+	} {
+		copied := copyDir(t, dir)
+		s := openTest(t, copied, Options{memTable: 1 << 20})
+		f, err := os.OpenFile(filepath.Join(copied, "000002.sst"), os.O_RDWR, 0)
+		must(t, err)
+		good, healed, mismatch := []byte{0}, false, y.ErrChecksumMismatch
+		_, err = f.ReadAt(good, 5)
+		must(t, err)
+		_, err = f.WriteAt([]byte{^good[0]}, 5)
+		must(t, err)
+		y.ErrChecksumMismatch = healing{mismatch, func() { _, err := f.WriteAt(good, 5); healed = err == nil }}
+		tx := begin(t, s, ReadOnly)
+		got, err := read(tx)
+		y.ErrChecksumMismatch = mismatch
+		if err != nil || fmt.Sprint(got) != want || !healed {
+			t.Errorf("it reads %v (%v), not %s; Badger has seen the damage: %v", got, err, want, healed)
+		}
+		must(t, errors.Join(tx.Abort(), s.Close(), f.Close()))
+	}
 }

@@ -106,13 +106,13 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		value, known = t.s.cache.get(key, t.at)
 	}
 	if !known {
-		item, err := t.badger.Get(key)
-		if err == nil {
-			value, err = item.ValueCopy([]byte{})
-		}
-		if err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-			return nil, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		} else if err := t.s.sound(); err != nil {
+		if err := t.s.read(func() error {
+			item, err := t.badger.Get(key)
+			if value = nil; err == nil {
+				value, err = item.ValueCopy([]byte{})
+			}
+			return err
+		}); err != nil {
 			return nil, err
 		}
 		t.s.cache.add(key, value, t.at)
@@ -173,23 +173,30 @@ func (t *txn) Delete(key []byte) (int, error) {
 }
 
 func (t *txn) Count(prefix []byte) (n int, err error) {
+	err = t.iterate(prefix, prefix, func(it *badger.Iterator) error {
+		for n = 0; it.Valid(); it.Next() {
+			n++
+		}
+		return nil
+	})
+	return n, err
+}
+
+// iterate gives use an iterator that stands at from. It may do so more than once, see read.
+func (t *txn) iterate(prefix, from []byte, use func(*badger.Iterator) error) error {
 	if err := t.enter(false); err != nil {
-		return 0, err
+		return err
 	}
 	defer t.leave()
-	it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
-	for it.Seek(prefix); it.Valid(); it.Next() {
-		n++
-	}
-	return n, t.s.sound()
+	return t.s.read(func() error {
+		it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
+		defer it.Close()
+		it.Seek(from)
+		return use(it)
+	})
 }
 
 func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) {
-	if err := t.enter(false); err != nil {
-		return nil, false, err
-	}
-	defer t.leave()
 	from := prefix
 	if bytes.Compare(page.From, from) > 0 {
 		from = page.From
@@ -197,20 +204,19 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 	if page.After != nil && bytes.Compare(page.After, from) >= 0 {
 		from = append(bytes.Clone(page.After), 0)
 	}
-	it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
-	it.Seek(from)
-	for size := 0; it.Valid(); it.Next() {
-		if page.Limit > 0 && len(rows) == page.Limit || page.Bytes > 0 && size >= page.Bytes {
-			return rows, true, t.s.sound()
+	err = t.iterate(prefix, from, func(it *badger.Iterator) error {
+		rows = nil
+		for size := 0; it.Valid() && (page.Limit <= 0 || len(rows) < page.Limit) && (page.Bytes <= 0 || size < page.Bytes); it.Next() {
+			value, err := it.Item().ValueCopy([]byte{})
+			if err != nil {
+				return err
+			}
+			rows, size = append(rows, Row{it.Item().KeyCopy(nil), value}), size+len(value)
 		}
-		value, err := it.Item().ValueCopy([]byte{})
-		if err != nil {
-			return nil, false, fmt.Errorf("%w: %w", ErrCorrupt, err)
-		}
-		rows, size = append(rows, Row{it.Item().KeyCopy(nil), value}), size+len(value)
-	}
-	return rows, false, t.s.sound()
+		more = it.Valid()
+		return nil
+	})
+	return rows, more, err
 }
 
 func (t *txn) Commit() error {

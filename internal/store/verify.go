@@ -104,12 +104,19 @@ func (e counted) Error() string { mismatches.Add(1); return e.error.Error() }
 
 func init() { y.ErrChecksumMismatch = counted{y.ErrChecksumMismatch} }
 
-// sound is called after each read from Badger. If there was a new mismatch, it looks whether that is in this store.
-func (s *Badger) sound() error {
-	if mismatches.Load() == s.foreign.Load() {
-		return nil
+// read runs a read from Badger. After a new mismatch it checks the tables. If they are sound, the block is of
+// another store, or was wrong only for a moment: so it reads again.
+func (s *Badger) read(do func() error) error {
+	for {
+		known := s.harmless.Load()
+		if err := do(); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
+			return fmt.Errorf("%w: %w", ErrCorrupt, err)
+		} else if mismatches.Load() == known {
+			return nil
+		} else if err := s.verifyTables(); err != nil {
+			return err
+		}
 	}
-	return s.verifyTables()
 }
 
 func (s *Badger) verifyTables() error {
@@ -117,7 +124,7 @@ func (s *Badger) verifyTables() error {
 	if err := func() (err error) { defer recovered(&err); return s.db.VerifyChecksum() }(); err != nil { // Badger's own words are a panic
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
 	}
-	s.foreign.Store(seen)
+	s.harmless.Store(seen)
 	s.cache.purge() // it may have older rows from a block that was wrong for a while
 	return nil
 }
