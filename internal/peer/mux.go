@@ -45,10 +45,6 @@ var errTooMany = dsv.E(dsv.KindTooMany, dsv.CodeTooMany, "too many requests of t
 // mux is one connection after its hellos. run starts its three goroutines: they
 // read, write and send pings.
 //
-// With at most two requests in flight, the goroutine that queues a frame also
-// writes it, so that no other has to be woken first. With more, the writer does,
-// and sends everything that was queued during its last write at once.
-//
 // Invariant: a request's entry in pending is removed once: by its answer, by
 // its caller or by fail. Only the one that removes it calls done. So done runs at most once,
 // and does not start after its caller has removed the entry.
@@ -59,13 +55,12 @@ type mux struct {
 	hello  *wire.Hello     // the dialer's
 	ctx    context.Context // of the handlers and the loops; fail ends it
 	cancel context.CancelFunc
-	eager  *eagerConn // raw; nil: every write may block
 
 	mu      sync.Mutex
 	room    sync.Cond // out was emptied, or the connection ended
 	out     []byte    // queued frames
 	spare   []byte    // the next out
-	writing bool      // a goroutine is about to write out
+	writing bool      // the writer is woken, or at work
 	lastID  uint64
 	pending map[uint64]func([]byte, error)
 	err     error // why it ended; set once
@@ -87,7 +82,6 @@ func newMux(p *Pool, r *remote, h *wire.Hello, l link) *mux {
 		born:    time.Now(),
 	}
 	m.room.L = &m.mu
-	m.eager, _ = l.raw.(*eagerConn)
 	m.ctx, m.cancel = context.WithCancel(p.ctx)
 	return m
 }
@@ -132,12 +126,11 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 		return 0, ErrTooLarge
 	}
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	if m.err != nil {
-		m.mu.Unlock()
 		return 0, ErrNotConnected
 	}
 	if len(m.out) > m.pool.maxQueued {
-		m.mu.Unlock()
 		return 0, ErrBusy
 	}
 	m.lastID++
@@ -145,7 +138,7 @@ func (m *mux) request(kind byte, left time.Duration, body []byte, done func([]by
 	m.pending[id] = done
 	m.reserve(requestHead + len(body))
 	m.out = appendRequest(m.out, id, kind, left, body)
-	m.queued(len(m.pending) <= fewRequests)
+	m.queued()
 	return id, nil
 }
 
@@ -191,11 +184,12 @@ func (m *mux) answer(id uint64, resp []byte, err error) {
 		typ, resp = frameError, encodeError(err)
 	}
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	for len(m.out) > m.pool.maxQueued && m.err == nil {
 		m.room.Wait()
 	}
-	left := m.remote.handling.Add(-1) // before the caller can have the answer and ask again
-	m.enqueue(typ, id, resp, left < fewRequests)
+	m.remote.handling.Add(-1) // before the caller can have the answer and ask again
+	m.enqueue(typ, id, resp)
 }
 
 // control queues a small frame and never blocks. If the peer does not read and
@@ -207,21 +201,18 @@ func (m *mux) control(typ frameType, id uint64, payload []byte) {
 		m.fail(errFlooded)
 		return
 	}
-	m.enqueue(typ, id, payload, false)
+	m.enqueue(typ, id, payload)
+	m.mu.Unlock()
 }
 
-// fewRequests is how many requests in flight let a goroutine write its own frame.
-const fewRequests = 2
-
-// enqueue appends a frame. m.mu is held before and free after the call.
-func (m *mux) enqueue(typ frameType, id uint64, payload []byte, few bool) {
+// enqueue appends a frame. m.mu is held.
+func (m *mux) enqueue(typ frameType, id uint64, payload []byte) {
 	if m.err != nil {
-		m.mu.Unlock()
 		return
 	}
 	m.reserve(len(payload))
 	m.out = append(appendHeader(m.out, typ, id, len(payload)), payload...)
-	m.queued(few)
+	m.queued()
 }
 
 func (m *mux) hasQueued() bool {
@@ -242,37 +233,11 @@ func (m *mux) reserve(size int) {
 	clear(small)
 }
 
-// queued makes sure that out is written: by this goroutine if few requests are in
-// flight, else by the writer. m.mu is held before and free after the call.
-func (m *mux) queued(few bool) {
-	if m.writing {
-		m.mu.Unlock()
-		return
-	}
-	m.writing = true
-	if !few || m.eager == nil || len(m.out) > maxEager {
-		m.mu.Unlock()
-		m.wake <- struct{}{} // never blocks: only the goroutine that set writing sends
-		return
-	}
-	buf := m.takeOut()
-	m.mu.Unlock()
-
-	m.eager.eager.Store(true)
-	_, err := m.nc.Write(buf)
-	m.eager.eager.Store(false)
-	m.written(buf)
-	if err != nil {
-		m.fail(err)
-		return
-	}
-	more := m.eager.pending()
-	m.mu.Lock()
-	more = more || len(m.out) > 0
-	m.writing = more
-	m.mu.Unlock()
-	if more {
-		m.wake <- struct{}{}
+// queued wakes the writer, unless it is at work. m.mu is held.
+func (m *mux) queued() {
+	if !m.writing {
+		m.writing = true
+		m.wake <- struct{}{} // never blocks: the writer has taken the last one
 	}
 }
 

@@ -34,11 +34,6 @@ func (m *mux) writeLoop() {
 
 // drain writes until nothing is queued.
 func (m *mux) drain() error {
-	if m.eager != nil {
-		if err := m.eager.finish(); err != nil {
-			return err
-		}
-	}
 	for {
 		m.mu.Lock()
 		if m.err != nil || len(m.out) == 0 {

@@ -123,7 +123,7 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 func establish(ctx context.Context, raw net.Conn, hellos func(context.Context, net.Conn) (*mux, error)) (*mux, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
-	m, err := hellos(ctx, eagerly(raw))
+	m, err := hellos(ctx, raw)
 	if err != nil {
 		_ = raw.Close()
 		return nil, err
