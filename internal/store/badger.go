@@ -108,20 +108,20 @@ func openLocked(opt Options) (s *Badger, err error) {
 	if err != nil {
 		return nil, err
 	}
+	closedAt, clean, err := takeMark(opt.Dir) // before Badger may begin a table, see verify
+	if err != nil {
+		return nil, err
+	}
 	db, err := openEngine(engine)
 	if err != nil {
 		return nil, err
 	}
-	clean, err := takeMark(opt.Dir, db.MaxVersion())
-	if err == nil {
-		err = w.find()
-	}
-	if err != nil {
+	if err := w.find(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	s = newBadger(db, opt)
 	s.key, s.wal = key, w
-	s.whole.Store(clean || !used)
+	s.whole.Store(clean && closedAt == s.durable || !used)
 	if full {
 		s.floor.credit = startCredit
 	}

@@ -94,7 +94,7 @@ func TestTableBegun(t *testing.T) {
 	for _, size := range []int64{0, 3, 100, 1 << 20} {
 		begun := filepath.Join(dir, "000099.sst")
 		must(t, os.WriteFile(begun, []byte("abc"), 0o600))
-		must(t, os.Truncate(begun, size))
+		must(t, errors.Join(os.Truncate(begun, size), os.Remove(filepath.Join(dir, markName))))
 		s = openTest(t, dir, Options{memTable: 1 << 20})
 		same(t, "a", get(t, s, "a"), "1")
 		must(t, s.Close())
@@ -158,6 +158,10 @@ func TestMissingFiles(t *testing.T) {
 		if version := i >= 4; errors.Is(err, ErrVersion) != version || errors.Is(err, ErrCorrupt) == version {
 			t.Errorf("MANIFEST differs at %d: %v", i, err) // who calls another version damaged has people throw it away
 		}
+	}
+	for size := 8; size < len(manifest); size++ { // Badger would delete the table
+		must(t, os.WriteFile(filepath.Join(newer, "MANIFEST"), manifest[:size], 0o600))
+		refused(fmt.Sprintf("MANIFEST ends after %d of %d bytes", size, len(manifest)), newer)
 	}
 	copied := copyDir(t, dir)
 	registry := filepath.Join(copied, "KEYREGISTRY")

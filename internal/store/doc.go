@@ -33,7 +33,7 @@
 // Badger does not notice three kinds of damage:
 //
 //   - A damaged write-ahead log is read up to the damage. Newer commits are missing.
-//   - If MANIFEST ends early, newer tables are missing, but not the newest commits.
+//   - If MANIFEST ends early after a crash, newer tables are missing, but not the newest commits.
 //   - If a block of a table is damaged after Open, its rows seem older, or not to exist.
 //
 // Whole reports whether the first two can have happened. The third is ErrFailed and ErrCorrupt; if the

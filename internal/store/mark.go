@@ -19,20 +19,21 @@ const (
 	markForm = "dsv store 1, closed at commit %d, mark made at %s\n"
 )
 
-// takeMark removes the clean mark, durably. It reports whether there was one for the newest
-// commit that is no copy: a directory from a backup lacks what was stored since.
-func takeMark(dir string, newest uint64) (clean bool, err error) {
+// takeMark removes the clean mark, durably. It returns its commit, and reports whether there was a mark
+// that is no copy: a directory from a backup lacks what was stored since.
+func takeMark(dir string) (newest uint64, clean bool, err error) {
 	path := filepath.Join(dir, markName)
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, disk.SyncDir(dir)
+		return 0, false, disk.SyncDir(dir)
 	}
 	if err != nil {
-		return false, err
+		return 0, false, err
 	}
 	mark, err := io.ReadAll(f)
+	_, _ = fmt.Sscanf(string(mark), markForm, &newest, new(string)) // the next line judges it
 	clean = string(mark) == fmt.Sprintf(markForm, newest, born(f))
-	return clean, errors.Join(err, f.Close(), os.Remove(path), disk.SyncDir(dir))
+	return newest, clean, errors.Join(err, f.Close(), os.Remove(path), disk.SyncDir(dir))
 }
 
 // home is what Store.Home returns. The machine has no name in some containers.

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
@@ -48,10 +50,14 @@ func verify(opt badger.Options) (used bool, err error) {
 		return true, err
 	}
 	defer indexes.Close()
+	_, crashed := os.Stat(filepath.Join(opt.Dir, markName))
+	newest := slices.Max(slices.AppendSeq([]uint64{0}, maps.Keys(manifest.Tables)))
 	for _, path := range files {
 		id, isTable := table.ParseFileID(path)
 		listed, ok := manifest.Tables[id]
-		if isTable && !ok {
+		if isTable && id > newest && crashed == nil {
+			return true, fmt.Errorf("%w: %s ends before it names %s", ErrCorrupt, badger.ManifestFilename, filepath.Base(path))
+		} else if isTable && !ok {
 			continue // it is left from a crash, and Badger deletes it
 		}
 		if err := verifyFile(path, isTable, listed.KeyID, keys, indexes); err != nil {
