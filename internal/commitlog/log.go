@@ -35,6 +35,7 @@ type Log struct {
 	work sync.WaitGroup // goroutines of this Log
 
 	wrong    atomic.Value // see Wrong
+	behind   atomic.Value // see OutOfSync
 	health   health
 	producer producer
 	consumer consumer

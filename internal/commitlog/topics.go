@@ -67,6 +67,7 @@ type topicState struct {
 	fixable map[string][]wanted // wrong settings that Init can set, by topic
 	missing []string
 	leaders map[dsv.Partition]int32 // as metadata tells
+	behind  []int32                 // brokers with a replica that is not in sync
 }
 
 // inspect asks the brokers about both topics and judges the answer. An error is
@@ -155,6 +156,7 @@ func (st *topicState) judgeShape(cfg Config, t kadm.TopicDetail) {
 	for _, part := range t.Partitions {
 		if p, ok := cfg.partition(t.Topic, part.Partition); ok {
 			st.leaders[p] = part.Leader
+			st.behind = append(st.behind, slices.DeleteFunc(slices.Clone(part.Replicas), func(b int32) bool { return slices.Contains(part.ISR, b) })...)
 		}
 	}
 	if n, want := len(t.Partitions), cfg.partitionsOf(t.Topic); n < want { // those that somebody has added stay empty
@@ -194,6 +196,7 @@ func (l *Log) Inspect(ctx context.Context) error {
 	_, _ = l.listOffsets(ctx, earliest, l.cfg.all())
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err == nil {
+		l.behind.Store(slices.Compact(slices.Sorted(slices.Values(st.behind))))
 		err = st.err()
 	}
 	if wrong, ok := errors.AsType[*SettingsError](err); ok && wrong.Missing() == "" {
@@ -210,6 +213,12 @@ func (l *Log) Inspect(ctx context.Context) error {
 func (l *Log) Wrong() string {
 	why, _ := l.wrong.Load().(string)
 	return why
+}
+
+// OutOfSync returns the ids of the brokers whose copy of some partition is not in sync, as of the last answer to Inspect.
+func (l *Log) OutOfSync() []int32 {
+	ids, _ := l.behind.Load().([]int32)
+	return ids
 }
 
 // inspectUntil repeats inspect until the brokers answer and done is true of the

@@ -77,6 +77,9 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	if why := c.inspect(ctx); why != "" {
 		st.Alarms = append(st.Alarms, why)
 	}
+	if ids := c.rep.Log().OutOfSync(); len(ids) > 0 {
+		st.Warnings = append(st.Warnings, fmt.Sprintf("the Kafka brokers with the ids %v are off, or lack records of the log: writes may stop if one more does, so stop no other broker now", ids))
+	}
 	if c.rep.Cut() && c.rep.Stuck() == nil { // else the state that replaces those records may be among the unread
 		st.Alarms = append(st.Alarms, cut+": if this stays for more than some minutes, `dsvctl log rebuild --close` makes the log anew")
 	}
@@ -197,6 +200,9 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 			m.Lag, m.Sealed = max(0, applied-info.Position), false
 			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
+			for p, o := range info.Owners[:min(len(info.Owners), c.rep.Partitions())] { // it may not have read yet that it is an owner
+				m.Whole = m.Whole && o.Applied >= c.rep.Head(dsv.Partition(p)).OwnersChangedAt
+			}
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
 				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
