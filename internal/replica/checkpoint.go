@@ -122,14 +122,14 @@ func (r *Replica) MayNotTrim() string {
 }
 
 // markDue reports whether this node should ask for a checkpoint. It says so one time in three, so
-// that not all nodes ask at once. It ignores the MARKs of earlier logs.
+// that not all nodes ask at once. It ignores the MARKs of earlier logs, and waits for the trim: maybe only another node has that right.
 func (r *Replica) markDue(p *part, row *metapb.CheckpointRow, old bool) bool {
 	if p.moved != row.GetMoved() {
 		p.moved, p.movedAt = row.GetMoved(), time.Now()
 	}
 	first := r.cfg.Log.First()
 	making := row.GetMark() > max(row.GetWhole(), first) && p.moved > 0 && time.Since(p.movedAt) < markAgain
-	due := old && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
+	due := old && row.GetWhole() <= r.cfg.Log.LastBegin(p.id) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
 	return !making && (due || row.GetDue() || r.cut(p.id, row)) && rand.IntN(3) == 0
 }
 

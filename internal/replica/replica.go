@@ -181,7 +181,7 @@ func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	p.setHead(head)
 	p.walk.Store(walk != nil)
 	if len(known) == 8 {
-		p.ownersConfirmedAt.Store(int64(binary.BigEndian.Uint64(known)))
+		p.ownersConfirmedAt.Store(min(int64(binary.BigEndian.Uint64(known)), head.OwnersChangedAt)) // the note may be of a state that was given up
 	} else if known != nil {
 		err3 = errRow
 	}

@@ -233,10 +233,10 @@ func Place(tx store.Txn, p dsv.Partition) (at meta.Place, err error) {
 	return at, err
 }
 
-// DropState removes the state of a partition and this node's own notes on it: holes, shards that
-// have to go, known changes of owners, the tail, and the last record that it has read.
+// DropState removes the state of a partition and this node's own notes on it: holes, shards that have to go, the
+// tail, and the last record that it has read. What it knows of changes of owners stays: else each store that was ever replaced might still run.
 func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {
-	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), knownKey(p), tailPrefix(p), epochKey(p)))
+	return drop(ctx, st, append(statePrefixes(p), holePrefix(p), gonePrefix(p), tailPrefix(p), epochKey(p)))
 }
 
 // DropCopy removes all rows that a copy of the store has.

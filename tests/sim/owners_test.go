@@ -1,0 +1,100 @@
+package sim
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Two disks were replaced long ago. The new log begins with the state of n1, which stops. The other four take that
+// state, and must not count the old disks as stores that may still run: they would wait for n1.
+func TestOldDisksDoNotStopANewLog(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "v1")
+		for i := 1; i <= 2; i++ {
+			w.crash(i, true)
+			w.start(i)
+			time.Sleep(30 * time.Second)
+		}
+		for i := 1; i < 5; i++ {
+			w.net.CutBoth(host(i), brokerHost)
+		}
+		w.put(0, simPath("K1"), "v2")
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.must(w.broker.Fake().DeleteTopic("sim.control"))
+		w.healLog()
+		time.Sleep(20 * time.Second)
+		_ = w.rebuildLog(&hook{on: "the new topics have all of it", f: func() { // it waits for n1 in vain
+			w.stopNode(0)
+			for i := 1; i < 5; i++ {
+				w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
+			}
+		}}, setup.Rebuilding{})
+		w.restartFor(time.Minute)
+		w.must(w.write(1, simPath("K2").NS, dsv.Op{Kind: dsv.OpPut, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("v"))}))
+	})
+}
+
+// A spare becomes an owner and does not read that. It has no shard, and thinks that it lacks none.
+func TestASpareThatLagsIsNotWhole(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		n6 := w.newSlot(5)
+		w.must(w.changeMembers(context.Background(), io.Discard, setup.MemberChange{New: n6.described()}))
+		w.nodes = append(w.nodes, n6)
+		w.start(5)
+		time.Sleep(20 * time.Second)
+		w.crash(1, true)
+		time.Sleep(20 * time.Second)
+		done, cut := make(chan error, 1), &hook{on: "margin now", f: func() { w.net.CutBoth(host(5), brokerHost) }}
+		go func() { done <- w.changeMembers(context.Background(), cut, setup.MemberChange{Old: "n2", Gone: true}) }()
+		for range 60 {
+			time.Sleep(200 * time.Millisecond)
+			if st := w.status(0); st.Margin > 1 || len(st.Members[0].MustRun) == 0 {
+				w.t.Errorf("the margin is %d, and n1 must run because of %q; n6 has %d shards", st.Margin, st.Members[0].MustRun, n6.replica().Stats().Shards)
+			}
+		}
+		w.net.HealBoth(host(5), brokerHost)
+		w.must(<-done)
+	})
+}
+
+// Only one node may have the right to trim. If the others began the next checkpoint before it has, it would keep the
+// records of both.
+func TestNoCheckpointBeforeTheTrim(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		rep := w.nodes[0].replica()
+		checkpoints := func() int { // in a minute under load
+			seen := map[int64]bool{}
+			for range 600 {
+				time.Sleep(100 * time.Millisecond)
+				_, _ = rep.Barrier(context.Background(), 0)
+				row, err := replica.Read(rep, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, 0) })
+				if w.must(err); row.GetWhole() > 0 {
+					seen[row.GetWhole()] = true
+				}
+			}
+			return len(seen)
+		}
+		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		if n := checkpoints(); n != 1 {
+			w.t.Errorf("%d checkpoints while nobody trims", n)
+		}
+		fault.Remove()
+		if n := checkpoints(); n < 3 {
+			w.t.Errorf("%d checkpoints once nodes may trim", n)
+		}
+	})
+}
