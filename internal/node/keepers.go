@@ -40,7 +40,10 @@ func (n *Node) keepersInForce() (dsv.KeeperSet, error) {
 	f := &Faults{}
 	f.DecodeYAML(b, &k)
 	checkKeepers(f, "", k)
-	return k, f.Err("keepers of this node", n.keepersFile())
+	if err := f.Err("keepers of this node", n.keepersFile()); err != nil {
+		return k, fmt.Errorf("%w\nCopy that file from the data directory of a node that has the same keepers", err)
+	}
+	return k, nil
 }
 
 // staleKeepers reports whether the configuration file says something else than is in force.

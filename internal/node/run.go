@@ -78,8 +78,14 @@ func serve(ctx context.Context, cfg Config, world World) error {
 	case <-n.Failed():
 	}
 	stop()
-	err = n.Close()
-	return cmp.Or(n.Err(), err)
+	closed := make(chan error, 1)
+	go func() { closed <- n.Close() }()
+	select {
+	case err = <-closed:
+		return cmp.Or(n.Err(), err)
+	case <-time.After(45 * time.Second): // Badger tries for ever to write its last table; systemd waits a minute
+		return fmt.Errorf("the store does not close, so its disk may hang or be read-only: see \"A damaged disk\" in docs/OPERATIONS.md. The node has stopped because of this: %v", cmp.Or(n.Err(), context.Cause(ctx)))
+	}
 }
 
 // newWithIdentity is New with an identity of the SPIFFE Workload API, if that is where it comes

@@ -75,6 +75,14 @@ func (k *Volume) Freeze() error {
 // Thaw is the end of Freeze.
 func (k *Volume) Thaw() error { return command("fsfreeze", "--unfreeze", k.At) }
 
+// Abort has the file system take no more writes until it is mounted again, as after an error of its disk.
+func (k *Volume) Abort() error {
+	if !k.mounted {
+		return errors.New("the disk is not mounted")
+	}
+	return command("mount", "-o", "remount,abort", k.At)
+}
+
 // Free gives back what Fill took, so that no power cut brings it back.
 func (k *Volume) Free() error {
 	return errors.Join(os.Remove(k.filler()), command("sync", "--file-system", k.At))

@@ -62,6 +62,7 @@ var drills = []struct {
 	{"refill", "a node fills an empty disk, and reads are timed beside it", (*drill).refill},
 	{"flood", "a stranger and a token hold thousands of connections, and reads are timed beside it", (*drill).flood},
 	{"disk", "disks are full to the last byte, and a node restarts on one", (*drill).disk},
+	{"failing", "a disk hangs, and later turns read-only", (*drill).failing},
 }
 
 func main() {
