@@ -94,7 +94,7 @@ func TestTableBegun(t *testing.T) {
 	for _, size := range []int64{0, 3, 100, 1 << 20} {
 		begun := filepath.Join(dir, "000099.sst")
 		must(t, os.WriteFile(begun, []byte("abc"), 0o600))
-		must(t, errors.Join(os.Truncate(begun, size), os.Remove(filepath.Join(dir, markName))))
+		must(t, errors.Join(os.Truncate(begun, size), os.RemoveAll(filepath.Join(dir, markName))))
 		s = openTest(t, dir, Options{memTable: 1 << 20})
 		same(t, "a", get(t, s, "a"), "1")
 		must(t, s.Close())

@@ -20,8 +20,8 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-// restore makes new machines from backups and has people open them. They wait for their first log then.
-func (w *world) restore(files []string) {
+// restore makes new machines from backups and has people open them. They wait for their first log then. move may change the address of a node.
+func (w *world) restore(files []string, move func(*slot)) {
 	top, err := setup.LoadTopology(w.lay.Topology())
 	w.must(err)
 	for i := range w.nodes {
@@ -35,6 +35,7 @@ func (w *world) restore(files []string) {
 	t := setup.Topology{Cluster: w.topo.Cluster, Quorum: top.Quorum, Log: w.topo.Log, Keepers: w.topo.Keepers}
 	t.Log.Brokers = w.broker.Addrs()
 	for _, s := range w.nodes {
+		move(s)
 		t.Nodes = append(t.Nodes, s.described())
 	}
 	var all []setup.Backup
@@ -44,7 +45,7 @@ func (w *world) restore(files []string) {
 		all = append(all, b)
 	}
 	old := w.lay
-	w.lay = setup.Layout{Dir: filepath.Join(w.dir, "new")}
+	w.lay = setup.Layout{Dir: filepath.Join(w.dir, fmt.Sprint("new", w.moves))}
 	w.must(setup.Run(context.Background(), setup.Options{Dir: w.lay.Dir, Topology: t, Restore: all}, new(strings.Builder)))
 	key, err := os.ReadFile(old.OperatorKey(1))
 	w.must(err)
@@ -103,7 +104,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 		w.must(os.WriteFile(files[i], b.Bytes(), 0o600))
 	}
 	w.administer(auth.Revocation(old.ID))
-	w.restore(files)
+	w.restore(files, func(*slot) {})
 	done := make(chan struct{})
 	hold := func() {
 		defer close(done)
