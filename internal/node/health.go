@@ -32,7 +32,7 @@ func (n *Node) checks() []api.Check {
 	} else if err := o.rep.Sound(); err != nil {
 		check.Reason = err.Error()
 	}
-	if err := o.rep.Stuck(); errors.Is(err, meta.ErrTooOld) || err != nil && o.rep.Hangs() {
+	if err := o.rep.Stuck(); errors.Is(err, meta.ErrTooOld) || err != nil && o.rep.HangsAlone() {
 		check.OK, check.Reason = false, err.Error()
 	}
 	shards := api.Check{Name: "shards", OK: true}

@@ -275,7 +275,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	}
 	rc := replica.Config{Node: n.cfg.Node.ID, ClusterID: n.cfg.Cluster.ID, Quorum: n.cfg.Quorum, Partitions: n.cfg.Log.Partitions,
 		Store: o.store, Log: o.log, RowKey: o.rowKey, MemberKey: n.memberKey, Clean: o.store.Whole(), Checked: o.store.Checked, Home: o.store.Home(), Incarnation: n.inc,
-		StagedBytes: int64(n.cfg.Limits.StagedBytes), KeepLog: n.cfg.Log.Keep, Logger: n.log, Room: n.hasRoom, Filled: n.filled, Changed: n.setMembers}
+		StagedBytes: int64(n.cfg.Limits.StagedBytes), KeepLog: n.cfg.Log.Keep, Logger: n.log, Room: n.hasRoom, Hangs: o.store.Hangs, Filled: n.filled, Changed: n.setMembers}
 	read := func() (err error) {
 		o.rep, err = replica.New(rc)
 		return err

@@ -243,6 +243,10 @@ func (m *mux) serveNow(id uint64, req []byte) bool {
 
 func (m *mux) serve(id uint64, req []byte) {
 	kind, left, body := splitRequest(req)
+	if (kind == kindStage || kind == kindRevoke) && int(m.remote.handling.Load()) > m.pool.cfg.MaxInFlight*7/8 { // these may wait for a disk that hangs, and reads need places too
+		m.finish(id, req, nil, errTooMany)
+		return
+	}
 	ctx := m.ctx
 	if left > 0 {
 		var cancel context.CancelFunc

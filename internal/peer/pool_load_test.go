@@ -51,6 +51,25 @@ func TestTooManyAtOnce(t *testing.T) {
 	})
 }
 
+// Stages wait for a disk that hangs. The node must still give shards, and tell how it is.
+func TestWritesLeavePlacesForReads(t *testing.T) {
+	hang := func(cfg *PoolConfig) {
+		cfg.MaxInFlight, cfg.Handler = 16, func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
+			if kind == kindStage || kind == kindRevoke {
+				kind = kindHang
+			}
+			return testHandler(ctx, from, kind, req)
+		}
+	}
+	bubble(t, false, hang, pair, func(t *testing.T, c *cluster) {
+		for i := range 40 {
+			c.pool("n1").Go("n2", []byte{kindStage, kindRevoke}[i%2], nil, func([]byte, error) {})
+			synctest.Wait()
+		}
+		echo(t, c.pool("n1"), "n2", "a read")
+	})
+}
+
 func TestFullQueue(t *testing.T) {
 	bubble(t, false, func(cfg *PoolConfig) { cfg.MaxFrame = 100_000 }, pair, func(t *testing.T, c *cluster) {
 		c.net.CutBoth("n1", "n2") // the writer will block

@@ -75,7 +75,7 @@ func (r *Replica) applySome(ctx context.Context, records []entry) error {
 // record that only a later version understands.
 func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 	for tries := 0; ; tries++ {
-		err := r.applyWatched(ctx, records)
+		err := r.applyLatched(ctx, records)
 		if !errors.Is(err, store.ErrDiskFull) && (len(records) > 1 || !errors.Is(err, store.ErrExpired) && !errors.Is(err, meta.ErrTooOld)) {
 			if r.stuck.Swap(nil) != nil && err == nil {
 				r.cfg.Logger.Info("the log is applied again")
@@ -92,30 +92,17 @@ func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 	}
 }
 
-// hangsAfter is how long one transaction of records may take before this node says that its disk hangs.
-const hangsAfter = 5 * time.Second
-
-var errHangs = errors.New("the disk hangs, or the machine is far too slow")
-
-// applyWatched is applyLatched, and makes this node Stuck while that takes too long. A COMMIT waits for the
-// sync of its stage, so this also notices a disk that takes writes into its cache and never syncs them.
-func (r *Replica) applyWatched(ctx context.Context, records []entry) error {
-	told := make(chan struct{})
-	late := time.AfterFunc(hangsAfter, func() {
-		r.stuck.Store(&errHangs)
-		close(told)
-		r.cfg.Logger.Error("the log is not applied for now", "err", errHangs)
-	})
-	err := r.applyLatched(ctx, records)
-	if !late.Stop() {
-		<-told // the caller clears it
+// hangs returns an error while the disk does.
+func (r *Replica) hangs() error {
+	if r.cfg.Hangs == nil || !r.cfg.Hangs() {
+		return nil
 	}
-	return err
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the disk of %s hangs, or is far too slow; use another node", r.cfg.Node))
 }
 
-// Hangs reports whether the disk hangs while k others go on. So it is not true of all nodes at once.
-func (r *Replica) Hangs() bool {
-	return r.stuck.Load() == &errHangs && slices.ContainsFunc(r.all(), func(p *part) bool { return r.Behind(p.id) })
+// HangsAlone reports whether the disk hangs while k others go on. So it is not true of all nodes at once.
+func (r *Replica) HangsAlone() bool {
+	return r.hangs() != nil && slices.ContainsFunc(r.all(), func(p *part) bool { return r.Behind(p.id) })
 }
 
 // Stuck returns why this node applies no records for now, nil if it does. It tries again
@@ -126,9 +113,7 @@ func (r *Replica) Stuck() error {
 	err := r.stuck.Load()
 	switch {
 	case err == nil:
-		return nil
-	case err == &errHangs:
-		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("%s cannot follow the log: %v; use another node", r.cfg.Node, errHangs))
+		return r.hangs()
 	case errors.Is(*err, store.ErrGone):
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the store of %s was deleted or moved, so it cannot follow the log; use another node", r.cfg.Node))
 	case errors.Is(*err, store.ErrDiskFull):

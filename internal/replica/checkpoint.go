@@ -96,13 +96,13 @@ func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, 
 	if err != nil {
 		return err
 	}
-	if row.GetWhole() <= begin || row.GetDue() || !old {
+	if begin > p.begin { // somebody has the right, and one node is enough
+		r.mayNotTrim.Store("")
+	}
+	if p.begin = begin; row.GetWhole() <= begin || row.GetDue() || !old {
 		return nil
 	}
 	err = r.cfg.Log.Trim(ctx, p.id, row.GetWhole())
-	if err == nil {
-		r.mayNotTrim.Store("")
-	}
 	if !errors.Is(err, commitlog.ErrRefused) {
 		return err
 	}

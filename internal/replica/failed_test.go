@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -65,32 +63,6 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 		<-n.Rep.Failed()
 		if !errors.Is(n.Rep.Err(), syscall.EIO) {
 			t.Errorf("it stopped because of: %v", n.Rep.Err())
-		}
-	})
-}
-
-// A disk that hangs gives no error. The node must say so, and not blame the log.
-func TestADiskThatHangsIsNamed(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[0]
-		st := hook(n)
-		c.Settled(time.Minute)
-		once(&st.reserve, func() { time.Sleep(20 * time.Second) })
-		h := c.Begin("app", create("K", "v"))
-		h.Stage(1, 2, 3, 4)
-		off := h.Commit()
-		time.Sleep(10 * time.Second)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if _, err := n.Rep.Barrier(ctx, 0); !strings.Contains(fmt.Sprint(err), "disk hangs") || !n.Rep.Stalled() {
-			t.Errorf("the node says %v", err)
-		}
-		if n.Rep.Hangs() {
-			t.Error("it would leave the load balancer, though it does not know whether all disks hang")
-		}
-		time.Sleep(15 * time.Second)
-		if n.Applied(0, off); n.Rep.Stuck() != nil {
-			t.Errorf("the disk works again: %v", n.Rep.Stuck())
 		}
 	})
 }

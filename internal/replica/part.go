@@ -35,6 +35,7 @@ type part struct {
 	lastTick time.Time // when settleLoop appended a TICK
 	moved    int64     // see CheckpointRow
 	movedAt  time.Time // when trimLoop saw that first
+	begin    int64     // of the log, as trimLoop saw it last
 
 	mu       sync.Mutex
 	head     meta.Head

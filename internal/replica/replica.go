@@ -48,6 +48,8 @@ type Config struct {
 	// Room returns whether new writes may begin: the disk has space for what comes until they
 	// end. nil: always.
 	Room func() bool
+	// Hangs returns whether a write has waited seconds for the disk. nil: never.
+	Hangs func() bool
 	// Filled returns the other members that have their shards, as far as this node hears. See EmptyDisk.
 	// nil: it takes no notice of them.
 	Filled      func() []dsv.NodeID

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -70,7 +71,7 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 		return false, ErrNotCoordinator
 	}
 	p := r.part(q.Tx.Partition)
-	if err := r.Usable(q.Tx.Partition); err != nil {
+	if err := cmp.Or(r.Usable(q.Tx.Partition), r.hangs()); err != nil {
 		return false, err
 	}
 	rank, err := r.Rank(q.NS)

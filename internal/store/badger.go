@@ -42,6 +42,7 @@ type Badger struct {
 	durable  uint64                // the newest commit known to be on the disk
 	failed   atomic.Pointer[error] // why nothing begins any more
 	harmless atomic.Uint64         // the tables were sound after so many mismatches
+	late     atomic.Int32          // see watch
 	soon     atomic.Bool           // a sync is due within SyncWithin
 
 	unlock func() error

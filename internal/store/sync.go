@@ -30,7 +30,9 @@ func (s *Badger) sync(at uint64) error {
 		time.Sleep(time.Until(s.rested))
 		began := time.Now()
 		newest := s.snapshots.last()
+		done := s.watch()
 		err := s.wal.sync()
+		done()
 		s.syncing.Lock()
 		s.underway = false
 		s.rested = time.Time{}
@@ -45,6 +47,25 @@ func (s *Badger) sync(at uint64) error {
 		s.synced.Broadcast()
 	}
 	return nil
+}
+
+// hangsAfter is how long a commit or a sync may take before the disk counts as one that hangs.
+const hangsAfter = 5 * time.Second
+
+// Hangs reports whether a commit or a sync has been under way for five seconds.
+func (s *Badger) Hangs() bool { return s.late.Load() > 0 }
+
+// watch counts an operation on the disk as late from hangsAfter until done is called.
+func (s *Badger) watch() (done func()) {
+	timer := time.AfterFunc(hangsAfter, func() {
+		s.late.Add(1)
+		s.opt.Logger.Error("the disk hangs, or is far too slow: this node takes no writes until it goes on")
+	})
+	return func() {
+		if !timer.Stop() {
+			s.late.Add(-1)
+		}
+	}
 }
 
 // syncSoon starts a sync after SyncWithin, unless one is planned already.

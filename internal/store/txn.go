@@ -246,6 +246,7 @@ func (t *txn) commit() (uint64, error) {
 	if len(t.wrote) == 0 {
 		return t.at, nil
 	}
+	defer t.s.watch()()
 	low := t.s.opt.FreeFloor
 	if t.mode == ReadWriteReserve || !t.puts { // who only deletes makes room, but not at once
 		low /= 2

@@ -29,7 +29,7 @@ func (d *drill) failing() {
 			}
 			brief, stop := context.WithTimeout(ctx, time.Second)
 			defer stop()
-			if said := fmt.Sprint(d.c.WaitReady(brief, 0)); !strings.Contains(said, "the disk hangs") {
+			if said := fmt.Sprint(d.c.WaitReady(brief, 0)); !strings.Contains(said, "the disk of n1 hangs") {
 				return errors.New("/readyz says " + said)
 			}
 			if out, _ := d.c.Ctl(ctx, "status", "--addr", d.c.Endpoint(1)).Output(); !bytes.Contains(out, []byte("n1 takes no writes")) {

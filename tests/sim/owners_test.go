@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"io"
+	"slices"
 	"testing"
 	"time"
 
@@ -88,11 +89,21 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 			}
 			return len(seen)
 		}
+		for i := range w.nodes { // so that one is the first
+			w.net.DelayBoth(host(i), brokerHost, time.Duration(1+20*i)*time.Millisecond)
+		}
 		fault := w.broker.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.DeleteRecords}, Err: kerr.TopicAuthorizationFailed, Count: -1})
 		if n := checkpoints(); n != 1 {
 			w.t.Errorf("%d checkpoints while nobody trims", n)
 		}
+		warns := func(s *slot) bool { return s.replica().MayNotTrim() != "" }
+		if !slices.ContainsFunc(w.nodes, warns) {
+			w.t.Error("no node warns")
+		}
 		fault.Remove()
+		if time.Sleep(10 * time.Second); slices.ContainsFunc(w.nodes, warns) {
+			w.t.Error("a node warns, though another one has trimmed")
+		}
 		if n := checkpoints(); n < 3 {
 			w.t.Errorf("%d checkpoints once nodes may trim", n)
 		}

@@ -1,0 +1,30 @@
+package store
+
+import (
+	"os"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A disk that hangs gives no error. It may take writes into its cache, and never sync them.
+func TestASyncThatHangs(t *testing.T) {
+	if !ownSync {
+		t.Skip("Badger syncs by itself here")
+	}
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		var takes atomic.Int64
+		s := openTest(t, dir, Options{memTable: 1 << 20, fsync: func(*os.File) error { time.Sleep(time.Duration(takes.Load())); return nil }})
+		defer s.Close()
+		takes.Store(int64(8 * time.Second))
+		go put(t, s, "k", "v")
+		for i, want := range []bool{false, true, false} {
+			if time.Sleep(3 * time.Second); s.Hangs() != want {
+				t.Errorf("after %d seconds it hangs: %v", 3*i+3, !want)
+			}
+		}
+		takes.Store(0)
+	})
+}
