@@ -161,6 +161,7 @@ func (n *Node) gauges() []api.Gauge {
 		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: open(func(o *opened) int64 { return is(!o.log.Down()) })},
 		{Name: "dsv_log_damaged", Help: "1 if a part of the log is damaged, and this node refuses what lies there.", Value: open(func(o *opened) int64 { return is(o.rep.Sound() != nil) })},
 		{Name: "dsv_log_misconfigured", Help: "1 if somebody has changed the topics, or this node's rights on them.", Value: open(func(o *opened) int64 { return is(o.log.Wrong() != "") })},
+		{Name: "dsv_log_brokers_out_of_sync", Help: "Kafka brokers that are off, or lack records of the log.", Value: open(func(o *opened) int64 { return int64(len(o.log.OutOfSync())) })},
 		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
 		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
 			return o.repair.Done.Load() + o.repair.Failed.Load()
