@@ -200,9 +200,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 			m.Lag, m.Sealed = max(0, applied-info.Position), false
 			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
-			for p, o := range info.Owners[:min(len(info.Owners), c.rep.Partitions())] { // it may not have read yet that it is an owner
-				m.Whole = m.Whole && o.Applied >= c.rep.Head(dsv.Partition(p)).OwnersChangedAt
-			}
+			m.Whole = m.Whole && (info.Epoch == 0 || info.Epoch >= c.rep.Config().Epoch) // else it may not know yet that it is an owner
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
 				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
