@@ -33,7 +33,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.Stopped != nil && m.Node != st.Node:
 			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):
-			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, or it waits for nodes that are off to learn of a new store or member", m.Node)
+			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, its disk hangs, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):
 			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, has missed most writes, is restored from a backup or has a new root key, it may run without its disk. Before you mount that, see \"A disk was not mounted\" in docs/OPERATIONS.md, or what was written meanwhile can be lost", m.Node, m.Holes, m.Shards)
 		case m.Holes > 0:

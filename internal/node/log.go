@@ -250,7 +250,7 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 			wait = time.Second
 		}
 		down := o.log.Down() || o.rep.Closed()
-		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) {
+		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) || o.store.Hangs() { // that may be over in a moment
 			continue
 		}
 		err := o.rep.Readable()

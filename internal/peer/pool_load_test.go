@@ -54,20 +54,24 @@ func TestTooManyAtOnce(t *testing.T) {
 // Stages wait for a disk that hangs. The node must still give shards, and tell how it is.
 func TestWritesLeavePlacesForReads(t *testing.T) {
 	hang := func(cfg *PoolConfig) {
-		cfg.MaxInFlight, cfg.Handler = 16, func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
+		cfg.MaxInFlight, cfg.MaxFrame, cfg.Handler = 32, 100_000, func(ctx context.Context, from dsv.NodeID, kind byte, req []byte) ([]byte, error) {
 			if kind == kindStage || kind == kindRevoke {
 				kind = kindHang
 			}
 			return testHandler(ctx, from, kind, req)
 		}
 	}
-	bubble(t, false, hang, pair, func(t *testing.T, c *cluster) {
-		for i := range 40 {
-			c.pool("n1").Go("n2", []byte{kindStage, kindRevoke}[i%2], nil, func([]byte, error) {})
-			synctest.Wait()
-		}
-		echo(t, c.pool("n1"), "n2", "a read")
-	})
+	for _, size := range []int{0, 50_000} {
+		bubble(t, false, hang, pair, func(t *testing.T, c *cluster) {
+			for i := range 40 {
+				c.pool("n1").Go("n2", []byte{kindStage, kindRevoke}[i%2], make([]byte, size), func([]byte, error) {})
+				synctest.Wait()
+			}
+			if _, err := c.pool("n1").Call(t.Context(), "n2", kindEcho, make([]byte, 55_000)); err != nil {
+				t.Errorf("a read beside writes of %d bytes: %v", size, err)
+			}
+		})
+	}
 }
 
 func TestFullQueue(t *testing.T) {

@@ -100,9 +100,9 @@ func (r *Replica) hangs() error {
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the disk of %s hangs, or is far too slow; use another node", r.cfg.Node))
 }
 
-// HangsAlone reports whether the disk hangs while k others go on. So it is not true of all nodes at once.
+// HangsAlone reports whether the disk hangs while k others take writes. So it is not true of all nodes at once.
 func (r *Replica) HangsAlone() bool {
-	return r.hangs() != nil && slices.ContainsFunc(r.all(), func(p *part) bool { return r.Behind(p.id) })
+	return r.hangs() != nil && cmp.Or(r.behind.Load(), &behind{}).writeOn >= r.cfg.Quorum.K
 }
 
 // Stuck returns why this node applies no records for now, nil if it does. It tries again

@@ -58,6 +58,7 @@ const maxBehind = 5 * time.Second
 // node has lacked what they have.
 type behind struct {
 	readOn   int
+	writeOn  int    // how many of them take writes
 	revision uint64 // of k others
 	atStart  uint64 // of n-w+1, or of k if that is fewer. It counts only until the log is read, so that liars cannot stop a node that runs
 	since    time.Time
@@ -86,6 +87,7 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	revisions := lists.Map(said, (*wire.Info).GetSettings)
 	slices.Sort(revisions)
 	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
+	b.writeOn = lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() })
 	toldBy := func(n int) uint64 {
 		if len(revisions) < n || revisions[len(revisions)-n] <= uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
 			return 0

@@ -189,7 +189,7 @@ func (s *Badger) Begin(ctx context.Context, mode Mode) (Txn, error) {
 	t := &txn{s: s, mode: mode, at: s.snapshots.begin()}
 	t.badger = s.db.NewTransactionAt(t.at, mode != ReadOnly)
 	if mode != ReadOnly {
-		t.wrote = map[string][]byte{}
+		t.wrote, t.done = map[string][]byte{}, s.watch()
 		t.timer = time.AfterFunc(writeWithin, func() { _ = t.drop(ErrExpired) })
 	}
 	return t, nil

@@ -18,13 +18,17 @@ func TestASyncThatHangs(t *testing.T) {
 		var takes atomic.Int64
 		s := openTest(t, dir, Options{memTable: 1 << 20, fsync: func(*os.File) error { time.Sleep(time.Duration(takes.Load())); return nil }})
 		defer s.Close()
-		takes.Store(int64(8 * time.Second))
+		takes.Store(int64(5 * time.Second))
 		go put(t, s, "k", "v")
 		for i, want := range []bool{false, true, false} {
-			if time.Sleep(3 * time.Second); s.Hangs() != want {
-				t.Errorf("after %d seconds it hangs: %v", 3*i+3, !want)
+			if time.Sleep(2 * time.Second); s.Hangs() != want {
+				t.Errorf("after %d seconds it hangs: %v", 2*i+2, !want)
 			}
 		}
 		takes.Store(0)
+		tx := begin(t, s, ReadWrite) // it may hang in a read
+		if time.Sleep(4 * time.Second); !s.Hangs() || tx.Abort() != nil || s.Hangs() {
+			t.Error("a transaction that keeps all others from writing does not count, or still does")
+		}
 	})
 }

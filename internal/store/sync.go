@@ -49,17 +49,17 @@ func (s *Badger) sync(at uint64) error {
 	return nil
 }
 
-// hangsAfter is how long a commit or a sync may take before the disk counts as one that hangs.
-const hangsAfter = 5 * time.Second
+// hangsAfter is how long the disk may take. A request has a second more.
+const hangsAfter = 3 * time.Second
 
-// Hangs reports whether a commit or a sync has been under way for five seconds.
+// Hangs reports whether a sync, or a transaction that may write, has been under way for three seconds.
 func (s *Badger) Hangs() bool { return s.late.Load() > 0 }
 
 // watch counts an operation on the disk as late from hangsAfter until done is called.
 func (s *Badger) watch() (done func()) {
 	timer := time.AfterFunc(hangsAfter, func() {
 		s.late.Add(1)
-		s.opt.Logger.Error("the disk hangs, or is far too slow: this node takes no writes until it goes on")
+		s.opt.Logger.Error("the disk hangs, or it or the machine is far too slow: this node takes no writes until it goes on")
 	})
 	return func() {
 		if !timer.Stop() {

@@ -19,6 +19,7 @@ type txn struct {
 	mode  Mode
 	at    uint64 // the newest commit that it sees
 	timer *time.Timer
+	done  func() // see watch
 
 	mu     sync.Mutex // the timer ends a transaction that another goroutine uses
 	badger *badger.Txn
@@ -60,6 +61,7 @@ func (t *txn) end(over error) {
 	t.s.snapshots.end(t.at)
 	if t.mode != ReadOnly {
 		t.timer.Stop()
+		t.done()
 		<-t.s.turn
 	}
 }
@@ -246,7 +248,6 @@ func (t *txn) commit() (uint64, error) {
 	if len(t.wrote) == 0 {
 		return t.at, nil
 	}
-	defer t.s.watch()()
 	low := t.s.opt.FreeFloor
 	if t.mode == ReadWriteReserve || !t.puts { // who only deletes makes room, but not at once
 		low /= 2
