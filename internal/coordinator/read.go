@@ -227,7 +227,7 @@ func (r *quorumRead) tooFew(have int) error {
 	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotEnoughShards, Path: r.q.path.String(),
 		Detail: "too few holders answered with a good shard", Have: have, Need: r.k, RetryAfter: time.Second, Err: r.failed}
 	if why := dsv.AsError(r.failed); r.failed != nil && why.Code == dsv.CodeNotReady && !r.confirmed {
-		e.Detail += ": " + why.Detail + ", or read what they have with consistency=local"
+		e.Detail += ": " + why.Detail + ". If they only lag, consistency=local reads what they have"
 	}
 	for rank, h := range r.holders {
 		if _, answered := r.states[rank]; !answered && (r.gathering != nil || !r.c.peers.Reachable(h)) {

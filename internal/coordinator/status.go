@@ -102,7 +102,8 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setState(&st)
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
-	if t, ok := c.rep.Overdue(); ok {
+	follow := c.fewest(&st, func(m dsv.MemberStatus) bool { return c.answers(m) && !stalled(&st, m) }) // it takes k to confirm an expiry
+	if t, ok := c.rep.Overdue(); ok && follow >= st.K {
 		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. After an outage, or with a new log, that ends by itself within a minute. If other nodes say so for longer while Kafka answers, and the log is not gone or closed, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
 	}
 	return st, ctx.Err()
@@ -201,6 +202,7 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			m.Lag, m.Sealed = max(0, applied-info.Position), false
 			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
 			m.Whole = m.Whole && (info.Epoch == 0 || info.Epoch >= c.rep.Config().Epoch) // else it may not know yet that it is an owner
+			info.Refusing = info.Refusing || info.Stalled && info.Settings < c.rep.Book().Revision() // it would wait for the tokens of this node
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
 				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others

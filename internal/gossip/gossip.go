@@ -140,7 +140,7 @@ func (g *Gossip) memberlistConfig(ctx context.Context) (*memberlist.Config, erro
 		}
 		ip, err := new(net.Resolver).LookupNetIP(ctx, "ip", mc.AdvertiseAddr)
 		if err != nil {
-			return nil, fmt.Errorf("advertise: %w", err)
+			return nil, fmt.Errorf("advertise: %w: the name in this node's own row of members must resolve before it starts", err)
 		}
 		mc.AdvertiseAddr = ip[0].Unmap().String()
 	}

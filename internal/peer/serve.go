@@ -136,7 +136,7 @@ func awaitBook(ctx context.Context, rep *replica.Replica, proof *wire.Proof) err
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
 	defer cancel()
 	if err := rep.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: int64(proof.GetRevision()) - 1}); err != nil {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node does not know the newest tokens yet; try again", Err: err}
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: string(rep.Node()) + " does not know the newest tokens yet: try again, or ask dsvctl status", Err: err}
 	}
 	return nil
 }

@@ -82,8 +82,9 @@ type Source struct {
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
 	Config       func() meta.Config       // the newest of any partition
-	Current      func() bool              // see replica; this and Fresh: nil before the node reads the log
+	Current      func() bool              // see replica; this, Fresh and Stuck: nil before the node reads the log
 	Fresh        func(spare bool) bool
+	Stuck        func() error
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -132,7 +133,10 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 	switch q.Want {
 	case wantReport:
 		if q.Closing {
-			err = answer(conn, Report{}, from.spread(10*time.Second, replica.TickRecord()))
+			if err = from.spread(10*time.Second, replica.TickRecord()); err == nil && from.Stuck != nil {
+				err = from.Stuck() // it would not read the log to its end
+			}
+			err = answer(conn, Report{}, err)
 			break
 		}
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)

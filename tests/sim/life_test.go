@@ -161,14 +161,14 @@ func (l *life) step() {
 		l.finish(*l.begun)
 		l.begun = nil
 	case x <= 3:
-		if x == 1 || !spare {
+		if x == 1 || l.quorum.K < 3 { // with k = 2 the command waits for all owners
 			l.allOn()
 		}
 		ch := setup.MemberChange{Old: l.running().id, Stolen: x == 1}
 		if ch.Stolen {
 			l.drop(ch.Old)
 		}
-		if ch = l.join(ch); x == 2 {
+		if ch = l.join(ch); x == 2 && slices.Contains(l.config().Members, ch.Old) { // one that owns nothing leaves at once
 			l.begun = &ch
 		} else {
 			l.finish(ch)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -107,5 +108,28 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 		if n := checkpoints(); n < 3 {
 			w.t.Errorf("%d checkpoints once nodes may trim", n)
 		}
+	})
+}
+
+// Three nodes miss a change of tokens, and too few tell them. They give no shards to a node that has read it.
+func TestStatusCountsNoHolderWithOldTokens(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		for i := 2; i < 5; i++ {
+			w.net.CutBoth(host(i), brokerHost)
+		}
+		time.Sleep(5 * time.Second)
+		if st := w.status(0); st.State != dsv.ReadOnly {
+			w.t.Errorf("before the change it is %s: %q", st.State, st.Why)
+		}
+		s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{"app"}, Verbs: []string{"read"}})
+		w.must(err)
+		w.administer(s)
+		c, session, _ := w.session(0)
+		_, err = c.Get(context.Background(), session, simPath("K1"), dsv.ReadOptions{})
+		if st := w.status(0); err == nil || st.State != dsv.Unavailable {
+			w.t.Errorf("a read gives %v, and status says %s", err, st.State)
+		}
+		w.healLog()
 	})
 }
