@@ -122,6 +122,19 @@ func TestStatusQuotesOtherNodes(t *testing.T) {
 	})
 }
 
+// A node whose clock is ahead refuses tokens that the others take.
+func TestStatusWarnsOfClocks(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		for i, clock := range []int64{time.Now().Unix() + 3600, time.Now().Unix() - 5, 0} { // the last is an earlier version
+			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Clock = clock }
+		}
+		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
+		if err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the clocks of n2 and n1 differ by") {
+			t.Errorf("%q, %v", s.Warnings, err)
+		}
+	})
+}
+
 // A node that does not tell in time, or tells of a fault in its files, may not come back if it is stopped.
 func TestMayStopOnlyWhoCanStart(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {

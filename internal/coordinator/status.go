@@ -200,12 +200,14 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 		case err == nil:
 			m.Shards, m.Holes, m.Staged, m.Position = info.Shards, info.Holes, info.Staged, info.Position
 			m.Lag, m.Sealed = max(0, applied-info.Position), false
-			m.Whole, m.Stalled, m.Level = info.Whole && !slices.ContainsFunc(info.Positions, c.rep.Differs), info.Stalled, int(info.Level)
-			m.Whole = m.Whole && (info.Epoch == 0 || info.Epoch >= c.rep.Config().Epoch) // else it may not know yet that it is an owner
+			m.Whole = info.Whole && (info.Epoch == 0 || info.Epoch >= c.rep.Config().Epoch) && !slices.ContainsFunc(info.Positions, c.rep.Differs) // with an older CONFIG it may not know that it is an owner
+			m.Stalled, m.Level = info.Stalled, int(info.Level)
 			info.Refusing = info.Refusing || info.Stalled && info.Settings < c.rep.Book().Revision() // it would wait for the tokens of this node
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
 				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
+			} else if off := time.Since(time.Unix(info.Clock, 0)).Abs(); info.Clock != 0 && off > 10*time.Second {
+				warnings[i] = fmt.Sprintf("the clocks of %s and %s differ by %v: set them right, since each node ends tokens and certificates by its own", m.Node, c.rep.Node(), off.Truncate(time.Second))
 			}
 		case dsv.CodeOf(err) == dsv.CodeSealed:
 			m.Sealed = true

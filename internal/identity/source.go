@@ -81,7 +81,7 @@ func (i *Identity) Reload() (changed bool, err error) {
 // Trusts tells the authorities in use from others, like "2 authorities, 1a2b3c4d".
 func (i *Identity) Trusts() string { return i.source.now.Load().trusts }
 
-// Refuses reports whether the files had a fault when they were last read.
+// Refuses reports whether the files had a fault when they were last read, or the Workload API does not answer.
 func (i *Identity) Refuses() bool { return i.source.refused.Load() }
 
 // take puts in use what was read just now, or notes that it is refused.
@@ -153,7 +153,7 @@ type End struct {
 func endOf(c *x509.Certificate) End {
 	e := End{c.Subject.CommonName, c.NotAfter, c.NotAfter.Add(-min(warnBefore, c.NotAfter.Sub(c.NotBefore)/3)), ""}
 	if id, err := certID(c); err == nil {
-		e.Who, e.then = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares, and it is good for nothing else"
+		e.Who, e.then = string(id.Role)+" "+id.Name, "; until then, nodes and keepers still give each other root-key shares unless it is from SPIFFE, and it is good for nothing else"
 	} else if c.IsCA {
 		e.Who = "the authority"
 	}
@@ -207,5 +207,8 @@ func (i *Identity) Ends() []End {
 	return peers
 }
 
-// Ended reports whether the own certificate has ended.
-func (i *Identity) Ended() bool { return i.source.now.Load().own().State() == "ended" }
+// Ended reports whether the own certificate has ended, or has not begun by this machine's clock.
+func (i *Identity) Ended() bool {
+	leaf := i.source.now.Load().cert.Leaf
+	return leaf != nil && (time.Now().After(leaf.NotAfter) || time.Now().Before(leaf.NotBefore))
+}

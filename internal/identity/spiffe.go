@@ -53,6 +53,9 @@ type follower struct {
 }
 
 func (w *follower) OnX509ContextWatchError(err error) {
+	if w.own != nil {
+		w.own.source.refused.Store(true) // a start would wait for the agent
+	}
 	if !errors.Is(err, context.Canceled) {
 		w.log.Warn("the SPIFFE Workload API does not answer; this is tried again", "err", err)
 	}

@@ -3,6 +3,7 @@ package identity
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv/tests/workload"
@@ -62,4 +63,26 @@ func TestWorkloadAPI(t *testing.T) {
 	if n1.ID().Name != "n1" {
 		t.Error("the identity became another one")
 	}
+	for _, away := range []bool{true, false} { // while it is, a start would wait
+		if away {
+			a.HangUp()
+		} else {
+			a.Say(svids(t, next.WithoutOthers(), [2]string{"node", "n1"})...)
+		}
+		for end := time.Now().Add(10 * time.Second); n1.Refuses() != away; time.Sleep(time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("the agent is away: %v, and the identity says the opposite", away)
+			}
+		}
+	}
+}
+
+// The clock of a machine is set back to before its certificate. Nobody takes what it shows.
+func TestACertificateThatHasNotBegun(t *testing.T) {
+	n1 := mustIdentity(t, mustCA(t, domain), RoleNode, "n1")
+	synctest.Test(t, func(t *testing.T) { // it is 2000 there
+		if !n1.Ended() {
+			t.Error("it counts as good")
+		}
+	})
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -45,7 +46,7 @@ func (n *Node) checks() []api.Check {
 	}
 	cert := api.Check{Name: "certificate", OK: true}
 	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {
-		cert.OK, cert.Reason = false, "it has ended: renew it"
+		cert.OK, cert.Reason = false, "it has ended: renew it. Or the clock of this machine is wrong"
 	}
 	return []api.Check{check, shards, cert}
 }
@@ -81,6 +82,14 @@ func (n *Node) hasRoom() bool {
 	return free < 0 || free >= floor
 }
 
+// tooFull returns an error if the disk has too little room to apply the log.
+func (n *Node) tooFull() error {
+	if free, floor := n.disk(); free >= 0 && free < floor/2 {
+		return fmt.Errorf("the disk of %s is full", n.cfg.Node.ID)
+	}
+	return nil
+}
+
 // describe tells other nodes what their status shows of this one.
 func (n *Node) describe(i *wire.Info) {
 	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
@@ -102,7 +111,7 @@ func (n *Node) describe(i *wire.Info) {
 func (n *Node) refusal() string {
 	var what []string
 	if slices.ContainsFunc(n.ids, (*identity.Identity).Refuses) {
-		what = append(what, "its certificate files")
+		what = append(what, "its certificate files, or a certificate from SPIFFE")
 	}
 	if n.fileFaults.has("people") {
 		what = append(what, "its file of the people")

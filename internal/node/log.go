@@ -141,12 +141,12 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 
 // keptBack tells why this node does not start again for a new log now, in words that follow its name; "" if it does.
 func (n *Node) keptBack() string {
-	switch free, floor := n.disk(); {
+	switch {
 	case n.diskless(): // its process may have the last shards of some secrets
 		return `does not start again for it, since it would come back empty: see "A store was deleted" in docs/OPERATIONS.md`
 	case n.lacksKeepers() > 0:
 		return "follows it once enough keepers hold its root key: start the keepers"
-	case free >= 0 && free < floor/2: // it could store nothing of the new log, and would stop to serve reads
+	case n.tooFull() != nil: // it could store nothing of the new log, and would stop to serve reads
 		return "follows it once its disk has room"
 	}
 	return n.refusal()

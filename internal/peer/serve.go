@@ -160,7 +160,7 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	st := rep.Stats()
 	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Epoch: rep.Config().Epoch, Whole: rep.Whole(), Owners: rep.Owners(), Changes: rep.RecentChanges(),
-		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.Judging() != nil, Displaced: rep.Displaced(), Level: meta.Level, SettingsStopped: rep.Diverged(commitlog.Control) != ""}
+		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.Judging() != nil, Displaced: rep.Displaced(), Level: meta.Level, Clock: time.Now().Unix(), SettingsStopped: rep.Diverged(commitlog.Control) != ""}
 	if p.Describe != nil {
 		p.Describe(i)
 	}

@@ -102,7 +102,7 @@ func (r *Replica) hangs() error {
 
 // HangsAlone reports whether the disk hangs while k others take writes. So it is not true of all nodes at once.
 func (r *Replica) HangsAlone() bool {
-	return r.hangs() != nil && cmp.Or(r.behind.Load(), &behind{}).writeOn >= r.cfg.Quorum.K
+	return r.hangs() != nil && cmp.Or(r.behind.Load(), &behind{}).alone
 }
 
 // Stuck returns why this node applies no records for now, nil if it does. It tries again

@@ -58,7 +58,8 @@ const maxBehind = 5 * time.Second
 // node has lacked what they have.
 type behind struct {
 	readOn   int
-	writeOn  int    // how many of them take writes
+	hangs    bool   // this node's disk
+	alone    bool   // and k others take writes
 	revision uint64 // of k others
 	atStart  uint64 // of n-w+1, or of k if that is fewer. It counts only until the log is read, so that liars cannot stop a node that runs
 	since    time.Time
@@ -87,7 +88,6 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	revisions := lists.Map(said, (*wire.Info).GetSettings)
 	slices.Sort(revisions)
 	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
-	b.writeOn = lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() })
 	toldBy := func(n int) uint64 {
 		if len(revisions) < n || revisions[len(revisions)-n] <= uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
 			return 0
@@ -95,6 +95,9 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 		return revisions[len(revisions)-n]
 	}
 	old, q := cmp.Or(r.behind.Load(), &behind{}), r.cfg.Quorum
+	if b.hangs = r.hangs() != nil; b.hangs && old.hangs { // by the second time the others have noticed it too, if all disks hang
+		b.alone = lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() }) >= q.K
+	}
 	b.revision, b.atStart = toldBy(q.K), max(old.atStart, toldBy(min(q.K, q.N-q.W+1)))
 	if old.revision > r.Book().Revision() {
 		b.revision, b.since = max(b.revision, old.revision), old.since

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -63,6 +64,29 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 		<-n.Rep.Failed()
 		if !errors.Is(n.Rep.Err(), syscall.EIO) {
 			t.Errorf("it stopped because of: %v", n.Rep.Err())
+		}
+	})
+}
+
+// A node whose disk hangs takes no stage. It leaves the load balancer only if others still take writes, once they have had time to notice.
+func TestADiskThatHangsAlone(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var hangs atomic.Bool
+		n := c.Nodes[0]
+		n.Stop()
+		rc := n.Config()
+		rc.Hangs = hangs.Load
+		c.Must(n.Open(rc))
+		n.Ready()
+		hangs.Store(true)
+		if _, err := n.Rep.Stage(t.Context(), c.Begin("app", create("K", "v")).StageRequest(0)); err == nil || !n.Rep.Stalled() {
+			t.Errorf("it takes writes: %v", err)
+		}
+		for i, step := range []struct{ stalled, alone bool }{{false, false}, {true, false}, {false, true}} {
+			said := &wire.Info{Stalled: step.stalled}
+			if n.Tell(said, said, said, said); n.Rep.HangsAlone() != step.alone {
+				t.Errorf("step %d: it hangs alone: %v", i, !step.alone)
+			}
 		}
 	})
 }

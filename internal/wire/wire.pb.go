@@ -820,6 +820,7 @@ type Info struct {
 	Unreadable      int64                  `protobuf:"varint,25,opt,name=unreadable,proto3" json:"unreadable,omitempty"`                                  // see dsv.MemberStatus
 	Refusing        bool                   `protobuf:"varint,26,opt,name=refusing,proto3" json:"refusing,omitempty"`                                      // it judges no caller, and so gives no shards
 	Epoch           uint64                 `protobuf:"varint,27,opt,name=epoch,proto3" json:"epoch,omitempty"`                                            // of the newest CONFIG that it had read when it set whole; earlier versions do not tell
+	Clock           int64                  `protobuf:"varint,28,opt,name=clock,proto3" json:"clock,omitempty"`                                            // its time, in seconds since 1970; earlier versions do not tell
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1039,6 +1040,13 @@ func (x *Info) GetRefusing() bool {
 func (x *Info) GetEpoch() uint64 {
 	if x != nil {
 		return x.Epoch
+	}
+	return 0
+}
+
+func (x *Info) GetClock() int64 {
+	if x != nil {
+		return x.Clock
 	}
 	return 0
 }
@@ -1749,7 +1757,7 @@ const file_wire_proto_rawDesc = "" +
 	"\x05parts\x18\x01 \x03(\v2\x11.dsv.wire.v1.PartR\x05parts\"0\n" +
 	"\x04Part\x12\x14\n" +
 	"\x05state\x18\x01 \x01(\rR\x05state\x12\x12\n" +
-	"\x04part\x18\x02 \x01(\fR\x04part\"\xb6\x06\n" +
+	"\x04part\x18\x02 \x01(\fR\x04part\"\xcc\x06\n" +
 	"\x04Info\x12\x16\n" +
 	"\x06shards\x18\x01 \x01(\x03R\x06shards\x12\x14\n" +
 	"\x05holes\x18\x02 \x01(\x03R\x05holes\x12\x16\n" +
@@ -1781,7 +1789,8 @@ const file_wire_proto_rawDesc = "" +
 	"unreadable\x18\x19 \x01(\x03R\n" +
 	"unreadable\x12\x1a\n" +
 	"\brefusing\x18\x1a \x01(\bR\brefusing\x12\x14\n" +
-	"\x05epoch\x18\x1b \x01(\x04R\x05epoch\"\xb8\x01\n" +
+	"\x05epoch\x18\x1b \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05clock\x18\x1c \x01(\x03R\x05clock\"\xb8\x01\n" +
 	"\bPosition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12#\n" +

@@ -37,14 +37,14 @@ func (d *drill) disk() {
 	d.Step("something else fills the disk of n1 to the last byte", full(0))
 	d.Step("secrets are stored on the other four", d.store(100))
 	d.Step("the disks of n2 and n3 are filled too", full(1, 2))
-	d.Step("a write is refused, with the reason", d.refused(dsv.CodeDiskFull))
-	d.Step("every secret is read", d.readAll)
 	d.Step("the log is not closed, since too few could read its end", func(ctx context.Context) error {
 		if out, _ := d.rebuilding(ctx, "--close").CombinedOutput(); !bytes.Contains(out, []byte("has closed nothing")) {
 			return fmt.Errorf("dsvctl log rebuild says\n%s", out)
 		}
 		return nil
 	})
+	d.Step("a write is refused, with the reason", d.refused(dsv.CodeDiskFull))
+	d.Step("every secret is read", d.readAll)
 	d.Step("n1 is killed, and starts on its full disk", func(ctx context.Context) error {
 		return errors.Join(d.c.Node(0).Kill(), d.c.Node(0).Start(), d.c.WaitReady(ctx, 0))
 	})
