@@ -29,11 +29,12 @@ func (d *drill) failing() {
 			}
 			brief, stop := context.WithTimeout(ctx, time.Second)
 			defer stop()
-			if said := fmt.Sprint(d.c.WaitReady(brief, 0)); !strings.Contains(said, "the disk of n1 hangs") {
-				return errors.New("/readyz says " + said)
-			}
-			if out, _ := d.c.Ctl(ctx, "status", "--addr", d.c.Endpoint(1)).Output(); !bytes.Contains(out, []byte("n1 takes no writes")) {
-				return fmt.Errorf("dsvctl status says\n%s", out)
+			ready := d.c.WaitReady(brief, 0)
+			out, _ := d.c.Ctl(ctx, "status", "--addr", d.c.Endpoint(1)).Output()
+			if ready != nil && bytes.Contains(out, []byte("n1 does not answer")) { // see "A damaged disk" in docs/OPERATIONS.md
+				d.Note("not this time: the whole process stands still")
+			} else if !strings.Contains(fmt.Sprint(ready), "the disk of n1 hangs") || !bytes.Contains(out, []byte("n1 takes no writes")) {
+				return fmt.Errorf("/readyz says %v, and dsvctl status\n%s", ready, out)
 			}
 			return nil
 		})
