@@ -31,7 +31,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		case m.State == "diskless":
 			why(dsv.Degraded, "%s says that its store was deleted, moved or mounted over: before you restart it, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
 		case m.Stopped != nil && m.Node != st.Node:
-			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: https://%s/readyz?verbose says why", m.Node, m.Addr)
+			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
 		case stalled(st, m) && !full(m):
 			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, its disk hangs, or it waits for nodes that are off to learn of a new store or member", m.Node)
 		case mostlyEmpty(m):

@@ -37,7 +37,7 @@ type source struct {
 	read func() (ID, *material, error) // nil: there is nothing to read again
 
 	now     atomic.Pointer[material]
-	refused atomic.Bool // the last Reload had an error
+	refused atomic.Bool // see Refuses
 
 	mu   sync.Mutex // guards seen, and is held while now is replaced
 	seen map[ID]sighting

@@ -77,7 +77,7 @@ func TestWorkloadAPI(t *testing.T) {
 	}
 }
 
-// The clock of a machine is set back to before its certificate. Nobody takes what it shows.
+// The clock of a machine is set back to before its certificate. It takes no certificate of that age from others then.
 func TestACertificateThatHasNotBegun(t *testing.T) {
 	n1 := mustIdentity(t, mustCA(t, domain), RoleNode, "n1")
 	synctest.Test(t, func(t *testing.T) { // it is 2000 there

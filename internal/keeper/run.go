@@ -168,7 +168,7 @@ func (c *Client) fill(ctx context.Context, l *link, s sight) (held bool) {
 	}
 	seen := dsv.KeeperStatus{Reachable: true, Holds: true, Generation: c.split.generation, Trusts: s.trusts}
 	if s.refuses {
-		seen.Problem = "cannot take its certificate files, and would not start again: its log says why"
+		seen.Problem = "cannot take its certificate files, or a certificate from SPIFFE, and would not start again: its log says why"
 	}
 	c.note(l, seen)
 	return held

@@ -28,7 +28,7 @@ type answer struct {
 	claimed    uint64 // the highest generation that was claimed; 0 = none
 	claim      string // under which word
 	stored     bool   // the share was not held before
-	refuses    bool   // the keeper cannot take its certificate files
+	refuses    bool   // see identity.Refuses
 	trusts     string // its authorities
 	body       []byte // the share: secret, and only where it was asked for
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, has lost
-// its store, or must finish something before another machine is replaced. A missing log, missing nodes and full
+// its store, waits for its disk while others do not, or must finish something before another machine is replaced. A missing log, missing nodes and full
 // disks can affect all nodes at once. They fail no check, or a load balancer would drop every node.
 func (n *Node) checks() []api.Check {
 	o := n.opened.Load()

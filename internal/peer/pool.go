@@ -43,7 +43,7 @@ type PoolConfig struct {
 
 	Handler     Handler
 	MaxFrame    int // bytes of one frame, default 8 MiB
-	MaxInFlight int // requests of one peer handled at once, default 1024; more are answered KindTooMany
+	MaxInFlight int // requests of one peer handled at once, default 1024; more are answered KindTooMany, and so are writes above 7/8 of it
 	Logger      *slog.Logger
 }
 

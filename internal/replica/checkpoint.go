@@ -122,7 +122,7 @@ func (r *Replica) MayNotTrim() string {
 }
 
 // markDue reports whether this node should ask for a checkpoint. It says so one time in three, so
-// that not all nodes ask at once. It ignores the MARKs of earlier logs, and waits for the trim: maybe only another node has that right.
+// that not all nodes ask at once. It ignores the MARKs of earlier logs, and waits for the trim: maybe only another node has the right to it.
 func (r *Replica) markDue(p *part, row *metapb.CheckpointRow, old bool) bool {
 	if p.moved != row.GetMoved() {
 		p.moved, p.movedAt = row.GetMoved(), time.Now()

@@ -89,7 +89,7 @@ func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
 	return n.report(ctx, question{Want: wantBrokers, Generation: generation})
 }
 
-// MayClose returns an error unless each partition that is still open takes a record from the node. Earlier versions test nothing.
+// MayClose returns an error unless each partition that is still open takes a record from the node, and the node can apply records. Earlier versions test nothing.
 func (n *Node) MayClose(ctx context.Context) error {
 	_, err := n.report(ctx, question{Want: wantReport, Closing: true})
 	return err

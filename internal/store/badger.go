@@ -53,7 +53,7 @@ type Badger struct {
 
 // OpenBadger opens the store in opt.Dir, and makes it if there is none. It reads
 // and checks all tables first. ErrCorrupt means that the directory has to be rebuilt
-// from elsewhere, ErrVersion that nothing is wrong with it. Nothing is deleted then.
+// from elsewhere, ErrVersion that nothing is wrong with it. No row is deleted then.
 func OpenBadger(opt Options) (s *Badger, err error) {
 	if opt, err = opt.complete(); err != nil {
 		return nil, fmt.Errorf("store: options: %w", err)
@@ -109,7 +109,7 @@ func openLocked(opt Options) (s *Badger, err error) {
 	if err != nil {
 		return nil, err
 	}
-	closedAt, clean, err := takeMark(opt.Dir) // before Badger may begin a table, see verify
+	closedAt, clean, err := takeMark(opt.Dir) // before Badger may begin a table, see verify. So a start that fails from here on counts as a crash
 	if err != nil {
 		return nil, err
 	}

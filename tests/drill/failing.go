@@ -23,13 +23,17 @@ func (d *drill) failing() {
 			return err
 		}
 		defer func() { err = errors.Join(err, d.disks[0].Thaw()) }()
-		return cluster.Within(ctx, time.Minute, func() error {
+		began, wasReady := time.Now(), time.Duration(0)
+		err = cluster.Within(ctx, time.Minute, func() error {
 			if err := d.create(ctx, d.nodes[1]); err != nil {
 				return err
 			}
 			brief, stop := context.WithTimeout(ctx, time.Second)
 			defer stop()
-			ready := d.c.WaitReady(brief, 0)
+			asked, ready := time.Since(began), d.c.WaitReady(brief, 0)
+			if ready == nil {
+				wasReady = asked
+			}
 			out, _ := d.c.Ctl(ctx, "status", "--addr", d.c.Endpoint(1)).Output()
 			if ready != nil && bytes.Contains(out, []byte("n1 does not answer")) { // see "A damaged disk" in docs/OPERATIONS.md
 				d.Note("not this time: the whole process stands still")
@@ -38,6 +42,10 @@ func (d *drill) failing() {
 			}
 			return nil
 		})
+		if wasReady > 12*time.Second { // it should take five; a process that stands still later must not hide that
+			return fmt.Errorf("n1 was still ready after %v", wasReady)
+		}
+		return err
 	})
 	d.Step("the disk goes on, and the cluster is healthy by itself", d.healthy)
 	d.Step("the file system turns read-only: n1 ends, and says where to look", func(ctx context.Context) error {

@@ -2,8 +2,10 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -38,12 +40,15 @@ func TestOldDisksDoNotStopANewLog(t *testing.T) {
 		w.must(w.broker.Fake().DeleteTopic("sim.control"))
 		w.healLog()
 		time.Sleep(20 * time.Second)
-		_ = w.rebuildLog(&hook{on: "the new topics have all of it", f: func() { // it waits for n1 in vain
+		stop := &hook{on: "the new topics have all of it", f: func() {
 			w.stopNode(0)
 			for i := 1; i < 5; i++ {
 				w.net.DelayBoth(host(i), brokerHost, 100*time.Millisecond)
 			}
-		}}, setup.Rebuilding{})
+		}}
+		if err := w.rebuildLog(stop, setup.Rebuilding{}); stop.f != nil || !strings.Contains(fmt.Sprint(err), "n1 does not follow") {
+			w.t.Fatalf("this shows nothing: %v", err)
+		}
 		w.restartFor(time.Minute)
 		w.must(w.write(1, simPath("K2").NS, dsv.Op{Kind: dsv.OpPut, Key: simPath("K2").Key, Value: dsv.SecretOf([]byte("v"))}))
 	})
@@ -69,11 +74,13 @@ func TestASpareThatLagsIsNotWhole(t *testing.T) {
 			}
 		}
 		w.net.HealBoth(host(5), brokerHost)
-		w.must(<-done)
+		if w.must(<-done); cut.f != nil {
+			w.t.Error("this shows nothing: n6 was not cut off")
+		}
 	})
 }
 
-// Only one node may have the right to trim. If the others began the next checkpoint before it has, it would keep the
+// Maybe only one node has the right to trim. If the others began the next checkpoint before it has, it would keep the
 // records of both.
 func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
