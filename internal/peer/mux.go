@@ -241,14 +241,6 @@ func (m *mux) queued() {
 	}
 }
 
-// takeOut removes and returns the queued frames. m.mu is held.
-func (m *mux) takeOut() []byte {
-	buf := m.out
-	m.out, m.spare = m.spare, nil
-	m.room.Broadcast()
-	return buf
-}
-
 // written wipes a batch and keeps its buffer for the next one.
 func (m *mux) written(buf []byte) {
 	clear(buf)

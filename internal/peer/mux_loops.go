@@ -41,7 +41,9 @@ func (m *mux) drain() error {
 			m.mu.Unlock()
 			return nil
 		}
-		buf := m.takeOut()
+		buf := m.out
+		m.out, m.spare = m.spare, nil
+		m.room.Broadcast()
 		m.mu.Unlock()
 		err := m.write(buf)
 		m.written(buf)
