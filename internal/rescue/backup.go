@@ -3,14 +3,12 @@ package rescue
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 	"os"
 	"slices"
@@ -150,19 +148,22 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	if err := writeJSON(out, h); err != nil {
 		return err
 	}
-	sent, again := sha256.New(), sha256.New()
-	if err := cut(tx, key, sent, func(rows []*metapb.Row) error {
+	sent, err := cut(tx, key, func(rows []*metapb.Row) error {
 		b := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
 		nonce := mac(key, "nonce", b)[:nonceSize:nonceSize]
 		return writeFrame(out, aead.Seal(nonce, nonce, b, nil))
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	// A scan ends at some damage without an error. Verify finds damage that stays, and a second scan damage that has passed.
 	conf, _ := h.Config() // without one, no reader takes the backup
-	if err := cmp.Or(replica.Verify(tx, conf.Partitions), cut(tx, key, again, func([]*metapb.Row) error { return nil })); err != nil {
+	if err := replica.Verify(tx, conf.Partitions); err != nil {
 		return err
-	} else if !bytes.Equal(sent.Sum(nil), again.Sum(nil)) {
+	}
+	if again, err := scan(tx, func(*metapb.Row) error { return nil }); err != nil {
+		return err
+	} else if !bytes.Equal(sent, again) {
 		return errors.New("two reads of the store gave different rows: check the disk and the memory of this machine")
 	}
 	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
@@ -171,27 +172,37 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	return buffer.Flush()
 }
 
-// cut calls each with the rows of every piece of a backup, and writes their keys and values to sum.
-func cut(tx store.Txn, key dsv.Secret, sum hash.Hash, each func([]*metapb.Row) error) error {
-	var rows []*metapb.Row
-	size := 0
-	if err := replica.EachOfCopy(tx, func(page *metapb.State) error {
+// scan calls each with every row of a backup. It returns the SHA-256 of their keys and values.
+func scan(tx store.Txn, each func(*metapb.Row) error) ([]byte, error) {
+	sum := sha256.New()
+	err := replica.EachOfCopy(tx, func(page *metapb.State) error {
 		for _, r := range page.GetRows() {
 			sum.Write(slices.Concat(r.GetKey(), r.GetValue()))
-			n := proto.Size(r)
-			if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
-				if err := each(rows); err != nil {
-					return err
-				}
-				rows, size = nil, 0
+			if err := each(r); err != nil {
+				return err
 			}
-			rows, size = append(rows, r), size+n
 		}
 		return nil
-	}); err != nil {
+	})
+	return sum.Sum(nil), err
+}
+
+// cut is scan that calls each with the rows of every piece.
+func cut(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) ([]byte, error) {
+	var rows []*metapb.Row
+	size := 0
+	sum, err := scan(tx, func(r *metapb.Row) (err error) {
+		n := proto.Size(r)
+		if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
+			err, rows, size = each(rows), nil, 0
+		}
+		rows, size = append(rows, r), size+n
 		return err
+	})
+	if err != nil {
+		return nil, err
 	}
-	return each(rows)
+	return sum, each(rows)
 }
 
 func mac(key dsv.Secret, use string, b []byte) []byte {

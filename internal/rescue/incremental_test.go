@@ -53,12 +53,17 @@ func alone(t *testing.T) (c meta.Config, signed []byte) {
 	return c, signed
 }
 
+// sourceOf is a node of alone that has this store.
+func sourceOf(st store.Store, conf meta.Config) rescue.Source {
+	return rescue.Source{Follows: func() bool { return true }, Store: st, ClusterID: conf.ClusterID, Backup: rescue.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+}
+
 // twoBackups returns a store and two backups of it. Between them rows came, changed and went.
 func twoBackups(t *testing.T) (st store.Store, older, newer []byte) {
 	st = store.OpenMemory()
 	t.Cleanup(func() { st.Close() })
 	conf, signed := alone(t)
-	s := rescue.Source{Follows: func() bool { return true }, Store: st, ClusterID: conf.ClusterID, Backup: rescue.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+	s := sourceOf(st, conf)
 	after := func(change func(store.Txn)) []byte {
 		tx, err := st.Begin(ctx, store.ReadWrite)
 		must(t, err)

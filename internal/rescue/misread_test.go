@@ -5,7 +5,6 @@ import (
 	"context"
 	"testing"
 
-	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -41,8 +40,7 @@ func TestAMisreadSpoilsNoBackup(t *testing.T) {
 		"a lost row":   func(rows []store.Row) []store.Row { return rows[1:] },
 		"an older row": func(rows []store.Row) []store.Row { rows[0].Value[0]++; return rows },
 	} {
-		s := rescue.Source{Follows: func() bool { return true }, Store: &misreading{st, spoil}, ClusterID: conf.ClusterID,
-			Backup: rescue.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+		s := sourceOf(&misreading{st, spoil}, conf)
 		var b bytes.Buffer
 		if sent, read := s.SendBackup(&b), check(&b); (sent == nil) != (spoil == nil) || (read == nil) != (spoil == nil) {
 			t.Errorf("%s: the node says %v, and the reader %v", name, sent, read)

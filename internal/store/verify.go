@@ -50,12 +50,12 @@ func verify(opt badger.Options) (used bool, err error) {
 		return true, err
 	}
 	defer indexes.Close()
-	_, crashed := os.Stat(filepath.Join(opt.Dir, markName))
+	_, noMark := os.Stat(filepath.Join(opt.Dir, markName))
 	newest := slices.Max(slices.AppendSeq([]uint64{0}, maps.Keys(manifest.Tables)))
 	for _, path := range files {
 		id, isTable := table.ParseFileID(path)
 		listed, ok := manifest.Tables[id]
-		if isTable && id > newest && crashed == nil {
+		if isTable && id > newest && noMark == nil { // a clean close leaves no table that is only begun
 			return true, fmt.Errorf("%w: %s ends before it names %s", ErrCorrupt, badger.ManifestFilename, filepath.Base(path))
 		} else if isTable && !ok {
 			continue // it is left from a crash, and Badger deletes it
