@@ -103,8 +103,15 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				switch end {
 				case "appended":
 					k.bring(w)
-				case "expired":
-					time.Sleep(15 * time.Second)
+				case "expired": // after about 14 s: nodes append their TICKs at random
+					w.eventually(time.Minute, func() error {
+						for _, s := range w.nodes {
+							if tx, ok := s.replica().Overdue(); ok {
+								return fmt.Errorf("%s still holds %s", s.id, tx)
+							}
+						}
+						return nil
+					})
 				case "rebuilt":
 					w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 					w.restartFor(20 * time.Second)
