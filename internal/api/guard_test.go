@@ -231,7 +231,7 @@ func TestRoutesThatAskForNoRight(t *testing.T) {
 		got[rt.Guard] += " " + rt.Pattern
 	}
 	for guard, want := range map[api.Guard]string{
-		api.Public: " /livez /readyz /v1/openapi.json",
+		api.Public: " /livez /livez /readyz /readyz /v1/openapi.json",
 		api.Known:  " /v1/operations/{id} /v1/ns /v1/ns/{ns}/env",
 	} {
 		if got[guard] != want {

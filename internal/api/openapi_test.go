@@ -265,6 +265,8 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"GET", "/v1/cluster", "", "", 200, nil},
 		{"GET", "/livez", "", "", 200, nil},
 		{"GET", "/readyz", "?verbose", "", 200, nil},
+		{"HEAD", "/livez", "", "", 200, nil},
+		{"HEAD", "/readyz", "", "", 200, nil},
 		{"GET", "/metrics", "", "", 200, nil},
 		{"GET", "/v1/openapi.json", "", "", 200, nil},
 	} {

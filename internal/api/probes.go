@@ -5,6 +5,14 @@ import (
 	_ "embed"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/dsvault/dsv"
 )
 
 //go:embed openapi.json
@@ -48,9 +56,38 @@ func (c *call) checks() []Check {
 	return append(checks, c.s.cfg.Checks()...)
 }
 
-// showMetrics is GET /metrics, in Prometheus' text form.
+// showMetrics is GET /metrics, in Prometheus' text form. The figures of the cluster are those of /v1/cluster. If
+// that does not end in time, they are unknown, and left out.
 func (c *call) showMetrics() error {
+	all := prometheus.NewRegistry()
+	all.MustRegister(c.s.duration, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	add := func(name, help string, value float64, label ...string) {
+		o, get := prometheus.Opts{Name: name, Help: help}, func() float64 { return value }
+		if label != nil {
+			o.ConstLabels = prometheus.Labels{label[0]: label[1]}
+		}
+		if strings.HasSuffix(name, "_total") {
+			all.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(o), get))
+		} else {
+			all.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts(o), get))
+		}
+	}
+	if st, err := c.coord.Status(c.ctx, c.session); err == nil {
+		for _, state := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable} {
+			add("dsv_cluster_state", "1 for the state that dsvctl status shows at this node.", map[string]float64{st.State: 1}[state], "state", state)
+		}
+		add("dsv_cluster_margin", "How many more members may be lost before a secret cannot be read.", float64(st.Margin))
+		add("dsv_cluster_members", "Members of the cluster.", float64(len(st.Members)))
+		add("dsv_cluster_members_reachable", "Members that are open and answer this node, itself included.", float64(st.Reachable))
+		add("dsv_cluster_alarms", "Alarms that dsvctl status shows at this node.", float64(len(st.Alarms)))
+		add("dsv_cluster_warnings", "Warnings that dsvctl status shows at this node.", float64(len(st.Warnings)))
+		if len(st.Partitions) > 0 && !slices.ContainsFunc(st.Partitions, func(p dsv.PartitionStatus) bool { return p.End < 0 }) {
+			add("dsv_log_lag_records", "Records in the log that this node has not applied. It is missing while Kafka does not tell.", float64(st.Members[0].Lag))
+		}
+	}
+	add("dsv_http_in_flight", "Requests being answered.", float64(c.s.inFlight.Used()))
+	c.s.cfg.Metrics(add)
 	c.begin(http.StatusOK)
-	c.s.metrics.ServeHTTP(c.w, c.r)
+	promhttp.HandlerFor(all, promhttp.HandlerOpts{}).ServeHTTP(c.w, c.r)
 	return nil
 }

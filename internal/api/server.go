@@ -13,7 +13,6 @@ import (
 
 	"github.com/go-chi/chi/v5"
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -38,9 +37,9 @@ type Config struct {
 	// asked on every request and must not block.
 	State func() (c Coordinator, sealed string)
 	// Checks are the named checks behind /readyz, beside the seal.
-	Checks func() []Check
-	Gauges []Gauge      // shown by /metrics
-	Log    *slog.Logger // access at debug, internal errors at error
+	Checks  func() []Check
+	Metrics func(AddMetric) // the node's own figures
+	Log     *slog.Logger    // access at debug, internal errors at error
 
 	// Other protocols on the same port, by their name in ALPN. Each function owns its
 	// connection, which counts as unauthenticated until it calls known; the TLS settings of Serve
@@ -60,12 +59,9 @@ type Check struct {
 	Reason string // why not; if OK, what is wrong all the same
 }
 
-// Gauge is a figure of the node in /metrics. Value is called for each request and must not
-// block.
-type Gauge struct {
-	Name, Help string
-	Value      func() float64
-}
+// AddMetric takes one figure for /metrics: a counter if its name ends in _total, else a gauge. label is
+// nothing, or the name and the value of one label. It never names a secret or a caller.
+type AddMetric func(name, help string, value float64, label ...string)
 
 // Server serves the API. It answers 503 to everything but the probes while the node is sealed.
 type Server struct {
@@ -77,7 +73,6 @@ type Server struct {
 	mostHeld int64       // bytes
 	draining atomic.Bool
 	duration *prometheus.HistogramVec // of requests
-	metrics  http.Handler
 	router   chi.Router
 	http     *http.Server
 	guests   crowd.Crowd
@@ -87,7 +82,11 @@ type Server struct {
 // New makes a Server; nothing listens yet.
 func New(cfg Config) *Server {
 	s := &Server{cfg: cfg, router: chi.NewRouter(), mostHeld: maxHeld}
-	s.registerMetrics()
+	s.duration = prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name:    "dsv_http_request_duration_seconds",
+		Help:    "Time from a request's headers to its answer.",
+		Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
+	}, []string{"route", "method", "code"})
 	s.register()
 	s.http = &http.Server{
 		Handler:           s.router,
@@ -135,22 +134,6 @@ func (s *Server) Shutdown(ctx context.Context) {
 		s.cfg.Log.Warn("this node stops, and cuts off the requests and backups that have not ended")
 		_ = s.http.Close()
 	}
-}
-
-// registerMetrics makes the metrics of the API. Labels are routes, methods and codes, never a name.
-func (s *Server) registerMetrics() {
-	s.duration = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name:    "dsv_http_request_duration_seconds",
-		Help:    "Time from a request's headers to its answer.",
-		Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
-	}, []string{"route", "method", "code"})
-	reg := prometheus.NewRegistry()
-	reg.MustRegister(s.duration)
-	inFlight := Gauge{"dsv_http_in_flight", "Requests being answered.", func() float64 { return float64(s.inFlight.Used()) }}
-	for _, g := range append(s.cfg.Gauges, inFlight) {
-		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: g.Name, Help: g.Help}, g.Value))
-	}
-	s.metrics = promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
 }
 
 // Coordinator is what the API asks of package coordinator. Every method but Authenticate

@@ -19,7 +19,9 @@ func table() []Route {
 	read := []string{"version", "at", "consistency"}
 	return []Route{
 		{Method: get, Pattern: "/livez", Guard: Public, handle: fixed(mediaText, []byte("ok\n"))},
+		{Method: head, Pattern: "/livez", Guard: Public, handle: fixed(mediaText, []byte("ok\n"))},
 		{Method: get, Pattern: "/readyz", Guard: Public, handle: (*call).readyz},
+		{Method: head, Pattern: "/readyz", Guard: Public, handle: (*call).readyz},
 		{Method: get, Pattern: "/v1/openapi.json", Guard: Public, handle: fixed(mediaJSON, openapi)},
 
 		{Method: get, Pattern: "/metrics", Guard: Observe, handle: (*call).showMetrics},

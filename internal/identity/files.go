@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 
 	"github.com/google/renameio/v2"
 
@@ -164,8 +165,9 @@ func readFile(what, path string, private bool) ([]byte, error) {
 		return nil, fmt.Errorf("identity: %s cannot be read: %w", what, err)
 	case !st.Mode().IsRegular() || st.Size() > maxFile:
 		return nil, fmt.Errorf("identity: %s %s is not a file of at most %d bytes", what, path, maxFile)
+	case st.Mode().Perm() == 0o440 && int(st.Sys().(*syscall.Stat_t).Gid) == os.Getegid(): // as Kubernetes mounts a Secret under fsGroup
 	case private && st.Mode().Perm()&0o077 != 0:
-		return nil, fmt.Errorf("identity: %s %s has mode %04o, open to group or others: chmod 600 it", what, path, st.Mode().Perm())
+		return nil, fmt.Errorf("identity: %s %s has mode %04o, open to group or others: chmod 600 it, or 440 if its group is that of this process", what, path, st.Mode().Perm())
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {

@@ -110,12 +110,23 @@ func TestKeyFile(t *testing.T) {
 	if err := WriteKeyFile(filepath.Join(dir, "short"), dsv.SecretOf(make([]byte, 31))); err == nil {
 		t.Error("a short key was written")
 	}
-	for _, m := range []os.FileMode{0o640, 0o604, 0o620, 0o601} {
+	for _, m := range []os.FileMode{0o640, 0o604, 0o620, 0o601, 0o444, 0o460} {
 		if err := os.Chmod(path, m); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := ReadKeyFile(path); err == nil || !strings.Contains(err.Error(), "open to group or others") {
 			t.Errorf("mode %04o: %v", m, err)
+		}
+	}
+	if err := errors.Join(os.Chown(path, -1, os.Getegid()), os.Chmod(path, 0o440)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadKeyFile(path); err != nil {
+		t.Errorf("mode 0440 with the group of this process: %v", err)
+	}
+	if os.Chown(path, -1, os.Getegid()+1) == nil { // only root may
+		if _, err := ReadKeyFile(path); err == nil {
+			t.Error("mode 0440 with another group is accepted")
 		}
 	}
 	if _, err := ReadKeyFile(filepath.Join(dir, "missing")); err == nil || !strings.Contains(err.Error(), "does not exist") {

@@ -147,54 +147,31 @@ func (n *Node) ends() []identity.End {
 	return slices.Concat(lists.Map(n.ids, (*identity.Identity).Ends)...)
 }
 
-// gauges are the figures of this node in /metrics.
-func (n *Node) gauges() []api.Gauge {
-	is := func(yes bool) int64 {
-		if yes {
-			return 1
-		}
-		return 0
+// metrics tells /metrics the figures of this node alone. Only an open node is asked.
+func (n *Node) metrics(add api.AddMetric) {
+	o, is := n.opened.Load(), map[bool]float64{true: 1}
+	stats, records := o.rep.Stats(), int64(0)
+	for _, p := range stats.Partitions {
+		records += max(p.Head.Offset+1-p.Begin, 0)
 	}
-	open := func(f func(*opened) int64) func() float64 { // 0 before the store is open
-		return func() float64 {
-			if o := n.opened.Load(); o != nil {
-				return float64(f(o))
-			}
-			return 0
-		}
-	}
-	return []api.Gauge{
-		{Name: "dsv_root_key_at_risk", Help: "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.",
-			Value: func() float64 { return float64(is(n.keyAtRisk())) }},
-		{Name: "dsv_keeper_alarms", Help: "Keepers that held a share which this node never gave them: somebody may use its identity.", Value: func() float64 { return float64(len(n.keepers.Alarms())) }},
-		{Name: "dsv_log_available", Help: "1 while the ordered log answers this node and takes records.", Value: open(func(o *opened) int64 { return is(!o.log.Down()) })},
-		{Name: "dsv_log_damaged", Help: "1 if a part of the log is damaged, and this node refuses what lies there.", Value: open(func(o *opened) int64 { return is(o.rep.Sound() != nil) })},
-		{Name: "dsv_log_misconfigured", Help: "1 if somebody has changed the topics, or this node's rights on them.", Value: open(func(o *opened) int64 { return is(o.log.Wrong() != "") })},
-		{Name: "dsv_log_brokers_out_of_sync", Help: "Kafka brokers that are off, or lack records of the log.", Value: open(func(o *opened) int64 { return int64(len(o.log.OutOfSync())) })},
-		{Name: "dsv_missing_shards", Help: "Versions whose shard this node should have and has not.", Value: open(func(o *opened) int64 { return o.rep.Stats().Holes })},
-		{Name: "dsv_shard_repairs", Help: "Attempts of this node to make a lost shard again, since its start.", Value: open(func(o *opened) int64 {
-			return o.repair.Done.Load() + o.repair.Failed.Load()
-		})},
-		{Name: "dsv_log_records", Help: "Records in the ordered log that this node has applied. Old ones are deleted.", Value: open(func(o *opened) (sum int64) {
-			for _, p := range o.rep.Stats().Partitions {
-				sum += max(p.Head.Offset+1-p.Begin, 0)
-			}
-			return sum
-		})},
-		{Name: "dsv_disk_free_bytes", Help: "Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", Value: func() float64 {
-			free, _ := n.disk()
-			return float64(free * is(!n.diskless()))
-		}},
-		{Name: "dsv_disk_floor_bytes", Help: "Free space below which the node takes no new writes.", Value: func() float64 { _, floor := n.disk(); return float64(floor) }},
-		{Name: "dsv_certificate_end_timestamp_seconds", Help: "When the first of the certificates ends that this node shows and sees, in Unix time.",
-			Value: func() float64 {
-				first := math.Inf(1)
-				for _, e := range n.ends() {
-					first = min(first, float64(e.At.Unix()))
-				}
-				return first
-			}},
-	}
+	free, floor := n.disk()
+	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, "version", Software())
+	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.keyAtRisk()])
+	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.keptBy()))
+	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.keepers.Alarms())))
+	add("dsv_log_available", "1 while the ordered log answers this node and takes records.", is[!o.log.Down()])
+	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.Sound() != nil])
+	add("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.", is[o.log.Wrong() != ""])
+	add("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.", float64(len(o.log.OutOfSync())))
+	add("dsv_log_records", "Records in the ordered log that this node has applied. Old ones are deleted.", float64(records))
+	add("dsv_settings_revision", "How far this node has applied the changes of tokens. Nodes differ only while one is behind.", float64(o.rep.Book().Revision()))
+	add("dsv_shards", "Shards that this node has.", float64(stats.Shards))
+	add("dsv_missing_shards", "Versions whose shard this node should have and has not.", float64(stats.Holes))
+	add("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.", float64(o.repair.Done.Load()+o.repair.Failed.Load()))
+	add("dsv_disk_free_bytes", "Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", float64(free)*is[!n.diskless()])
+	add("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", float64(floor))
+	ends := lists.Map(n.ends(), func(e identity.End) float64 { return float64(e.At.Unix()) })
+	add("dsv_certificate_end_timestamp_seconds", "When the first of the certificates ends that this node shows and sees, in Unix time.", slices.Min(append(ends, math.Inf(1))))
 }
 
 // Drain lets load balancers take this node out before its port closes: /readyz says that it

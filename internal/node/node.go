@@ -111,7 +111,7 @@ func New(cfg Config, world World) (*Node, error) {
 		return nil, err
 	}
 	n.seal("the node is starting")
-	n.api = api.New(api.Config{State: n.state, Checks: n.checks, Gauges: n.gauges(), Log: n.log, MaxValue: int(cfg.API.MaxValueBytes),
+	n.api = api.New(api.Config{State: n.state, Checks: n.checks, Metrics: n.metrics, Log: n.log, MaxValue: int(cfg.API.MaxValueBytes),
 		MaxInFlight: cfg.API.MaxInFlight, RequestTimeout: cfg.API.RequestTimeout,
 		Other: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, known func()) {

@@ -93,7 +93,7 @@ func TestHealthyReadsRepairNothing(t *testing.T) {
 	a := w.asker(t)
 	repairs := func() (counts []string) {
 		for _, i := range []int{0, 1, 3, 4} {
-			_, rest, ok := strings.Cut(a.do(t, i, "GET", "/metrics", "").body, "\ndsv_shard_repairs ")
+			_, rest, ok := strings.Cut(a.do(t, i, "GET", "/metrics", "").body, "\ndsv_shard_repairs_total ")
 			if !ok {
 				t.Fatalf("%s does not count its repairs", nodeNo(i))
 			}
