@@ -102,8 +102,8 @@ func (c *Coordinator) status(ctx context.Context) (dsv.Status, error) {
 	c.setState(&st)
 	c.setMustRun(&st)
 	st.Warnings = append(st.Warnings, c.stolen()...)
-	follow := c.fewest(&st, func(m dsv.MemberStatus) bool { return c.answers(m) && !stalled(&st, m) }) // it takes k to confirm an expiry
-	if t, ok := c.rep.Overdue(); ok && follow >= st.K {
+	follow := c.fewest(&st, func(m dsv.MemberStatus) bool { return c.answers(m) && !stalled(&st, m) })
+	if t, ok := c.rep.Overdue(); ok && follow >= max(st.K, st.N-st.K+1) { // so many confirm an expiry
 		st.Warnings = append(st.Warnings, fmt.Sprintf("this node has waited over a minute for the decision of operation %s. After an outage, or with a new log, that ends by itself within a minute. If other nodes say so for longer while Kafka answers, and the log is not gone or closed, the brokers keep it back, and its secrets take no other write: dsvctl log rebuild --close ends it", t))
 	}
 	return st, ctx.Err()

@@ -246,3 +246,20 @@ func TestADestroyOfAVersionOfAFalseLog(t *testing.T) {
 		}
 	})
 }
+
+// Two of four nodes are away, so nobody can confirm that a failed write has expired. That is no fault of the brokers.
+func TestStatusDoesNotBlameTheBrokersForNodes(t *testing.T) {
+	withQuorum(t, dsv.Quorum{N: 4, K: 2, W: 3}, 1, func(w *world) {
+		p := simPath("DB")
+		w.put(0, p, "v")
+		for i := range 4 {
+			w.net.CutBoth(host(i/2), host(2+i%2))
+		}
+		_ = w.write(0, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("refused"))})
+		time.Sleep(90 * time.Second)
+		_, overdue := w.nodes[0].replica().Overdue()
+		if said := fmt.Sprint(w.status(0).Warnings); !overdue || strings.Contains(said, "keep it back") {
+			w.t.Errorf("overdue: %v; warnings: %s", overdue, said)
+		}
+	})
+}
