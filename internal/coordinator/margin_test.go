@@ -126,10 +126,10 @@ func TestStatusQuotesOtherNodes(t *testing.T) {
 func TestStatusWarnsOfClocks(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		for i, clock := range []int64{time.Now().Unix() + 3600, time.Now().Unix() - 5, 0} { // the last is an earlier version
-			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Clock = clock }
+			c.Nodes[i+1].Peers.Describe = func(i *wire.Info) { i.Clock, i.Warning = clock, "which must not hide its clock" }
 		}
 		s, err := firstOfFive(c.Nodes[0]).Status(ctx, c.Nodes[0].Session())
-		if err != nil || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0], "the clocks of n2 and n1 differ by") {
+		if err != nil || len(s.Warnings) != 4 || !strings.Contains(s.Warnings[1], "the clocks of n2 and n1 differ by") {
 			t.Errorf("%q, %v", s.Warnings, err)
 		}
 	})

@@ -192,7 +192,7 @@ func mostlyEmpty(m dsv.MemberStatus) bool { return m.Holes > m.Shards }
 func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus, applied int64) []string {
 	ctx, cancel := context.WithTimeout(ctx, 450*time.Millisecond) // a far node answers in time, and all limits of status stay below that of a request
 	defer cancel()
-	warnings := make([]string, len(members))
+	warnings := make([]string, 2*len(members))
 	lists.AtOnce(members, func(i int, _ dsv.MemberStatus) {
 		m := &members[i]
 		info, err := c.peers.Info(ctx, m.Node)
@@ -205,9 +205,10 @@ func (c *Coordinator) askMembers(ctx context.Context, members []dsv.MemberStatus
 			info.Refusing = info.Refusing || info.Stalled && info.Settings < c.rep.Book().Revision() // it would wait for the tokens of this node
 			peer.SetStatus(m, info)
 			if w := cmp.Or(info.Displaced, info.Warning); w != "" {
-				warnings[i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
-			} else if off := time.Since(time.Unix(info.Clock, 0)).Abs(); info.Clock != 0 && off > 10*time.Second {
-				warnings[i] = fmt.Sprintf("the clocks of %s and %s differ by %v: set them right, since each node ends tokens and certificates by its own", m.Node, c.rep.Node(), off.Truncate(time.Second))
+				warnings[2*i] = fmt.Sprintf("%s says of itself: %#q", m.Node, w) // quoted: a hostile node would give advice about others
+			}
+			if off := time.Since(time.Unix(info.Clock, 0)).Abs(); info.Clock != 0 && off > 10*time.Second {
+				warnings[2*i+1] = fmt.Sprintf("the clocks of %s and %s differ by %v: set them right, since each node ends tokens and certificates by its own", m.Node, c.rep.Node(), off.Truncate(time.Second))
 			}
 		case dsv.CodeOf(err) == dsv.CodeSealed:
 			m.Sealed = true

@@ -36,8 +36,8 @@ type CA struct {
 	others []byte // PEM of the authorities that are trusted too, while one takes over from another
 }
 
-// NewCA makes a self-signed authority (ECDSA P-256) that is valid from a few
-// minutes ago until validity from now.
+// NewCA makes a self-signed authority (ECDSA P-256) that is valid for as long
+// before now as after.
 func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	if !validCluster(cluster) {
 		return nil, fmt.Errorf("identity: cluster %q is not 1 to 63 characters of [a-z0-9-]", cluster)
@@ -45,6 +45,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 	t := &x509.Certificate{
 		Subject:        pkix.Name{Organization: []string{"DSV"}, CommonName: "DSV CA " + cluster},
 		URIs:           []*url.URL{{Scheme: "spiffe", Host: cluster}},
+		NotBefore:      time.Now().Add(-validity), // if this clock is ahead, nothing could be renewed until its date
 		NotAfter:       time.Now().Add(validity),
 		KeyUsage:       x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		IsCA:           true,
@@ -61,7 +62,7 @@ func NewCA(cluster string, validity time.Duration) (*CA, error) {
 func certify(t *x509.Certificate, by *CA) (*x509.Certificate, *ecdsa.PrivateKey, error) {
 	key := crypt.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	by = cmp.Or(by, &CA{cert: t, key: key})
-	t.NotBefore, t.BasicConstraintsValid = time.Now().Add(-backdate), true
+	t.NotBefore, t.BasicConstraintsValid = cmp.Or(t.NotBefore, time.Now().Add(-backdate)), true
 	der, err := x509.CreateCertificate(rand.Reader, t, by.cert, key.Public(), by.key)
 	if err != nil {
 		return nil, nil, err

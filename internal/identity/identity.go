@@ -160,7 +160,7 @@ func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *
 	case now.After(leaf.NotAfter.Add(grace)):
 		faults = append(faults, fmt.Errorf("identity: certificate %s ended at %s: renew it", f.Cert, leaf.NotAfter.Format(time.RFC3339)))
 	case now.Before(leaf.NotBefore):
-		faults = append(faults, fmt.Errorf("identity: certificate %s is not valid before %s: set the clock of this machine", f.Cert, leaf.NotBefore.Format(time.RFC3339)))
+		faults = append(faults, fmt.Errorf("identity: certificate %s is not valid before %s: set the clock of this machine. If that is right, set that of the machine that made it, and renew it", f.Cert, leaf.NotBefore.Format(time.RFC3339)))
 	default:
 		if err := VerifyChain(m.roots, certs, x509.ExtKeyUsageAny, grace); err != nil {
 			faults = append(faults, fmt.Errorf("%w (certificate %s, CA %s)", err, f.Cert, f.CA))

@@ -219,3 +219,17 @@ func TestEndsAreThoseOfProvedPeers(t *testing.T) {
 		t.Errorf("n2 itself: %v, ends %v", err, own.Ends())
 	}
 }
+
+// An authority was made on a machine whose clock was two days ahead. What it signs with the right clock must count.
+func TestAuthorityOfAClockThatWasAhead(t *testing.T) {
+	var ca *CA
+	ahead := time.Now().Add(48 * time.Hour)
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(ahead))
+		var err error
+		if ca, err = NewCA(domain, 365*24*time.Hour); err != nil {
+			t.Fatal(err)
+		}
+	})
+	mustIdentity(t, ca, RoleNode, "n1")
+}

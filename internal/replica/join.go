@@ -287,7 +287,7 @@ func (r *Replica) Sound() error {
 	if len(stopped) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s). Everything else goes on. `dsvctl log rebuild --close` makes the log anew", strings.Join(stopped, ", "), why)
+	return fmt.Errorf("the log is damaged, and this node refuses what lies there: %s (%s). This stops no other partition. `dsvctl log rebuild --close` makes the log anew", strings.Join(stopped, ", "), why)
 }
 
 // Diverged returns why a partition has stopped, "" if it has not.
