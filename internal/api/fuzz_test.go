@@ -55,7 +55,8 @@ func FuzzRequest(f *testing.F) {
 	}
 	var c *apitest.Coordinator
 	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c}, "" }, Log: slog.New(slog.DiscardHandler),
-		Checks:   func() []api.Check { return nil },
+		Checks:   func(string) []api.Check { return nil },
+		Metrics:  func(api.AddMetric) {},
 		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {

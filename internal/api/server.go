@@ -36,8 +36,8 @@ type Config struct {
 	// State returns the node's coordinator, or nil and why the node is sealed. It is
 	// asked on every request and must not block.
 	State func() (c Coordinator, sealed string)
-	// Checks are the named checks behind /readyz, beside the seal.
-	Checks  func() []Check
+	// Checks are the named checks behind /readyz, beside the seal. need is its parameter "for": "", "read" or "write".
+	Checks  func(need string) []Check
 	Metrics func(AddMetric) // the node's own figures
 	Log     *slog.Logger    // access at debug, internal errors at error
 
@@ -59,9 +59,8 @@ type Check struct {
 	Reason string // why not; if OK, what is wrong all the same
 }
 
-// AddMetric takes one figure for /metrics: a counter if its name ends in _total, else a gauge. label is
-// nothing, or the name and the value of one label. It never names a secret or a caller.
-type AddMetric func(name, help string, value float64, label ...string)
+// AddMetric takes one figure for /metrics: a counter if its name ends in _total, else a gauge. No label names a secret or a caller.
+type AddMetric func(name, help string, value float64, labels map[string]string)
 
 // Server serves the API. It answers 503 to everything but the probes while the node is sealed.
 type Server struct {

@@ -146,7 +146,7 @@ func TestReadyz(t *testing.T) {
 	v := apitest.New()
 	good := true
 	n := apitest.Serve(t, v, func(c *api.Config) {
-		c.Checks = func() []api.Check {
+		c.Checks = func(string) []api.Check {
 			return []api.Check{{Name: "log", OK: good, Reason: "silent for 3 s"}, {Name: "store", OK: true}}
 		}
 	})

@@ -21,8 +21,8 @@ import (
 
 // checks returns the checks that /readyz shows. They fail only if this node cannot serve reads, has lost
 // its store, waits for its disk while others do not, or must finish something before another machine is replaced. A missing log, missing nodes and full
-// disks can affect all nodes at once. They fail no check, or a load balancer would drop every node.
-func (n *Node) checks() []api.Check {
+// disks can affect all nodes at once. They fail a check only if need is "read" or "write", or a load balancer would drop every node.
+func (n *Node) checks(need string) []api.Check {
 	o := n.opened.Load()
 	if o == nil {
 		return nil
@@ -48,7 +48,15 @@ func (n *Node) checks() []api.Check {
 	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {
 		cert.OK, cert.Reason = false, "it has ended: renew it. Or the clock of this machine is wrong"
 	}
-	return []api.Check{check, shards, cert}
+	if need == "" {
+		return []api.Check{check, shards, cert}
+	}
+	conf, now := o.rep.Config(), api.Check{Name: need, OK: true}
+	up := conf.Fewest(lists.Pick(conf.Members, func(id dsv.NodeID) (dsv.NodeID, bool) { return id, n.peers.Reachable(id) }))
+	if up < conf.Q.K || need == "write" && (up < conf.Q.W || o.rep.Stalled() || !n.hasRoom()) {
+		now.OK, now.Reason = false, "too few holders are connected to this node; or, for writes, it lacks the log or room: dsvctl status tells which"
+	}
+	return []api.Check{check, shards, cert, now}
 }
 
 // keyAtRisk reports whether fewer than threshold + 1 keepers hold a share of this node's root
@@ -149,29 +157,24 @@ func (n *Node) ends() []identity.End {
 
 // metrics tells /metrics the figures of this node alone. Only an open node is asked.
 func (n *Node) metrics(add api.AddMetric) {
-	o, is := n.opened.Load(), map[bool]float64{true: 1}
-	stats, records := o.rep.Stats(), int64(0)
-	for _, p := range stats.Partitions {
-		records += max(p.Head.Offset+1-p.Begin, 0)
-	}
+	o, stats, is := n.opened.Load(), n.Replica().Stats(), map[bool]float64{true: 1}
 	free, floor := n.disk()
-	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, "version", Software())
-	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.keyAtRisk()])
-	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.keptBy()))
-	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.keepers.Alarms())))
-	add("dsv_log_available", "1 while the ordered log answers this node and takes records.", is[!o.log.Down()])
-	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.Sound() != nil])
-	add("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.", is[o.log.Wrong() != ""])
-	add("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.", float64(len(o.log.OutOfSync())))
-	add("dsv_log_records", "Records in the ordered log that this node has applied. Old ones are deleted.", float64(records))
-	add("dsv_settings_revision", "How far this node has applied the changes of tokens. Nodes differ only while one is behind.", float64(o.rep.Book().Revision()))
-	add("dsv_shards", "Shards that this node has.", float64(stats.Shards))
-	add("dsv_missing_shards", "Versions whose shard this node should have and has not.", float64(stats.Holes))
-	add("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.", float64(o.repair.Done.Load()+o.repair.Failed.Load()))
-	add("dsv_disk_free_bytes", "Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", float64(free)*is[!n.diskless()])
-	add("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", float64(floor))
+	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, map[string]string{"version": Software()})
+	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.keyAtRisk()], nil)
+	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.keptBy()), nil)
+	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.keepers.Alarms())), nil)
+	add("dsv_log_available", "1 while the ordered log answers this node and takes records.", is[!o.log.Down()], nil)
+	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.Sound() != nil], nil)
+	add("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.", is[o.log.Wrong() != ""], nil)
+	add("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.", float64(len(o.log.OutOfSync())), nil)
+	add("dsv_settings_revision", "How far this node has applied the changes of tokens. Nodes differ only while one is behind.", float64(o.rep.Book().Revision()), nil)
+	add("dsv_shards", "Shards that this node has.", float64(stats.Shards), nil)
+	add("dsv_missing_shards", "Versions whose shard this node should have and has not.", float64(stats.Holes), nil)
+	add("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.", float64(o.repair.Done.Load()+o.repair.Failed.Load()), nil)
+	add("dsv_disk_free_bytes", "Free space where the store lies; -1 if it cannot be read, 0 if the store was deleted.", float64(free)*is[!n.diskless()], nil)
+	add("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", float64(floor), nil)
 	ends := lists.Map(n.ends(), func(e identity.End) float64 { return float64(e.At.Unix()) })
-	add("dsv_certificate_end_timestamp_seconds", "When the first of the certificates ends that this node shows and sees, in Unix time.", slices.Min(append(ends, math.Inf(1))))
+	add("dsv_certificate_end_timestamp_seconds", "When the first of the certificates ends that this node shows and sees, in Unix time.", slices.Min(append(ends, math.Inf(1))), nil)
 }
 
 // Drain lets load balancers take this node out before its port closes: /readyz says that it

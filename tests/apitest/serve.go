@@ -37,7 +37,7 @@ func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
 	t.Helper()
 	n := &Node{Roots: x509.NewCertPool()}
 	cfg := api.Config{
-		Checks:  func() []api.Check { return nil },
+		Checks:  func(string) []api.Check { return nil },
 		Metrics: func(api.AddMetric) {},
 		State: func() (api.Coordinator, string) {
 			if reason := n.Sealed.Load(); reason != nil {

@@ -43,6 +43,7 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 			if serves := err == nil; serves != (up >= 4) {
 				t.Errorf("%s says %s, and a write gives %v", nodeNo(i), s.State, err)
 			}
+			w.readyFor(t, i, up >= 3, up >= 4)
 		}
 	}
 	see(5)
@@ -71,11 +72,26 @@ func TestStatusThroughLossAndReturn(t *testing.T) {
 		if s := w.awaitState(t, i, dsv.ReadOnly); s.Log.Available || s.Margin != 2 {
 			t.Errorf("%s without a log: available %v, margin %d", nodeNo(i), s.Log.Available, s.Margin)
 		}
+		w.readyFor(t, i, true, false)
 	}
 	if err := w.StartLog(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	w.healthy(t)
+}
+
+// readyFor checks what /readyz of node i says of reads and writes. Without "for" it says yes in any case.
+func (w *world) readyFor(t *testing.T, i int, read, write bool) {
+	t.Helper()
+	a := w.asker(t).with("")
+	for query, want := range map[string]bool{"": true, "?for=read": read, "?for=write": write} {
+		until(t, fmt.Sprintf("/readyz%s of %s says %v", query, nodeNo(i), want), func() error {
+			if got := a.do(t, i, "HEAD", "/readyz"+query, ""); got.status != map[bool]int{true: 200, false: 503}[want] {
+				return fmt.Errorf("status %d", got.status)
+			}
+			return nil
+		})
+	}
 }
 
 // TestStoppedNodeHasLeft: a node that is stopped on purpose, here by SIGTERM,
