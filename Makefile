@@ -1,5 +1,5 @@
-# `make` alone lists the targets. All but test-kafka, test-compose, bench, kafka-up,
-# model and image need Go and git only; those need a JDK 17 and Maven, SPIN, or Docker.
+# `make` alone lists the targets. Most need Go and git only. bench and kafka-up need a JDK 17
+# and Maven, and image needs Docker; the others say what else they need.
 
 BROKERS ?= 1
 # A bare `make test` is for a machine of any size: packages one per core, and
@@ -114,6 +114,14 @@ test-s3: ## backups on a real S3 service; builds versitygw, unless VERSITYGW nam
 .PHONY: test-compose
 test-compose: build ## docker-compose.yml, and its machine after a power cut (root on Debian; installs Docker)
 	tests/compose/run.sh
+
+.PHONY: test-deploy
+test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the systemd units (root on Debian installs the tools)
+	tests/deploy/run.sh
+
+.PHONY: test-kubernetes
+test-kubernetes: build ## docs/KUBERNETES.md on a real Kubernetes of one machine (root on Debian, micromamba)
+	tests/kubernetes/run.sh
 
 .PHONY: bench
 bench: ## five processes and a real Kafka broker: the table of docs/PERFORMANCE.md

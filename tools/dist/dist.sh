@@ -21,7 +21,7 @@ for platform in $platforms; do
 	name=dsv_${version}_${os}_$arch
 	mkdir "$work/$name"
 	CGO_ENABLED=0 GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=true -ldflags '-s -w' -o "$work/$name/" ./cmd/...
-	cp -r LICENSE README.md docs "$work/man" "$work/$name/"
+	cp -r LICENSE README.md docs deploy "$work/man" "$work/$name/"
 	tar -C "$work" --owner=0 --group=0 --numeric-owner -czf "dist/$name.tar.gz" "$name"
 	[ "$os" = linux ] || continue
 
@@ -31,7 +31,7 @@ for platform in $platforms; do
 	install -m 0644 LICENSE "$root/usr/share/doc/dsv/copyright"
 	install -D -m 0644 -t "$root/usr/share/doc/dsv/docs" docs/*.md
 	install -D -m 0644 -t "$root/usr/share/man/man1" "$work"/man/*
-	install -m 0644 tools/dist/*.service "$root/lib/systemd/system/"
+	install -m 0644 deploy/systemd/*.service "$root/lib/systemd/system/"
 	install -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
 	install -m 0755 tools/dist/postinst "$root/DEBIAN/"
 	sed "s/@VERSION@/$version/; s/@ARCH@/$arch/" tools/dist/control >"$root/DEBIAN/control"

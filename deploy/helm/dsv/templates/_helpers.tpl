@@ -1,0 +1,10 @@
+{{- /* dsv.shares takes the root and a node. It is "true" if that node's certificate names the Service of all nodes. */}}
+{{- define "dsv.shares" }}
+  {{- $root := first . }}
+  {{- $service := printf "%s.%s.svc." $root.Values.cluster.name $root.Release.Namespace }}
+  {{- $found := false }}
+  {{- range (last .).names }}
+    {{- $found = or $found (hasPrefix $service (print . ".")) }}
+  {{- end }}
+  {{- $found }}
+{{- end }}

@@ -1,0 +1,188 @@
+{{- /*
+Each node and each keeper has a StatefulSet and a Service of its own: docs/decisions/0029 says why.
+*/}}
+{{- $v := .Values }}
+{{- if not (and $v.config $v.nodes $v.keepers) }}
+  {{- fail "config, nodes and keepers are missing: add -f DIR/cluster.yaml, where DIR is the directory of dsvctl init" }}
+{{- end }}
+{{- $cluster := $v.cluster.name }}
+{{- $members := list }}
+{{- range $v.nodes }}
+  {{- $members = append $members (dict "role" "node" "id" .id "host" .host "ports" .ports "shared" (include "dsv.shares" (list $ .))) }}
+{{- end }}
+{{- range $v.keepers.targets }}
+  {{- $address := splitList ":" .address }}
+  {{- $members = append $members (dict "role" "keeper" "id" .id "host" (first $address) "ports" (dict "keeper" (last $address))) }}
+{{- end }}
+{{- $taken := dict }}
+{{- range $m := $members }}
+{{- $name := printf "%s-%s" $cluster $m.id }}
+{{- $isNode := eq $m.role "node" }}
+{{- $host := printf "%s.%s.svc" $name $.Release.Namespace }}
+{{- if or (hasKey $taken $name) (not (regexMatch "^[a-z][a-z0-9-]{0,50}[a-z0-9]$" $name)) }}
+  {{- fail (printf "%s %s: Kubernetes cannot call it %s. That name must be its own, begin with a letter, end with no hyphen, and have 52 characters at most" $m.role $m.id $name) }}
+{{- end }}
+{{- $_ := set $taken $name true }}
+{{- if not (hasPrefix (print $host ".") (print $m.host ".")) }}
+  {{- fail (printf "%s %s has the host %s, but its Service will be %s: correct the topology, or the namespace after -n" $m.role $m.id $m.host $host) }}
+{{- end }}
+{{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
+{{- $kind := merge (dict "app.kubernetes.io/component" $m.role) $all }}
+{{- $labels := merge (dict "dsv/id" $m.id) $kind }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $name }}
+  labels: {{ toJson $labels }}
+spec:
+  selector: {{ toJson $labels }}
+  publishNotReadyAddresses: true # people and other nodes must reach a node that is sealed
+  ports:
+    {{- range $what, $port := $m.ports }}
+    - {name: {{ $what }}, port: {{ $port }}}
+    {{- end }}
+    {{- if $isNode }}
+    - {name: gossip-udp, port: {{ $m.ports.gossip }}, protocol: UDP}
+    {{- end }}
+---
+apiVersion: v1
+kind: ServiceAccount # it has no rights; SPIRE tells the pods apart by it
+metadata:
+  name: {{ $name }}
+  labels: {{ toJson $labels }}
+automountServiceAccountToken: false
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  labels: {{ toJson $labels }}
+spec:
+  serviceName: {{ $name }}
+  replicas: 1
+  updateStrategy: {type: OnDelete} # if all pods restarted at once, no process would have a root key any more
+  selector:
+    matchLabels: {{ toJson $labels }}
+  template:
+    metadata:
+      labels: {{ toJson (merge (dict "dsv/shared" (default "false" $m.shared)) $labels) }}
+    spec:
+      serviceAccountName: {{ $name }}
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 60
+      priorityClassName: {{ toJson $v.priorityClassName }}
+      imagePullSecrets: {{ toJson $v.imagePullSecrets }}
+      nodeSelector: {{ toJson $v.nodeSelector }}
+      tolerations: # a pod waits for its machine: Kubernetes would start no other meanwhile, and end this one when it is back
+        - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute}
+        - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute}
+        {{- range $v.tolerations }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- if not $v.insecureOneMachine }}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ toJson $all }}}}
+      {{- end }}
+      topologySpreadConstraints:
+        - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {{ toJson $kind }}}}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 1000
+        runAsGroup: 1000
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: {{ $m.role }}
+          image: {{ required "image is missing: build one with make image, push it to your registry, and add --set image=NAME:TAG" $v.image | toJson }}
+          resources: {{ toJson (get $v $m.role).resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          terminationMessagePolicy: FallbackToLogsOnError
+          ports:
+            {{- range $what, $port := $m.ports }}
+            - {name: {{ $what }}, containerPort: {{ $port }}}
+            {{- end }}
+          {{- if $isNode }}
+          args: [serve, --config, /etc/dsv/dsv.yaml]
+          readinessProbe:
+            httpGet: {scheme: HTTPS, port: api, path: "/readyz?for=read"} # a new pod may be open before the others have reached it
+            periodSeconds: 2
+            timeoutSeconds: 2
+          livenessProbe:
+            httpGet: {scheme: HTTPS, port: api, path: /livez}
+            periodSeconds: 20
+            timeoutSeconds: 10
+            failureThreshold: 15
+          {{- else }}
+          args: [keeper, --listen, ":{{ $m.ports.keeper }}"]
+          # It has no liveness probe, since each restart loses its shares.
+          readinessProbe:
+            tcpSocket: {port: keeper}
+            initialDelaySeconds: 20 # the nodes give it their shares meanwhile, and the next pod waits for that
+            periodSeconds: 5
+          {{- end }}
+          env:
+            {{- if $isNode }}
+            - {name: DSV_DATA_DIR, value: /var/lib/dsv/data}
+            {{- end }}
+            {{- if $v.spiffe.volume }}
+            - {name: SPIFFE_ENDPOINT_SOCKET, value: {{ toJson (print "unix:///run/spiffe/" $v.spiffe.socket) }}}
+            {{- end }}
+          volumeMounts:
+            - {name: folder, mountPath: /etc/dsv, readOnly: true}
+            {{- if $isNode }}
+            - {name: data, mountPath: /var/lib/dsv}
+            # In each new pod the node takes its volume for one from another machine, where the process before may still run.
+            - {name: pod, mountPath: /etc/machine-id, subPath: uid, readOnly: true}
+            {{- end }}
+            {{- if $v.spiffe.volume }}
+            - {name: spiffe, mountPath: /run/spiffe, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: folder
+          secret: {secretName: {{ $name }}, defaultMode: 288} # 0440
+        {{- if $isNode }}
+        - name: pod
+          downwardAPI: {items: [{path: uid, fieldRef: {fieldPath: metadata.uid}}]}
+        {{- end }}
+        {{- with $v.spiffe.volume }}
+        - {{ toJson (merge (dict "name" "spiffe") .) }}
+        {{- end }}
+  {{- if $isNode }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources: {requests: {storage: {{ toJson $v.node.storage }}}}
+        {{- with $v.node.storageClass }}
+        storageClassName: {{ toJson . }}
+        {{- end }}
+  {{- end }}
+{{- end }}
+---
+# For clients that know one address: the nodes that are ready, and whose certificates have this name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ $cluster }}
+  labels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}
+spec:
+  selector: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}, dsv/shared: "true"}
+  ports: [{name: api, port: 8400, targetPort: api}]
+---
+# One budget for nodes and keepers together: a node that is off needs people if the keepers restart meanwhile.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $cluster }}
+  labels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}
+spec:
+  maxUnavailable: {{ min 1 (sub $v.quorum.n $v.quorum.w) (sub (len $v.keepers.targets) $v.keepers.threshold) }}
+  selector:
+    matchLabels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}

@@ -1,0 +1,32 @@
+# The chart takes cluster.name, quorum, nodes and keepers from cluster.yaml, which `dsvctl init` writes:
+#
+#   helm upgrade --install prod deploy/helm/dsv -n dsv -f prod/cluster.yaml -f my-values.yaml
+
+# The image that `make image` builds, in your registry. Required.
+image: ""
+imagePullSecrets: []
+
+node:
+  # Of each node's volume. Kubernetes lets neither change later: to grow a volume, edit its claim.
+  storage: 20Gi
+  storageClass: "" # "" is the default class
+  resources:
+    requests: {cpu: 500m, memory: 1Gi}
+
+keeper:
+  resources:
+    requests: {cpu: 10m, memory: 64Mi}
+
+# Of all pods.
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+
+# Each pod needs a machine of its own. With true, all may share one: whoever has that machine has every secret.
+insecureOneMachine: false
+
+# Certificates from SPIRE, in place of those of `dsvctl init`.
+spiffe:
+  # The volume with the socket of its agent, like {csi: {driver: csi.spiffe.io, readOnly: true}}. Empty is off.
+  volume: {}
+  socket: spire-agent.sock

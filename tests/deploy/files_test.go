@@ -1,0 +1,154 @@
+// Package deploy tests what lies in deploy/. Tests that need Prometheus, Helm or systemd run in `make test-deploy`.
+package deploy
+
+import (
+	"bytes"
+	"encoding/json"
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/tests/cluster"
+)
+
+var tools = flag.Bool("tools", false, "prometheus, promtool, helm, kubernetes-validate and systemd-analyze are in PATH")
+
+func needTools(t *testing.T) {
+	if !*tools {
+		t.Skip("make test-deploy runs this")
+	}
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// read returns a file of the repository.
+func read(t *testing.T, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile(filepath.Join("..", "..", name))
+	must(t, err)
+	return b
+}
+
+// run returns what a command prints, and fails unless it succeeds.
+func run(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", cmd, err, out)
+	}
+	return string(out)
+}
+
+type rule struct {
+	Alert, Expr string
+	Annotations map[string]string
+}
+
+func rules(t *testing.T) []rule {
+	var file struct{ Groups []struct{ Rules []rule } }
+	must(t, yaml.Unmarshal(read(t, "deploy/prometheus/alerts.yml"), &file))
+	return file.Groups[0].Rules
+}
+
+// queries returns those of the dashboard, as Grafana would send them.
+func queries(t *testing.T) (list []string) {
+	var board struct {
+		Panels []struct{ Targets []struct{ Expr string } }
+	}
+	must(t, json.Unmarshal(read(t, "deploy/grafana/dsv.json"), &board))
+	for _, p := range board.Panels {
+		for _, q := range p.Targets {
+			list = append(list, strings.NewReplacer("$cluster", "prod", "$__rate_interval", "1m").Replace(q.Expr))
+		}
+	}
+	return list
+}
+
+func TestEachAlertHasItsEntryAndItsTest(t *testing.T) {
+	page, tests := read(t, "docs/ALERTS.md"), read(t, "deploy/prometheus/alerts_test.yml")
+	for _, r := range rules(t) {
+		if !bytes.Contains(page, []byte("\n### "+r.Alert+"\n")) || !strings.HasSuffix(r.Annotations["runbook_url"], "/ALERTS.md#"+strings.ToLower(r.Alert)) {
+			t.Errorf("%s has no entry in docs/ALERTS.md, or no link to it", r.Alert)
+		}
+		if !bytes.Contains(tests, []byte(`"`+r.Alert+`"`)) {
+			t.Errorf("%s fires in no case of alerts_test.yml", r.Alert)
+		}
+	}
+	if entries := bytes.Count(page, []byte("\n### ")); entries != len(rules(t)) {
+		t.Errorf("docs/ALERTS.md has %d entries for %d alerts", entries, len(rules(t)))
+	}
+}
+
+func TestRules(t *testing.T) {
+	needTools(t)
+	run(t, exec.Command("promtool", "check", "rules", "../../deploy/prometheus/alerts.yml"))
+	run(t, exec.Command("promtool", "test", "rules", "../../deploy/prometheus/alerts_test.yml"))
+}
+
+// systemd rates the exposure of a unit from 0 to 100.
+func TestUnitsAreHardened(t *testing.T) {
+	needTools(t)
+	for _, unit := range []string{"dsvnode", "dsvkeeper"} {
+		out := run(t, exec.Command("systemd-analyze", "security", "--offline=true", "--threshold=20", "../../deploy/systemd/"+unit+".service"))
+		if strings.Contains(out, "ignoring") {
+			t.Errorf("systemd does not understand a line:\n%s", out)
+		}
+	}
+}
+
+// tests/kubernetes runs the chart. This checks the forms that it does not play, and what the chart refuses.
+func TestChart(t *testing.T) {
+	needTools(t)
+	dir := t.TempDir()
+	must(t, cluster.Build(t.Context(), dir))
+	made := func(name, nodes string) string {
+		run(t, exec.Command(filepath.Join(dir, "dsvctl"), "init", "--offline", "--dir", filepath.Join(dir, name), "--cluster", "prod", "--brokers", "kafka:9094",
+			"--nodes", nodes, "--keepers", "k1=prod-k1.dsv.svc,k2=prod-k2.dsv.svc,k3=prod-k3.dsv.svc:9410"))
+		return "--values=" + filepath.Join(dir, name, "cluster.yaml")
+	}
+	const some, image = "n1=prod-n1.dsv.svc,n2=prod-n2.dsv.svc.cluster.local,n3=prod-n3.dsv.svc:9400", "--set=image=example.com/dsv:1"
+	three, four := made("three", some), made("four", some+",n4=prod-n4.dsv.svc")
+	helm := func(args ...string) *exec.Cmd {
+		return exec.Command("helm", slices.Concat([]string{"template", "prod", "../../deploy/helm/dsv", "--namespace=dsv"}, args)...)
+	}
+	for _, c := range []struct{ args, want []string }{
+		{[]string{three, image}, []string{"maxUnavailable: 0", "{name: api, port: 9400}", `":9410"`, "podAntiAffinity"}},
+		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"maxUnavailable: 0"}},
+		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
+			[]string{"maxUnavailable: 1", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},
+	} {
+		out := run(t, helm(c.args...))
+		for _, want := range c.want {
+			if !strings.Contains(out, want) {
+				t.Errorf("%q: it lacks %s", c.args, want)
+			}
+		}
+		file := filepath.Join(dir, "all.yaml")
+		must(t, os.WriteFile(file, []byte(out), 0o600))
+		if said := run(t, exec.Command("kubernetes-validate", "--strict", "-k", "1.34", file)); strings.Count(said, " passed for ") != strings.Count(out, "\nkind: ") {
+			t.Errorf("%q: not all objects have passed:\n%s", c.args, said)
+		}
+	}
+	for want, args := range map[string][]string{
+		"add -f DIR/cluster.yaml":                   {image},
+		"image is missing":                          {four},
+		"its Service will be prod-n1.other.svc":     {four, image, "--namespace=other"},
+		"Kubernetes cannot call it 1prod-n1":        {four, image, "--set=cluster.name=1prod"},
+		"additional properties 'replicas' not allo": {four, image, "--set=replicas=3"},
+	} {
+		if out, err := helm(args...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
+			t.Errorf("%q: %v, and no word of %q:\n%.300s", args, err, want, out)
+		}
+	}
+}

@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Runs the tests of this folder, with the tools that they need. Those that are missing are installed for this run only.
+set -euo pipefail
+cd "$(dirname "$0")"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+export PATH=$PATH:$work/usr/bin:$work/python/bin PYTHONPATH=$work/python
+
+if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pip --version >/dev/null 2>&1; then
+	apt-get -qq update
+	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends --no-upgrade systemd python3-pip >/dev/null
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus && dpkg -x prometheus*.deb .) # to install it would start it
+fi
+type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" kubernetes-validate
+type helm >/dev/null 2>&1 || GOBIN=$work/usr/bin go install helm.sh/helm/v4/cmd/helm@v4.2.0
+
+go test -count=1 -timeout 20m -v . -tools "$@"

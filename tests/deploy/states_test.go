@@ -1,0 +1,256 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/faults"
+)
+
+// watched is a cluster of five nodes with a Prometheus, which is set up as docs/ALERTS.md says.
+type watched struct {
+	*cluster.Cluster
+	t          *testing.T
+	prometheus string // its address
+}
+
+func watch(t *testing.T) *watched {
+	dir := t.TempDir()
+	c, err := cluster.Start(t.Context(), cluster.Options{Dir: dir, Partitions: 2, Drain: time.Millisecond})
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
+	w := &watched{Cluster: c, t: t}
+	w.ctl("token", "create", "--name", "prometheus", "--prefix", "/", "--verb", "observe", "--out", filepath.Join(dir, "prometheus.token"))
+	must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), read(t, "deploy/prometheus/alerts.yml"), 0o600))
+	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(read(t, "docs/ALERTS.md"))[1]
+	config = fmt.Appendf(nil, "global: {evaluation_interval: 1s}\n%s", strings.NewReplacer("/etc/prometheus/ca.crt", c.Layout().CACert(), "/etc/prometheus", dir, "15s", "5s",
+		`"vault1.example.com:8400", "vault2.example.com:8400"`, strings.ReplaceAll(strings.Join(c.Endpoints(), ","), "https://", "")).Replace(string(config)))
+	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), config, 0o600))
+	ports, err := dev.FreePorts(1)
+	must(t, err)
+	w.prometheus = fmt.Sprint("127.0.0.1:", ports[0])
+	cmd := exec.CommandContext(t.Context(), "prometheus", "--config.file", filepath.Join(dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(dir, "series"),
+		"--web.listen-address", w.prometheus, "--log.level", "error")
+	cmd.Stderr = os.Stderr
+	must(t, cmd.Start())
+	t.Cleanup(func() { _ = cmd.Wait() })
+	return w
+}
+
+func (w *watched) ctl(args ...string) { w.t.Helper(); run(w.t, w.Ctl(w.t.Context(), args...)) }
+
+// query returns one label of each series that Prometheus answers with, sorted and without repeats.
+func (w *watched) query(q, label string) (values []string, err error) {
+	resp, err := http.PostForm("http://"+w.prometheus+"/api/v1/query", url.Values{"query": {q}})
+	if err != nil {
+		return nil, err
+	}
+	defer resp.Body.Close()
+	var answer struct {
+		Error string
+		Data  struct {
+			Result []struct{ Metric map[string]string }
+		}
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&answer); err != nil || answer.Error != "" {
+		return nil, fmt.Errorf("%s: %v %s", q, err, answer.Error)
+	}
+	for _, r := range answer.Data.Result {
+		values = append(values, r.Metric[label])
+	}
+	slices.Sort(values)
+	return slices.Compact(values), nil
+}
+
+// metrics returns /metrics of the first node.
+func (w *watched) metrics() (string, error) {
+	token, err1 := w.Token()
+	req, err2 := http.NewRequest(http.MethodGet, w.Endpoint(0)+"/metrics", nil)
+	must(w.t, errors.Join(err1, err2))
+	req.Header.Set("Authorization", "Bearer "+string(token.Reveal()))
+	resp, err := (&http.Transport{TLSClientConfig: w.Roots(), DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	return string(b), err
+}
+
+var exitCodes = map[string]int{dsv.Healthy: 0, dsv.Degraded: 6, dsv.ReadOnly: 6, dsv.Unavailable: 7, dsv.KeyAtRisk: 8}
+
+// shows waits until dsvctl and the metrics of the first node show a state, and then for these alerts and no others.
+// They need not have waited their time: alerts_test.yml tests that.
+func (w *watched) shows(what, state, alerts string) {
+	w.t.Helper()
+	began := time.Now()
+	err := cluster.Within(w.t.Context(), time.Minute, func() error {
+		status := w.Ctl(w.t.Context(), "status", "--addr", w.Endpoint(0))
+		said, _ := status.CombinedOutput()
+		if !strings.Contains(string(said), strings.ToUpper(state)) || status.ProcessState.ExitCode() != exitCodes[state] {
+			return fmt.Errorf("dsvctl status ends with %v:\n%s", status.ProcessState, said)
+		}
+		if text, err := w.metrics(); !strings.Contains(text, fmt.Sprintf("dsv_cluster_state{state=%q} 1", state)) {
+			return cmp.Or(err, errors.New("the metrics have another state"))
+		}
+		return nil
+	})
+	if err != nil {
+		w.t.Fatalf("%s: %v", what, err)
+	}
+	w.t.Logf("%-28s %-12s after %4.1f s", what, state, time.Since(began).Seconds())
+	w.alerts(what, alerts)
+}
+
+func (w *watched) alerts(what, names string) {
+	w.t.Helper()
+	want := slices.Sorted(strings.FieldsSeq(names))
+	err := cluster.Within(w.t.Context(), time.Minute, func() error {
+		// Others write to this disk too, so its trend says nothing.
+		got, err := w.query(`ALERTS{alertname!="DSVDiskFillsUp"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
+		if err == nil && !slices.Equal(got, want) {
+			err = fmt.Errorf("the alerts are %q, not %q", got, want)
+		}
+		return err
+	})
+	if err != nil {
+		w.t.Fatalf("%s: %v", what, err)
+	}
+}
+
+func (w *watched) heals() { w.t.Helper(); w.shows("  and mended", dsv.Healthy, "") }
+
+// each does something to some processes.
+func (w *watched) each(do func(*cluster.Process) error, kind func(int) *cluster.Process, which ...int) {
+	w.t.Helper()
+	for _, i := range which {
+		must(w.t, do(kind(i)))
+	}
+}
+
+// Real processes are brought into each state. dsvctl, the metrics and the alerts must show it, and its end.
+func TestStates(t *testing.T) {
+	needTools(t)
+	w, ctx := watch(t), t.Context()
+	kill, start := (*cluster.Process).Kill, (*cluster.Process).Start
+	w.shows("all is well", dsv.Healthy, "")
+	t.Run("names", w.checkNames)
+
+	w.each(kill, w.Node, 4)
+	w.shows("a node is down", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
+	w.ctl("secret", "create", "-n", "app", "MISSED", "@files_test.go")
+	w.each(kill, w.Node, 3)
+	w.shows("two are down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
+	w.each(kill, w.Node, 2)
+	w.shows("three are down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable")
+	w.each(start, w.Node, 4)
+	w.shows("one is back, with a hole", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVMissingShards")
+	w.each(start, w.Node, 2, 3)
+	w.heals()
+
+	w.each(kill, w.Keeper, 0)
+	w.shows("a keeper is down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.each(kill, w.Keeper, 1, 2)
+	w.shows("all keepers are down", dsv.KeyAtRisk, "DSVKeyAtRisk DSVNotHealthy")
+	w.each(start, w.Keeper, 0, 1, 2)
+	w.heals()
+
+	must(t, w.PauseLog())
+	w.shows("Kafka is silent", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVNotHealthy")
+	must(t, w.ResumeLog())
+	w.heals()
+
+	operator, err := identity.Load(setup.Identity(w.Layout().Operator()))
+	must(t, err)
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return (&tls.Dialer{Config: operator.BrokerTLS("127.0.0.1")}).DialContext(ctx, network, addr)
+	}
+	must(t, faults.Alter(ctx, commitlog.Config{Brokers: w.Topology().Log.Brokers, Dial: dial}, "test.log", "retention.ms", "864000000"))
+	w.shows("the retention is changed", dsv.Degraded, "DSVLogMisconfigured DSVAlarm DSVNotHealthy")
+	w.ctl("init", "--dir", w.Layout().Dir)
+	w.heals()
+
+	file := w.Layout().NodeConfig(w.NodeID(1))
+	config, err := os.ReadFile(file)
+	must(t, err)
+	restartWith := func(config []byte) {
+		must(t, errors.Join(w.Node(1).Stop(), os.WriteFile(file, config, 0o600), w.Node(1).Start(), w.WaitReady(ctx, 1)))
+	}
+	free, err := disk.Free(w.DataDir(1))
+	must(t, err)
+	restartWith(fmt.Appendf(slices.Clone(config), "limits: {free_floor_bytes: %d}\n", free*2/3))
+	w.shows("a disk is low", dsv.Degraded, "DSVDiskLow DSVNotHealthy")
+	restartWith(config)
+	w.heals()
+
+	must(t, w.LoseLog(ctx))
+	w.shows("the topics are gone", dsv.ReadOnly, "DSVReadOnly DSVLogUnavailable DSVAlarm DSVNotHealthy")
+	w.ctl("log", "rebuild", "--dir", w.Layout().Dir, "--with", filepath.Join(w.Layout().Dir, "operator-1.key"))
+	w.heals()
+
+	must(t, errors.Join(w.Off(), w.On(ctx)))
+	w.alerts("all are sealed", "DSVDown")
+	must(t, cluster.Within(ctx, time.Minute, func() error {
+		_ = w.Ctl(ctx, "unseal", filepath.Join(w.Layout().Dir, "people", "person-1.key")).Run() // it says that one more is needed
+		return w.Ctl(ctx, "unseal", filepath.Join(w.Layout().Dir, "people", "person-2.key")).Run()
+	}))
+	w.heals()
+
+	w.ctl("certs", "renew", "--dir", w.Layout().Dir, "--certificate-life", "2d")
+	w.alerts("certificates end soon", "DSVCertificateEnds")
+	w.ctl("certs", "renew", "--dir", w.Layout().Dir)
+	w.heals()
+}
+
+// checkNames holds the alerts, the dashboard and the page against the metrics that a node has.
+func (w *watched) checkNames(t *testing.T) {
+	for _, q := range queries(t) {
+		must(t, cluster.Within(t.Context(), time.Minute, func() error { // a rate needs two scrapes, and requests
+			w.ctl("secret", "list", "-n", "app", "--addr", w.Endpoint(0))
+			series, err := w.query(q, "")
+			if err == nil && len(series) == 0 {
+				err = fmt.Errorf("the dashboard gets nothing for %s", q)
+			}
+			return err
+		}))
+	}
+	text, err := w.metrics()
+	must(t, err)
+	lint := exec.Command("promtool", "check", "metrics")
+	lint.Stdin = strings.NewReader(text)
+	run(t, lint)
+	name, page := regexp.MustCompile(`\bdsv_[a-z_]+`), string(read(t, "docs/ALERTS.md"))
+	for _, used := range name.FindAllString(fmt.Sprint(page, rules(t), queries(t)), -1) {
+		if !slices.Contains(name.FindAllString(text, -1), used) {
+			t.Errorf("no node has %s", used)
+		}
+	}
+	for _, has := range regexp.MustCompile(`# TYPE (dsv_\w+)`).FindAllStringSubmatch(text, -1) {
+		if !strings.Contains(page, "`"+has[1]+"`") {
+			t.Errorf("docs/ALERTS.md lacks %s", has[1])
+		}
+	}
+}
