@@ -4,7 +4,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-export PATH=$PATH:$work/usr/bin:$work/python/bin PYTHONPATH=$work/python
+export PATH=$PATH:$work/usr/bin:$work/python/bin:$work/helm/bin PYTHONPATH=$work/python
 
 if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pip --version >/dev/null 2>&1; then
 	apt-get -qq update
@@ -12,6 +12,7 @@ if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pi
 	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download prometheus && dpkg -x prometheus*.deb .) # to install it would start it
 fi
 type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" kubernetes-validate
-type helm >/dev/null 2>&1 || GOBIN=$work/usr/bin go install helm.sh/helm/v4/cmd/helm@v4.2.0
+type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge kubernetes-helm=4 2>/dev/null ||
+	GOBIN=$work/helm/bin go install helm.sh/helm/v4/cmd/helm@v4.2.0 # this takes minutes
 
 go test -count=1 -timeout 20m -v . -tools "$@"
