@@ -1,7 +1,8 @@
 # Alerts for DSV. docs/ALERTS.md says how to scrape the nodes, and what to do about each alert.
 #
 # Each node tells the state as it sees it, and one that is cut off or hostile tells another one. So an
-# alert about the state of the cluster takes half of the nodes that answer.
+# alert about the state of the cluster takes half of the nodes that answer. A hostile node may send any
+# numbers, and many series: each rule compares first, and then keeps one series for each node.
 groups:
   - name: dsv
     rules:
@@ -13,69 +14,77 @@ groups:
           summary: 'Prometheus has no targets with job="dsv", so no other alert of DSV can fire.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvnotscraped
       - alert: DSVDown
-        expr: max by (job, cluster) (up{job="dsv"}) == 0
+        expr: sum by (job, cluster) (up{job="dsv"}) < 2
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: 'No node answers Prometheus: all are off or sealed, or refuse its token or certificate.'
+          summary: 'One node at most answers Prometheus: the others are off or sealed, or refuse its token or certificate.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvdown
       - alert: DSVUnavailable
-        expr: avg by (job, cluster) (dsv_cluster_state{state="unavailable"}) >= 0.5
+        expr: |
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state="unavailable"} == 1))
+          / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'Some or all secrets cannot be read.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvunavailable
       - alert: DSVReadOnly
-        expr: avg by (job, cluster) (dsv_cluster_state{state="read-only"}) >= 0.5
+        expr: |
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state="read-only"} == 1))
+          / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'Writes are refused.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvreadonly
       - alert: DSVLogUnavailable
-        expr: avg by (job, cluster) (dsv_log_available == bool 0) >= 0.5
+        expr: |
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_log_available == 0))
+          / count by (job, cluster) (group by (job, cluster, instance) (dsv_log_available)) >= 0.5
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: 'Kafka does not answer or takes no records, so no secret or token can be changed.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvlogunavailable
       - alert: DSVNoMargin
-        expr: avg by (job, cluster) (dsv_cluster_margin == bool 0) >= 0.5
+        expr: |
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_margin == 0))
+          / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_margin)) >= 0.5
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'If one more node goes, some secrets cannot be read.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvnomargin
       - alert: DSVKeyAtRisk
-        expr: max by (job, cluster) (dsv_root_key_at_risk) == 1
+        expr: group by (job, cluster) (dsv_root_key_at_risk > 0)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'Too few keepers hold root keys: restart nothing, or it may take people to open nodes.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvkeyatrisk
       - alert: DSVKeeperAlarm
-        expr: dsv_keeper_alarms > 0
+        expr: max by (job, cluster, instance) (dsv_keeper_alarms > 0)
         labels: {severity: critical}
         annotations:
           summary: 'A keeper held a share that {{ $labels.instance }} never gave it: somebody may use the identity of that node.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvkeeperalarm
       - alert: DSVLogDamaged
-        expr: dsv_log_damaged == 1
+        expr: max by (job, cluster, instance) (dsv_log_damaged > 0)
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: '{{ $labels.instance }} refuses some secrets or changes of tokens, since a part of the log is damaged.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvlogdamaged
       - alert: DSVLogMisconfigured
-        expr: max by (job, cluster) (dsv_log_misconfigured) == 1
+        expr: group by (job, cluster) (dsv_log_misconfigured > 0)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'Somebody has changed the topics or the rights on them: the log can lose records, and a node that restarts does not follow it.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvlogmisconfigured
       - alert: DSVAlarm
-        expr: max by (job, cluster) (dsv_cluster_alarms) > 0
+        expr: group by (job, cluster) (dsv_cluster_alarms > 0)
         for: 5m
         labels: {severity: critical}
         annotations:
@@ -91,14 +100,14 @@ groups:
           summary: '{{ $labels.instance }} fails {{ $value | humanizePercentage }} of the requests for secrets.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvrequestsfail
       - alert: DSVCertificateEnds
-        expr: min by (job, cluster) (dsv_certificate_end_timestamp_seconds) - time() < 7 * 86400
+        expr: min by (job, cluster) (dsv_certificate_end_timestamp_seconds - time() < 7 * 86400)
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: 'A certificate ends in {{ $value | humanizeDuration }}. Then nothing may be served any more.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvcertificateends
       - alert: DSVNodeDown
-        expr: up{job="dsv"} == 0 and on (job, cluster) max by (job, cluster) (up{job="dsv"}) == 1
+        expr: up{job="dsv"} == 0 and on (job, cluster) sum by (job, cluster) (up{job="dsv"}) >= 2
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -112,49 +121,49 @@ groups:
           summary: '{{ $labels.instance }} answers, but cannot tell the state of the cluster in time.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvnostatus
       - alert: DSVNotHealthy
-        expr: min by (job, cluster) (dsv_cluster_state{state="healthy"}) == 0
+        expr: group by (job, cluster) (dsv_cluster_state{state="healthy"} == 0)
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: 'dsvctl status does not say HEALTHY at some node.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvnothealthy
       - alert: DSVWarning
-        expr: max by (job, cluster) (dsv_cluster_warnings) > 0
+        expr: group by (job, cluster) (dsv_cluster_warnings > 0)
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: 'dsvctl status shows a warning at some node.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvwarning
       - alert: DSVMissingShards
-        expr: dsv_missing_shards > 0
+        expr: max by (job, cluster, instance) (dsv_missing_shards > 0)
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} lacks {{ $value }} shards.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvmissingshards
       - alert: DSVLagging
-        expr: dsv_log_lag_records > 1000
+        expr: max by (job, cluster, instance) (dsv_log_lag_records > 1000)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} is {{ $value }} records behind the log.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvlagging
       - alert: DSVBrokersOutOfSync
-        expr: max by (job, cluster) (dsv_log_brokers_out_of_sync) > 0
+        expr: group by (job, cluster) (dsv_log_brokers_out_of_sync > 0)
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: 'A Kafka broker is off or behind. Writes may stop if one more is.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvbrokersoutofsync
       - alert: DSVDiskLow
-        expr: dsv_disk_free_bytes >= 0 and dsv_disk_free_bytes < 2 * dsv_disk_floor_bytes
+        expr: min by (job, cluster, instance) (dsv_disk_free_bytes >= 0 and dsv_disk_free_bytes < 2 * dsv_disk_floor_bytes)
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanize1024 }}B free, or has lost its store.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvdisklow
       - alert: DSVDiskFillsUp
-        expr: predict_linear(dsv_disk_free_bytes[6h], 86400) < dsv_disk_floor_bytes and dsv_disk_free_bytes >= 2 * dsv_disk_floor_bytes
+        expr: min by (job, cluster, instance) (predict_linear(dsv_disk_free_bytes[6h], 86400) < dsv_disk_floor_bytes and dsv_disk_free_bytes >= 2 * dsv_disk_floor_bytes)
         for: 1h
         labels: {severity: warning}
         annotations:

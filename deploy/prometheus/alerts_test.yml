@@ -12,8 +12,10 @@ tests:
   - name: a restart of a node wakes nobody
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - &up1 {series: 'up{job="dsv", instance="n1"}', values: 1x120}
+      - &up2 {series: 'up{job="dsv", instance="n3"}', values: 1x120}
+      - &healthy1 {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - &healthy2 {series: 'dsv_cluster_state{job="dsv", instance="n3", state="healthy"}', values: 1x120}
       - {series: 'up{job="dsv", instance="n2"}', values: 1 0 0 0 1x20}
       - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="healthy"}', values: 1 stale _ _ 1x20}
     promql_expr_test:
@@ -22,8 +24,10 @@ tests:
   - name: one node stays down
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'up{job="dsv", instance="n2"}', values: 0x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 4m, exp_samples: []}
@@ -40,22 +44,28 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="dsv", instance="a", cluster="a"}', values: 0x20}
-      - {series: 'up{job="dsv", instance="b", cluster="b"}', values: 1x20}
-      - {series: 'dsv_cluster_state{job="dsv", instance="b", cluster="b", state="healthy"}', values: 1x20}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
     promql_expr_test:
       - {<<: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="DSVDown"}', value: 1}]}
   - name: a node tells no state
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x20}
+      - *up1
+      - *up2
+      - *healthy2
     promql_expr_test:
       - {<<: *firing, eval_time: 4m, exp_samples: []}
       - {<<: *firing, eval_time: 6m, exp_samples: [{labels: '{alertname="DSVNoStatus"}', value: 1}]}
   - name: one node of three says unavailable, then two
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="unavailable"}', values: 1x20}
       - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="unavailable"}', values: 0x9 1x10}
       - {series: 'dsv_cluster_state{job="dsv", instance="n3", state="unavailable"}', values: 0x20}
@@ -65,8 +75,10 @@ tests:
   - name: one node of three says read-only, then two
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="read-only"}', values: 1x20}
       - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="read-only"}', values: 0x9 1x10}
       - {series: 'dsv_cluster_state{job="dsv", instance="n3", state="read-only"}', values: 0x20}
@@ -76,8 +88,10 @@ tests:
   - name: one node of three lacks the log, then two
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_log_available{job="dsv", instance="n1"}', values: 0x20}
       - {series: 'dsv_log_available{job="dsv", instance="n2"}', values: 1x9 0x10}
       - {series: 'dsv_log_available{job="dsv", instance="n3"}', values: 1x20}
@@ -87,8 +101,10 @@ tests:
   - name: the margin falls to 1, then to 0
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_margin{job="dsv", instance="n1"}', values: 1x9 0x10}
       - {series: 'dsv_cluster_margin{job="dsv", instance="n2"}', values: 1x9 0x10}
       - {series: 'dsv_cluster_margin{job="dsv", instance="n3"}', values: 0x20}
@@ -98,8 +114,10 @@ tests:
   - name: a keeper stays off
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_root_key_at_risk{job="dsv", instance="n1"}', values: 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 5m, exp_samples: []}
@@ -107,8 +125,10 @@ tests:
   - name: a keeper has a foreign share
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_keeper_alarms{job="dsv", instance="n1"}', values: 0 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 1m, exp_samples: []}
@@ -116,8 +136,10 @@ tests:
   - name: the log is damaged
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_log_damaged{job="dsv", instance="n1"}', values: 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 2m, exp_samples: []}
@@ -125,8 +147,10 @@ tests:
   - name: the retention is changed
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_log_misconfigured{job="dsv", instance="n1"}', values: 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 1m, exp_samples: []}
@@ -134,8 +158,10 @@ tests:
   - name: an alarm stays
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_alarms{job="dsv", instance="n1"}', values: 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 5m, exp_samples: []}
@@ -143,8 +169,10 @@ tests:
   - name: a warning stays
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_warnings{job="dsv", instance="n1"}', values: 0 1x40}
     promql_expr_test:
       - {<<: *firing, eval_time: 30m, exp_samples: []}
@@ -152,8 +180,10 @@ tests:
   - name: holes stay
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_missing_shards{job="dsv", instance="n1"}', values: 0 7x40}
     promql_expr_test:
       - {<<: *firing, eval_time: 30m, exp_samples: []}
@@ -161,8 +191,10 @@ tests:
   - name: a node falls behind
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_log_lag_records{job="dsv", instance="n1"}', values: 50x9 5000x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 14m, exp_samples: []}
@@ -170,8 +202,10 @@ tests:
   - name: a broker stays off
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_log_brokers_out_of_sync{job="dsv", instance="n1"}', values: 0 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 10m, exp_samples: []}
@@ -179,8 +213,10 @@ tests:
   - name: a certificate has seven days left in the tenth minute
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_certificate_end_timestamp_seconds{job="dsv", instance="n1"}', values: 605400x30}
     promql_expr_test:
       - {<<: *firing, eval_time: 14m, exp_samples: []}
@@ -188,8 +224,10 @@ tests:
   - name: one node does not say healthy
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="healthy"}', values: 0x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 14m, exp_samples: []}
@@ -197,8 +235,10 @@ tests:
   - name: requests for secrets fail at one node, and only probes at another
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n1", route="/v1/ns/{ns}/env", code="200"}', values: 0+90x30}
       - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n1", route="/v1/ns/{ns}/env", code="503"}', values: 0+10x30}
       - {series: 'dsv_http_request_duration_seconds_count{job="dsv", instance="n2", route="/v1/ns/{ns}/env", code="404"}', values: 0+90x30}
@@ -209,8 +249,10 @@ tests:
   - name: a disk is low, and the room of another is unknown
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_disk_free_bytes{job="dsv", instance="n1"}', values: 900x20}
       - {series: 'dsv_disk_free_bytes{job="dsv", instance="n2"}', values: -1x20}
       - {series: 'dsv_disk_free_bytes{job="dsv", instance="n3"}', values: 5000x20}
@@ -223,8 +265,10 @@ tests:
   - name: one disk is full in 16 hours, and another in a week
     interval: 1m
     input_series:
-      - {series: 'up{job="dsv", instance="n1"}', values: 1x120}
-      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 1x120}
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
       - {series: 'dsv_disk_free_bytes{job="dsv", instance="n1"}', values: 100000-100x120}
       - {series: 'dsv_disk_free_bytes{job="dsv", instance="n2"}', values: 100000-10x120}
       - {series: 'dsv_disk_floor_bytes{job="dsv", instance="n1"}', values: 500x120}
@@ -232,3 +276,46 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 55m, exp_samples: []}
       - {<<: *firing, eval_time: 70m, exp_samples: [{labels: '{alertname="DSVDiskFillsUp"}', value: 1}]}
+  - name: n3 lies that all is well
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="healthy"}', values: 0x20}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="unavailable"}', values: 1x20}
+      - {series: 'dsv_root_key_at_risk{job="dsv", instance="n1"}', values: 1x20}
+      - {series: 'dsv_log_available{job="dsv", instance="n1"}', values: 0x20}
+      - {series: 'dsv_keeper_alarms{job="dsv", instance="n1"}', values: 1x20}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n3", state="healthy"}', values: -1x20}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n3", state="unavailable"}', values: -9x20}
+      - {series: 'dsv_root_key_at_risk{job="dsv", instance="n3"}', values: 2x20}
+      - {series: 'dsv_log_available{job="dsv", instance="n3", x="1"}', values: 1x20}
+      - {series: 'dsv_log_available{job="dsv", instance="n3", x="2"}', values: 1x20}
+      - {series: 'dsv_keeper_alarms{job="dsv", instance="n3", severity="1"}', values: 1x20}
+      - {series: 'dsv_keeper_alarms{job="dsv", instance="n3", severity="2"}', values: 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="DSVUnavailable"}', value: 1},
+          {labels: '{alertname="DSVNotHealthy"}', value: 1},
+          {labels: '{alertname="DSVKeyAtRisk"}', value: 1},
+          {labels: '{alertname="DSVLogUnavailable"}', value: 1},
+          {labels: '{alertname="DSVKeeperAlarm"}', value: 2}]}
+  - name: n2 lies that nothing can be read
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="unavailable", x="0"}', values: 9x20}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="unavailable", x="1"}', values: 1x20}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n2", state="unavailable", x="2"}', values: 1x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 17m, exp_samples: []}
+  - name: only one node answers, and lies
+    interval: 1m
+    input_series:
+      - *up1
+      - *healthy1
+      - {series: 'up{job="dsv", instance="n2"}', values: 0x20}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="DSVDown"}', value: 1}]}

@@ -123,10 +123,10 @@ func TestChart(t *testing.T) {
 		return exec.Command("helm", slices.Concat([]string{"template", "prod", "../../deploy/helm/dsv", "--namespace=dsv"}, args)...)
 	}
 	for _, c := range []struct{ args, want []string }{
-		{[]string{three, image}, []string{"maxUnavailable: 0", "{name: api, port: 9400}", `":9410"`, "podAntiAffinity"}},
-		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"maxUnavailable: 0"}},
+		{[]string{three, image}, []string{"minAvailable: 6", "{name: api, port: 9400}", `":9410"`, `node-restriction.kubernetes.io/dsv-prod: "k3"`, "- port: 9400"}},
+		{[]string{four, image, "--set=keepers.threshold=3"}, []string{"minAvailable: 7"}},
 		{[]string{four, image, "--set=spiffe.volume.csi.driver=csi.spiffe.io,node.storageClass=fast,tolerations[0].key=vault,imagePullSecrets[0].name=x"},
-			[]string{"maxUnavailable: 1", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},
+			[]string{"minAvailable: 6", "unix:///run/spiffe/spire-agent.sock", `storageClassName: "fast"`, `{"key":"vault"}`}},
 	} {
 		out := run(t, helm(c.args...))
 		for _, want := range c.want {

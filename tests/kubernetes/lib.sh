@@ -29,24 +29,24 @@ within() {
 	done
 }
 
-# image NAME PROGRAM FOLDER makes an image of a folder, in the form of `docker save`.
+# image NAME ENTRYPOINT FOLDER makes an image of a folder, in the form of `docker save`.
 image() {
 	local dir=$work/image-$1
 	mkdir "$dir" && tar -C "$3" -cf "$dir/layer.tar" .
-	printf '{"architecture": "%s", "os": "linux", "config": {"Entrypoint": ["%s"], "Env": ["PATH=/usr/local/bin"], "User": "1000:1000"}, "rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}' \
+	printf '{"architecture": "%s", "os": "linux", "config": {"Entrypoint": %s, "Env": ["PATH=/usr/local/bin"], "User": "1000:1000"}, "rootfs": {"type": "layers", "diff_ids": ["sha256:%s"]}}' \
 		"$(go env GOARCH)" "$2" "$(sha256sum <"$dir/layer.tar" | cut -d' ' -f1)" >"$dir/config.json"
 	printf '[{"Config": "config.json", "RepoTags": ["example.com/%s:1"], "Layers": ["layer.tar"]}]' "$1" >"$dir/manifest.json"
 	tar -C "$dir" -cf "$work/$1.image" manifest.json config.json layer.tar
 }
 
-# images makes that of DSV by the last lines of the Dockerfile, and the one that holds a pod open.
+# images makes that of DSV by the last lines of the Dockerfile, and one with a shell, which also holds each pod open.
 images() {
 	install -D -t "$work/out/usr/local/bin" "$repo/bin/dsvnode" "$repo/bin/dsvctl"
 	sed ':a; /\\$/ { N; s/\\\n//; ta }' "$repo/Dockerfile" | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
-	image dsv dsvnode "$work/out"
-	echo 'package main; import "time"; func main() { time.Sleep(1 << 62) }' >"$work/pause.go"
-	CGO_ENABLED=0 go build -o "$work/pause/pause" "$work/pause.go"
-	image pause /pause "$work/pause"
+	image dsv '["dsvnode"]' "$work/out"
+	(cd "$work" && apt-get -qq -o APT::Sandbox::User=root download busybox-static && dpkg -x busybox-static*.deb deb)
+	for program in sh sleep tar; do install -D "$(find "$work/deb" -type f -path '*bin/busybox')" "$work/busybox/usr/local/bin/$program"; done
+	image busybox '["sleep", "86400"]' "$work/busybox"
 }
 
 # volumes gives the machine some empty disks.

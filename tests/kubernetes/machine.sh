@@ -32,7 +32,7 @@ cat >containerd.toml <<EOF
 version = 2
 root = "$PWD/containerd"
 [plugins."io.containerd.grpc.v1.cri"]
-sandbox_image = "example.com/pause:1"
+sandbox_image = "example.com/busybox:1"
 restrict_oom_score_adj = true
 cni = {bin_dir = "$CNI", conf_dir = "$PWD/cni"}
 EOF

@@ -34,18 +34,21 @@ step() { echo "== $SECONDS s: $*"; }
 
 step "install, in a namespace that allows only restricted pods"
 page topology.yaml >topology.yaml
-as_the_page_says "make the files"
+as_the_page_says "write the files"
 kubectl label namespace dsv pod-security.kubernetes.io/enforce=restricted
 volumes 1 2 3 4 5 6
 broker
-within 120 as_the_page_says "make the topics"
+within 120 as_the_page_says "create the topics"
 as_the_page_says "give Kubernetes the folders"
 
-step "no two pods share a machine"
+step "a machine gets only the pod of its label, and loses it when it is stolen"
 chart
-one_placed() { [ "$(kubectl get pods -o name | wc -l) $(kubectl get pods -o name --field-selector spec.nodeName=machine | wc -l)" = "8 1" ] && kubectl get events | grep anti-affinity; }
-within 60 one_placed
-sleep 5 && one_placed >/dev/null
+placed() { [ "$(kubectl get pods -o name | wc -l) $(kubectl get pods -o name --field-selector spec.nodeName=machine)" = "8 $1" ]; }
+page "give each a machine" | grep n2 | sed 's/machine-2/machine/' | inside bash -e
+within 60 placed pod/prod-n2-0
+page "take a machine away" | sed 's/machine-2/machine/' | inside bash -e
+within 60 placed ""
+sleep 5 && placed ""
 
 step "on one machine"
 helm uninstall prod --wait --cascade foreground
@@ -66,8 +69,15 @@ for n in n1 n2 n3 n4 n5; do within 90 shows_new $n; done
 step "while a node is off, no other node and no keeper is evicted"
 kubectl cordon machine
 evict prod-n1-0 | grep -q Success
-for pod in prod-n2-0 prod-k1-0; do { evict $pod || true; } | grep "disruption budget"; done
+stay() { for pod in prod-n2-0 prod-k1-0; do { evict $pod || true; } | grep "disruption budget"; done; }
+stay
 kubectl uncordon machine
+ready
+step "nor while it is stopped"
+kubectl scale statefulset prod-n1 --replicas=0
+kubectl wait pod prod-n1-0 --for=delete && sleep 2
+stay
+kubectl scale statefulset prod-n1 --replicas=1
 ready
 
 step "all pods restart, and a client without retries reads on"
@@ -92,11 +102,37 @@ chart --set insecureOneMachine=true
 within 60 eval '! kubectl get pod prod-n2-0'
 ready
 
+step "all is lost but three backups"
+for id in n1 n3 n4; do DSV_ADMIN_TOKEN_FILE=prod/admin.token dsvctl backup $id --out backup-$id --cluster prod/people/cluster.yaml; done
+helm uninstall prod --wait --cascade foreground
+kubectl delete pvc,secret --all
+kubectl delete namespace kafka
+mv prod lost && rm -r kafka
+sed -i s/n2/n6/g topology.yaml
+dsvctl restore --fingerprint "$(awk '$1 == "id:" { print $2 }' lost/cluster.yaml)" --dir prod --file topology.yaml backup-*/*.dsvbackup >restore.log
+volumes 7 8 9 10 11
+broker
+for id in n1 n3 n4; do
+	export id
+	kubectl label --overwrite node machine node-restriction.kubernetes.io/dsv-prod=$id
+	dsvctl $(grep -o "backup get backup-$id.*--out" restore.log) $id/data
+	page "open a volume" | sed 's#busybox:1#example.com/busybox:1#' | inside bash -eu
+	as_the_page_says "fill a volume"
+done
+as_the_page_says "give Kubernetes the folders"
+chart --set insecureOneMachine=true
+sealed() { inside curl -skm 3 "https://prod-$1.dsv.svc:8400/readyz" | grep "seal failed.*$2"; }
+for n in n1 n3 n4; do within 180 sealed $n people; done
+for n in n5 n6; do within 180 sealed $n log; done
+for person in 1 2; do dsvctl unseal lost/people/person-$person.key --cluster prod/people/cluster.yaml || true; done
+within 120 dsvctl log rebuild --dir prod --with lost/operator-1.key
+ready
+[ "$(dsvctl secret get DB_PASSWORD)" = s3cret ]
+
 step "the power is cut, and people open the nodes from outside"
 power_off
 power_on
-sealed() { inside curl -skm 3 "https://prod-$1.dsv.svc:8400/readyz" | grep 'seal failed'; }
-for n in n1 n3 n4 n5 n6; do within 180 sealed $n; done
+for n in n1 n3 n4 n5 n6; do within 180 sealed $n people; done
 echo "nameserver 127.0.0.1" >resolv.conf # which answers nothing
 as_the_page_says "reach the nodes from outside" >forward.log 2>&1
 within 30 eval '[ "$(grep -c Forwarding forward.log)" = 5 ]'

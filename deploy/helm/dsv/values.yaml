@@ -19,10 +19,9 @@ keeper:
 
 # Of all pods.
 priorityClassName: ""
-nodeSelector: {}
 tolerations: []
 
-# Each pod needs a machine of its own. With true, all may share one: whoever has that machine has every secret.
+# Each pod runs only on the machine that has its label. With true, all run anywhere: one machine may then get every secret.
 insecureOneMachine: false
 
 # Certificates from SPIRE, in place of those of `dsvctl init`.

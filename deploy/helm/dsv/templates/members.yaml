@@ -6,6 +6,7 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
   {{- fail "config, nodes and keepers are missing: add -f DIR/cluster.yaml, where DIR is the directory of dsvctl init" }}
 {{- end }}
 {{- $cluster := $v.cluster.name }}
+{{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
 {{- $members := list }}
 {{- range $v.nodes }}
   {{- $members = append $members (dict "role" "node" "id" .id "host" .host "ports" .ports "shared" (include "dsv.shares" (list $ .))) }}
@@ -26,9 +27,7 @@ Each node and each keeper has a StatefulSet and a Service of its own: docs/decis
 {{- if not (hasPrefix (print $host ".") (print $m.host ".")) }}
   {{- fail (printf "%s %s has the host %s, but its Service will be %s: correct the topology, or the namespace after -n" $m.role $m.id $m.host $host) }}
 {{- end }}
-{{- $all := dict "app.kubernetes.io/name" "dsv" "app.kubernetes.io/instance" $cluster }}
-{{- $kind := merge (dict "app.kubernetes.io/component" $m.role) $all }}
-{{- $labels := merge (dict "dsv/id" $m.id) $kind }}
+{{- $labels := merge (dict "dsv/id" $m.id "app.kubernetes.io/component" $m.role) $all }}
 ---
 apiVersion: v1
 kind: Service
@@ -73,21 +72,16 @@ spec:
       terminationGracePeriodSeconds: 60
       priorityClassName: {{ toJson $v.priorityClassName }}
       imagePullSecrets: {{ toJson $v.imagePullSecrets }}
-      nodeSelector: {{ toJson $v.nodeSelector }}
+      {{- if not $v.insecureOneMachine }}
+      nodeSelector: # a machine has one value of this label, and cannot set it by itself
+        node-restriction.kubernetes.io/dsv-{{ $cluster }}: {{ toJson $m.id }}
+      {{- end }}
       tolerations: # a pod waits for its machine: Kubernetes would start no other meanwhile, and end this one when it is back
         - {key: node.kubernetes.io/not-ready, operator: Exists, effect: NoExecute}
         - {key: node.kubernetes.io/unreachable, operator: Exists, effect: NoExecute}
         {{- range $v.tolerations }}
         - {{ toJson . }}
         {{- end }}
-      {{- if not $v.insecureOneMachine }}
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {{ toJson $all }}}}
-      {{- end }}
-      topologySpreadConstraints:
-        - {topologyKey: topology.kubernetes.io/zone, maxSkew: 1, whenUnsatisfiable: ScheduleAnyway, labelSelector: {matchLabels: {{ toJson $kind }}}}
       securityContext:
         runAsNonRoot: true
         runAsUser: 1000
@@ -171,9 +165,9 @@ apiVersion: v1
 kind: Service
 metadata:
   name: {{ $cluster }}
-  labels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}
+  labels: {{ toJson $all }}
 spec:
-  selector: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}, dsv/shared: "true"}
+  selector: {{ toJson (merge (dict "dsv/shared" "true") $all) }}
   ports: [{name: api, port: 8400, targetPort: api}]
 ---
 # One budget for nodes and keepers together: a node that is off needs people if the keepers restart meanwhile.
@@ -181,8 +175,30 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: {{ $cluster }}
-  labels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}
+  labels: {{ toJson $all }}
 spec:
-  maxUnavailable: {{ min 1 (sub $v.quorum.n $v.quorum.w) (sub (len $v.keepers.targets) $v.keepers.threshold) }}
+  # maxUnavailable would not count a member that was stopped.
+  minAvailable: {{ sub (len $members) (min 1 (sub $v.quorum.n $v.quorum.w) (sub (len $v.keepers.targets) $v.keepers.threshold)) }}
   selector:
-    matchLabels: {app.kubernetes.io/name: dsv, app.kubernetes.io/instance: {{ toJson $cluster }}}
+    matchLabels: {{ toJson $all }}
+---
+# Anybody reaches the API. Only nodes reach the other ports of nodes, and the keepers.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ $cluster }}
+  labels: {{ toJson $all }}
+spec:
+  podSelector:
+    matchLabels: {{ toJson $all }}
+  policyTypes: [Ingress]
+  ingress:
+    - ports:
+        {{- $ports := dict }}
+        {{- range $v.nodes }}{{ $_ := set $ports (print .ports.api) true }}{{ end }}
+        {{- range $port, $_ := $ports }}
+        - port: {{ $port }}
+        {{- end }}
+    - from:
+        - podSelector:
+            matchLabels: {{ toJson (merge (dict "app.kubernetes.io/component" "node") $all) }}
