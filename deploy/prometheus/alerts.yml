@@ -49,12 +49,12 @@ groups:
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvlogunavailable
       - alert: DSVNoMargin
         expr: |
-          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_margin == 0))
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_margin <= 0))
           / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_margin)) >= 0.5
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: 'If one more node goes, some secrets cannot be read.'
+          summary: 'No node is spare: some secrets cannot be read, or will not be if one more goes.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvnomargin
       - alert: DSVKeyAtRisk
         expr: group by (job, cluster) (dsv_root_key_at_risk > 0)
@@ -63,6 +63,16 @@ groups:
         annotations:
           summary: 'Too few keepers hold root keys: restart nothing, or it may take people to open nodes.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvkeyatrisk
+      - alert: DSVImpaired # each change between these states begins the time of their own alerts anew
+        expr: |
+          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state=~"read-only|key-at-risk|unavailable"} == 1))
+          / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
+          unless on (job, cluster) ALERTS{alertname=~"DSVUnavailable|DSVReadOnly|DSVKeyAtRisk", alertstate="firing"}
+        for: 6m
+        labels: {severity: critical}
+        annotations:
+          summary: 'The cluster is read-only, unavailable or has keys at risk, in turns or by the word of one node.'
+          runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvimpaired
       - alert: DSVKeeperAlarm
         expr: max by (job, cluster, instance) (dsv_keeper_alarms > 0)
         labels: {severity: critical}

@@ -319,3 +319,27 @@ tests:
       - {series: 'up{job="dsv", instance="n2"}', values: 0x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="DSVDown"}', value: 1}]}
+  - name: the state changes each minute between read-only and unavailable
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="read-only"}', values: 1 0 1 0 1 0 1 0}
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="unavailable"}', values: 0 1 0 1 0 1 0 1}
+      - {series: 'dsv_cluster_margin{job="dsv", instance="n1"}', values: 0 -1 0 -1 0 -1 0 -1}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 4m, exp_samples: []}
+      - {<<: *firing, eval_time: 7m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}, {labels: '{alertname="DSVNoMargin"}', value: 1}]}
+  - name: a node tells the others that its key is at risk, which hides read-only
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="key-at-risk"}', values: 1x10}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 4m, exp_samples: []}
+      - {<<: *firing, eval_time: 7m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}]}

@@ -59,7 +59,7 @@ func (c *call) readyz() error {
 // that does not end in time, they are unknown, and left out.
 func (c *call) showMetrics() error {
 	all := prometheus.NewRegistry()
-	all.MustRegister(c.s.duration, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	all.MustRegister(c.s.duration, collectors.NewGoCollector()) // not that of the process: its count of bytes sent tells how long values are
 	add := func(name, help string, value float64, labels map[string]string) {
 		o, get := prometheus.Opts{Name: name, Help: help, ConstLabels: labels}, func() float64 { return value }
 		if strings.HasSuffix(name, "_total") {

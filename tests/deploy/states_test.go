@@ -129,8 +129,8 @@ func (w *watched) alerts(what, names string) {
 	w.t.Helper()
 	want := slices.Sorted(strings.FieldsSeq(names))
 	err := cluster.Within(w.t.Context(), time.Minute, func() error {
-		// Others write to this disk too, so its trend says nothing.
-		got, err := w.query(`ALERTS{alertname!="DSVDiskFillsUp"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
+		// Others write to this disk too, so its trend says nothing. DSVImpaired waits only until another alert fires.
+		got, err := w.query(`ALERTS{alertname!~"DSVDiskFillsUp|DSVImpaired"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
 		if err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("the alerts are %q, not %q", got, want)
 		}
@@ -165,9 +165,9 @@ func TestStates(t *testing.T) {
 	w.each(kill, w.Node, 3)
 	w.shows("two are down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
 	w.each(kill, w.Node, 2)
-	w.shows("three are down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable")
+	w.shows("three are down", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin")
 	w.each(start, w.Node, 4)
-	w.shows("one is back, with a hole", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVMissingShards")
+	w.shows("one is back, with a hole", dsv.Unavailable, "DSVNodeDown DSVNotHealthy DSVUnavailable DSVNoMargin DSVMissingShards")
 	w.each(start, w.Node, 2, 3)
 	w.heals()
 

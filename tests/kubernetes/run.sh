@@ -49,6 +49,10 @@ within 60 placed pod/prod-n2-0
 page "take a machine away" | sed 's/machine-2/machine/' | inside bash -e
 within 60 placed ""
 sleep 5 && placed ""
+echo new >prod/nodes/n2/new.key
+{ as_the_page_says "give Kubernetes the folders" 2>&1 || true; } | grep "prod-n2.*immutable"
+rm prod/nodes/n2/new.key && kubectl delete secret prod-n2
+as_the_page_says "give Kubernetes the folders"
 
 step "on one machine"
 helm uninstall prod --wait --cascade foreground
