@@ -5,6 +5,7 @@ import (
 	_ "embed"
 	"fmt"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -59,7 +60,8 @@ func (c *call) readyz() error {
 // that does not end in time, they are unknown, and left out.
 func (c *call) showMetrics() error {
 	all := prometheus.NewRegistry()
-	all.MustRegister(c.s.duration, collectors.NewGoCollector()) // not that of the process: its count of bytes sent tells how long values are
+	memory := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/memory/classes/total:")} // a count of the bytes allocated or sent would tell how long values are
+	all.MustRegister(c.s.duration, collectors.NewGoCollector(collectors.WithGoCollectorMemStatsMetricsDisabled(), collectors.WithGoCollectorRuntimeMetrics(memory)))
 	add := func(name, help string, value float64, labels map[string]string) {
 		o, get := prometheus.Opts{Name: name, Help: help, ConstLabels: labels}, func() float64 { return value }
 		if strings.HasSuffix(name, "_total") {

@@ -140,8 +140,8 @@ func TestMetricsNameNoSecrets(t *testing.T) {
 	if strings.Contains(r.body, "hidden") || strings.Contains(r.body, "HIDDEN") {
 		t.Error("a name stands in the metrics")
 	}
-	if strings.Contains(r.body, "network") {
-		t.Error("a count of the bytes sent tells how long values are")
+	if strings.Contains(r.body, "bytes_total") {
+		t.Error("a count of the bytes allocated or sent tells how long values are")
 	}
 }
 

@@ -20,7 +20,7 @@
 // directory with ca.crt and ca.key. A shared key file is one line: the
 // standard base64 form, padded, of exactly 32 bytes. Private keys and key
 // files are written with mode 0600, and are refused when group or others have any
-// right to them.
+// right to them. Only mode 0440 with the group of the process passes too.
 //
 // # Change
 //

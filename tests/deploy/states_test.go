@@ -129,8 +129,9 @@ func (w *watched) alerts(what, names string) {
 	w.t.Helper()
 	want := slices.Sorted(strings.FieldsSeq(names))
 	err := cluster.Within(w.t.Context(), time.Minute, func() error {
-		// Others write to this disk too, so its trend says nothing. DSVImpaired waits only until another alert fires.
-		got, err := w.query(`ALERTS{alertname!~"DSVDiskFillsUp|DSVImpaired"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
+		// Others write to this disk too, so its trend says nothing. DSVImpaired waits only until another alert fires. And
+		// one failed request would keep DSVRequestsFail waiting for five minutes.
+		got, err := w.query(`ALERTS{alertname!~"DSVDiskFillsUp|DSVImpaired|DSVRequestsFail"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
 		if err == nil && !slices.Equal(got, want) {
 			err = fmt.Errorf("the alerts are %q, not %q", got, want)
 		}
@@ -161,7 +162,9 @@ func TestStates(t *testing.T) {
 
 	w.each(kill, w.Node, 4)
 	w.shows("a node is down", dsv.Degraded, "DSVNodeDown DSVNotHealthy")
-	w.ctl("secret", "create", "-n", "app", "MISSED", "@files_test.go")
+	must(t, cluster.Within(ctx, time.Minute, func() error { // the node that is down misses it
+		return w.Ctl(ctx, "secret", "put", "-n", "app", "MISSED", "@files_test.go").Run()
+	}))
 	w.each(kill, w.Node, 3)
 	w.shows("two are down", dsv.ReadOnly, "DSVNodeDown DSVNotHealthy DSVReadOnly DSVNoMargin")
 	w.each(kill, w.Node, 2)
@@ -229,7 +232,7 @@ func TestStates(t *testing.T) {
 func (w *watched) checkNames(t *testing.T) {
 	for _, q := range queries(t) {
 		must(t, cluster.Within(t.Context(), time.Minute, func() error { // a rate needs two scrapes, and requests
-			w.ctl("secret", "list", "-n", "app", "--addr", w.Endpoint(0))
+			_ = w.Ctl(t.Context(), "secret", "list", "-n", "app", "--addr", w.Endpoint(0)).Run()
 			series, err := w.query(q, "")
 			if err == nil && len(series) == 0 {
 				err = fmt.Errorf("the dashboard gets nothing for %s", q)

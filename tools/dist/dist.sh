@@ -30,6 +30,7 @@ for platform in $platforms; do
 	install -m 0755 "$work/$name/dsvnode" "$work/$name/dsvctl" "$root/usr/bin/"
 	install -m 0644 LICENSE "$root/usr/share/doc/dsv/copyright"
 	install -D -m 0644 -t "$root/usr/share/doc/dsv/docs" docs/*.md
+	cp -r deploy "$root/usr/share/doc/dsv/"
 	install -D -m 0644 -t "$root/usr/share/man/man1" "$work"/man/*
 	install -m 0644 deploy/systemd/*.service "$root/lib/systemd/system/"
 	install -m 0644 tools/dist/sysusers.conf "$root/usr/lib/sysusers.d/dsv.conf"
