@@ -3,6 +3,7 @@ package replica_test
 import (
 	"bytes"
 	"context"
+	"sync"
 	"testing"
 	"time"
 
@@ -119,8 +120,12 @@ func TestHelpForEachInTurn(t *testing.T) {
 			return err
 		}
 		greedy, other := (own+1)%5, (own+2)%5
+		var both sync.WaitGroup
+		both.Add(2)
+		defer both.Wait()       // before the nodes stop
 		once(&st.view, func() { // the greedy one has its turn
-			go func() { _ = ask(greedy) }()
+			defer both.Done()
+			go func() { defer both.Done(); _ = ask(greedy) }()
 			if err := ask(other); err != nil {
 				t.Errorf("another node: %v", err)
 			}
