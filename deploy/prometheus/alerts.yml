@@ -63,15 +63,15 @@ groups:
         annotations:
           summary: 'Too few keepers hold root keys: restart nothing, or it may take people to open nodes.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvkeyatrisk
-      - alert: DSVImpaired # each change between these states begins the time of their own alerts anew
+      - alert: DSVImpaired # by the share of time: each change of the state begins the time of the other alerts anew
         expr: |
-          count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state=~"read-only|key-at-risk|unavailable"} == 1))
-          / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
-          unless on (job, cluster) ALERTS{alertname=~"DSVUnavailable|DSVReadOnly|DSVKeyAtRisk", alertstate="firing"}
-        for: 6m
+          count_over_time((
+            count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state{state=~"read-only|key-at-risk|unavailable"} == 1))
+            / count by (job, cluster) (group by (job, cluster, instance) (dsv_cluster_state)) >= 0.5
+          )[10m:30s]) >= 14
         labels: {severity: critical}
         annotations:
-          summary: 'The cluster is read-only, unavailable or has keys at risk, in turns or by the word of one node.'
+          summary: 'For seven of the last ten minutes the cluster was read-only, unavailable, or had keys at risk.'
           runbook_url: https://github.com/dsvault/dsv/blob/main/docs/ALERTS.md#dsvimpaired
       - alert: DSVKeeperAlarm
         expr: max by (job, cluster, instance) (dsv_keeper_alarms > 0)

@@ -295,6 +295,7 @@ tests:
       - {series: 'dsv_keeper_alarms{job="dsv", instance="n3", severity="2"}', values: 1x20}
     promql_expr_test:
       - {<<: *firing, eval_time: 17m, exp_samples: [{labels: '{alertname="DSVUnavailable"}', value: 1},
+          {labels: '{alertname="DSVImpaired"}', value: 1},
           {labels: '{alertname="DSVNotHealthy"}', value: 1},
           {labels: '{alertname="DSVKeyAtRisk"}', value: 1},
           {labels: '{alertname="DSVLogUnavailable"}', value: 1},
@@ -343,3 +344,14 @@ tests:
     promql_expr_test:
       - {<<: *firing, eval_time: 4m, exp_samples: []}
       - {<<: *firing, eval_time: 7m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}]}
+  - name: the state is better for one minute in five
+    interval: 1m
+    input_series:
+      - *up1
+      - *up2
+      - *healthy1
+      - *healthy2
+      - {series: 'dsv_cluster_state{job="dsv", instance="n1", state="key-at-risk"}', values: 1 1 1 1 0 1 1 1 1 0 1 1}
+    promql_expr_test:
+      - {<<: *firing, eval_time: 6m, exp_samples: []}
+      - {<<: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="DSVImpaired"}', value: 1}]}

@@ -129,7 +129,7 @@ func (w *watched) alerts(what, names string) {
 	w.t.Helper()
 	want := slices.Sorted(strings.FieldsSeq(names))
 	err := cluster.Within(w.t.Context(), time.Minute, func() error {
-		// Others write to this disk too, so its trend says nothing. DSVImpaired waits only until another alert fires. And
+		// Others write to this disk too, so its trend says nothing. DSVImpaired takes seven minutes. And
 		// one failed request would keep DSVRequestsFail waiting for five minutes.
 		got, err := w.query(`ALERTS{alertname!~"DSVDiskFillsUp|DSVImpaired|DSVRequestsFail"} or label_replace(absent(up), "alertname", "nothing is scraped yet", "", "")`, "alertname")
 		if err == nil && !slices.Equal(got, want) {
