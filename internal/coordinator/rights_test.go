@@ -141,6 +141,12 @@ func TestHoldersJudgeTheCaller(t *testing.T) {
 			}
 		}
 		shard := replica.FetchRequest{Path: path("K"), Set: v.ShareSet}
+		c.Eventually(time.Minute, func() error { // the write has waited only for w holders
+			if got := fetch(liar, peer.Proof{Caller: c.Signer(c.Token), Verbs: auth.Read}, shard); got[254] > 0 {
+				return errors.New("a holder has no shard yet")
+			}
+			return nil
+		})
 		for name, x := range map[string]struct {
 			from  *core.Node
 			proof peer.Proof
