@@ -14,7 +14,6 @@ import (
 )
 
 var (
-	exact = flag.Bool("exact", false, "this program has the runtime of tests/overlay/runtime, as in make sim")
 	twice = flag.Bool("twice", false, "play each seed twice, and fail unless both runs are the same")
 	alone = flag.Bool("alone", false, "this is the process that TestExact has started for one seed")
 )
@@ -29,7 +28,7 @@ func TestExact(t *testing.T) {
 		fmt.Printf("%s%s\n", resultMark, b)
 		return
 	}
-	if !*exact {
+	if !exact {
 		t.Skip("make sim runs this")
 	}
 	all := newTotals()
@@ -52,8 +51,10 @@ func TestExact(t *testing.T) {
 }
 
 func playAlone(t *testing.T, seed uint64) (r result) {
-	out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExact$", "-test.cpu=1", "-alone",
-		fmt.Sprint("-seed=", seed), fmt.Sprint("-length=", *length), fmt.Sprint("-flips=", *flips), fmt.Sprint("-logs=", *logs), "-quorum="+*quorum).CombinedOutput()
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestExact$", "-test.cpu=1", "-alone",
+		fmt.Sprint("-seed=", seed), fmt.Sprint("-length=", *length), fmt.Sprint("-flips=", *flips), fmt.Sprint("-logs=", *logs), "-quorum="+*quorum)
+	cmd.Env = append(os.Environ(), "GOGC=300", "GODEBUG=adaptivestackstart=0,gcshrinkstackoff=1") // for speed alone
+	out, err := cmd.CombinedOutput()
 	said, rest, _ := bytes.Cut(out, []byte(resultMark))
 	if err == nil {
 		err = json.NewDecoder(bytes.NewReader(rest)).Decode(&r)

@@ -112,6 +112,7 @@ type reply struct {
 
 // ask sends a request to one node.
 func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Duration) (got reply) {
+	defer at.enter()()
 	n := at.get()
 	c, s, ok := r.sessionAt(at)
 	if !ok {
@@ -141,7 +142,7 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 		got.answer = history.Refused(e.Code)
 	case e.Kind == dsv.KindUnknownOutcome:
 		got.answer, got.operation = history.Maybe, e.Operation
-	case e.Kind == dsv.KindUnavailable, e.Kind == dsv.KindTooMany:
+	case e.Kind == dsv.KindUnavailable, e.Kind == dsv.KindTooMany, e.Kind == dsv.KindDiskFull && r.filled:
 		got.answer = history.Nothing
 	case r.enemy != nil && (e.Kind == dsv.KindDenied || e.Kind == dsv.KindUnauthenticated || e.Kind == dsv.KindDiskFull): // see docs/THREATS.md
 		got.answer = history.Nothing

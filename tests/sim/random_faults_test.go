@@ -48,10 +48,10 @@ type step struct {
 }
 
 // schedule draws the faults of a run. A run leaves out some kinds, so that the others meet more often.
-func schedule(rnd *rand.Rand, length time.Duration) (steps []step) {
+func schedule(rnd *rand.Rand, length time.Duration, kinds []fault) (steps []step) {
 	var urn []fault
 	for len(urn) == 0 {
-		for _, f := range allFaults {
+		for _, f := range kinds {
 			if rnd.IntN(3) > 0 {
 				urn = append(urn, slices.Repeat([]fault{f}, f.weight)...)
 			}
@@ -68,15 +68,22 @@ func schedule(rnd *rand.Rand, length time.Duration) (steps []step) {
 // randomFaults plays the schedule of the seed.
 func (r *run) randomFaults() {
 	leaders := r.random(2)
-	for _, s := range schedule(r.random(1), *length) {
+	if exact && r.random(4).IntN(3) > 0 {
+		r.planMachineFaults()
+	}
+	for _, s := range schedule(r.random(1), *length, allFaults) {
 		if r.brokers > 1 {
 			r.after(aWhile(leaders), r.moveLeaders)
 		}
 		r.pass(s.pause)
-		if what := s.do(r, rand.New(rand.NewPCG(r.seed, s.stream))); what != "" {
-			r.say("%s: %s", s.name, what)
-			r.done.add(s.name)
-		}
+		r.do(s)
+	}
+}
+
+func (r *run) do(s step) {
+	if what := s.do(r, r.random(s.stream)); what != "" {
+		r.say("%s: %s", s.name, what)
+		r.done.add(s.name)
 	}
 }
 
@@ -168,7 +175,7 @@ func (r *run) resetConnections(rnd *rand.Rand) string {
 
 // running draws a node that runs and may be ended; nil if it meets another.
 func (r *run) running(rnd *rand.Rand) *slot {
-	if s := pick(rnd, r.nodes); s.get() != nil && !r.calm {
+	if s := pick(rnd, r.nodes); s.get() != nil && !r.calm && !s.fails {
 		return s
 	}
 	return nil
@@ -185,13 +192,17 @@ func (r *run) startLater(s *slot, rnd *rand.Rand) string {
 	return fmt.Sprint(s.id, " for ", d, " ")
 }
 
-func (r *run) crashSome(rnd *rand.Rand) (what string) {
-	var some []*slot
+func (r *run) someRunning(rnd *rand.Rand) (some []*slot) {
 	for range pick(rnd, []int{1, 1, 1, 1, 2, 20}) {
 		if s := r.running(rnd); s != nil && !slices.Contains(some, s) {
 			some = append(some, s)
 		}
 	}
+	return some
+}
+
+func (r *run) crashSome(rnd *rand.Rand) (what string) {
+	some := r.someRunning(rnd)
 	inPlace := len(some) > 1 || rnd.IntN(4) > 0
 	r.kill(inPlace, some...)
 	for _, s := range some {
@@ -205,7 +216,7 @@ func (r *run) crashSome(rnd *rand.Rand) (what string) {
 
 func (r *run) stopOne(rnd *rand.Rand) string {
 	s := r.running(rnd)
-	if s == nil {
+	if s == nil || s.hangs || s.full { // it could not close its store
 		return ""
 	}
 	r.must(s.take().Close())
@@ -245,7 +256,7 @@ func (r *run) oldCopy(rnd *rand.Rand) string {
 	old := fmt.Sprint(s.data, ".", rnd.Uint64())
 	r.copyData(s, old)
 	r.after(d, func() {
-		if s.get() != nil && slices.Contains(r.nodes, s) && r.mayLose() && !r.mending {
+		if s.get() != nil && !s.fails && slices.Contains(r.nodes, s) && r.mayLose() && !r.mending {
 			r.kill(false, s)
 			r.putBack(s, old)
 			r.lost(s)
@@ -267,6 +278,7 @@ func (r *run) haunt(s *slot, d time.Duration) {
 	r.publish()
 	r.after(d, func() {
 		if n := s.take(); n != nil {
+			s.off = true
 			_ = n.Close()
 		}
 		r.ghosts = slices.DeleteFunc(r.ghosts, func(o *slot) bool { return o == s })
@@ -308,8 +320,13 @@ func (r *run) moveLeaders() {
 	r.done.add("leaders move")
 }
 
+// aStep is by how much a clock steps.
+func aStep(rnd *rand.Rand) time.Duration {
+	return pick(rnd, []time.Duration{time.Second, 8 * time.Second, time.Minute, 25 * time.Hour}) * pick(rnd, []time.Duration{1, -1})
+}
+
 func (r *run) stepClock(rnd *rand.Rand) string {
-	d := pick(rnd, []time.Duration{time.Second, 8 * time.Second, time.Minute, 25 * time.Hour}) * pick(rnd, []time.Duration{1, -1})
+	d := aStep(rnd)
 	r.broker.Jump(d)
 	return fmt.Sprint("by ", d)
 }

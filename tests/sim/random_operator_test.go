@@ -190,7 +190,7 @@ func (r *run) moveLog(rnd *rand.Rand) string {
 
 // allWell reports whether all processes are honest members, run, and have their shards.
 func (r *run) allWell() bool {
-	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() })
+	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() || s.fails })
 }
 
 // deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:

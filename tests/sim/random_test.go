@@ -126,6 +126,7 @@ type run struct {
 	filling []*slot       // no more shards may be lost until these have theirs
 	command bool          // one of the operator is under way
 	calm    bool          // no node may be off
+	filled  bool          // a disk has been full
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
 
@@ -263,9 +264,10 @@ func (r *run) supervise() {
 		default:
 			continue
 		}
+		s.hangs = false // this goroutine is the one that would end that
 		_ = s.take().Close()
 		switch {
-		case slices.Contains(r.ghosts, s):
+		case slices.Contains(r.ghosts, s), s.fails:
 		case strings.Contains(n.Err().Error(), "it starts again to follow it"):
 			r.done.add("(node takes a state from the log)")
 			r.boot(s, true)

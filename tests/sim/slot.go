@@ -28,6 +28,7 @@ type slot struct {
 	logHost string // it reaches the brokers from there
 	data    string // its directory
 	leaving bool   // it is being removed, or another process has its place
+	machine
 
 	mu   sync.Mutex
 	node *node.Node
@@ -77,11 +78,16 @@ func (w *world) boot(s *slot, newLog bool) { w.must(w.tryBoot(s, newLog)) }
 
 // tryBoot builds the node of a slot from its configuration file and starts it. It returns why the node refuses.
 func (w *world) tryBoot(s *slot, newLog bool) error {
+	defer s.enter()()
+	s.powerOn(s.data)
 	host, data := s.host, s.data
 	file := func() (node.Config, error) {
 		cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
 		cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = host+":8400", host+":8401", host+":8402"
 		cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, data
+		if exact {
+			cfg.Limits.FreeFloorBytes = 16 << 20
+		}
 		return cfg, err
 	}
 	cfg, err := file()
@@ -128,6 +134,7 @@ func (w *world) session(i int) (*coordinator.Coordinator, *coordinator.Session, 
 }
 
 func (w *world) sessionAt(at *slot) (*coordinator.Coordinator, *coordinator.Session, bool) {
+	defer at.enter()()
 	n := at.get()
 	if n == nil {
 		return nil, nil, false
@@ -162,6 +169,7 @@ func (w *world) kill(inPlace bool, slots ...*slot) {
 	for _, s := range slots {
 		nodes = append(nodes, s.take())
 		s.dead.Store(true)
+		s.off = true
 		w.net.Crash(s.host)
 		w.net.Crash(s.logHost)
 	}

@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv/tests/overlay"
@@ -164,7 +165,7 @@ func write(args []string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), edits
+	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, speed)
 	for _, name := range []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"} {
 		file := "internal/runtime/maps/" + name
 		text, err := os.ReadFile(filepath.Join(src, file))
@@ -173,5 +174,9 @@ func write(args []string) (flag string, err error) {
 		}
 		all = append(all, edit(file, string(text), strings.ReplaceAll(string(text), "typ.Hasher(", "simHash(typ, m, ")))
 	}
-	return overlay.Write(src, args[0], append(all, before("internal/runtime/maps/runtime.go", "// Functions below pushed from runtime.", hasher)))
+	all = append(all, before("internal/runtime/maps/runtime.go", "// Functions below pushed from runtime.", hasher))
+	for i := range all {
+		all[i].File = filepath.Join(src, all[i].File)
+	}
+	return overlay.Write("", args[0], append(slices.Concat(all, disks), smallTables))
 }

@@ -1,0 +1,108 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// machineFaults need the build of make sim. They come beside the others, in a schedule of their own.
+var machineFaults = []fault{
+	{"node's clock steps", 4, (*run).stepNodeClock},
+	{"power cut", 3, (*run).cutPower},
+	{"slow disk", 2, (*run).slowDisk},
+	{"disk hangs", 1, (*run).hangDisk},
+	{"disk fails", 1, (*run).failDisk},
+	{"disk full", 2, (*run).fillDisk},
+}
+
+// usualSync is how long a sync takes at most, in a run with machineFaults.
+const usualSync = 5 * time.Millisecond
+
+// planMachineFaults has them come while time passes.
+func (r *run) planMachineFaults() {
+	for _, s := range r.nodes {
+		s.slowest = usualSync
+	}
+	var at time.Duration
+	for _, s := range schedule(r.random(3), *length, machineFaults) {
+		at += s.pause
+		r.after(at, func() {
+			if !r.mending {
+				r.do(s)
+			}
+		})
+	}
+}
+
+// stepNodeClock sets a wall clock wrong. After a step of more than a minute it is set right in a while.
+func (r *run) stepNodeClock(rnd *rand.Rand) string {
+	s, d := pick(rnd, r.nodes), aWhile(rnd)
+	if s.skew = aStep(rnd); s.skew.Abs() <= time.Minute {
+		return fmt.Sprint(s.id, " is ", s.skew, " ahead")
+	}
+	r.after(d, func() { s.skew = 0 })
+	return fmt.Sprint(s.id, " is ", s.skew, " ahead for ", d)
+}
+
+func (r *run) cutPower(rnd *rand.Rand) (what string) {
+	some := r.someRunning(rnd)
+	r.kill(true, some...)
+	for _, s := range some {
+		what += r.afterPowerCut(s, rnd)
+	}
+	return what
+}
+
+func (r *run) afterPowerCut(s *slot, rnd *rand.Rand) string {
+	lost := r.loseUnsynced(s, rnd)
+	if lost > 0 {
+		r.done.add("(disk loses what was not synced)")
+	}
+	return fmt.Sprint(r.startLater(s, rnd), "without ", lost, " bytes ")
+}
+
+func (r *run) slowDisk(rnd *rand.Rand) string {
+	s, d := pick(rnd, r.nodes), aWhile(rnd)
+	s.slowest = time.Duration(20+rnd.IntN(pick(rnd, []int{200, 2000}))) * time.Millisecond
+	r.after(d, func() { s.slowest = usualSync })
+	return fmt.Sprint(s.id, " up to ", s.slowest, " for ", d)
+}
+
+func (r *run) hangDisk(rnd *rand.Rand) string {
+	s, d := pick(rnd, r.nodes), aWhile(rnd)
+	s.hangs = true
+	r.after(d, func() { s.hangs = false })
+	return fmt.Sprint(s.id, " for ", d)
+}
+
+// failDisk lets each sync of a node fail. In a while the machine starts anew, without what was not synced.
+func (r *run) failDisk(rnd *rand.Rand) string {
+	s, d := r.running(rnd), aWhile(rnd)
+	if s == nil {
+		return ""
+	}
+	s.fails = true
+	r.after(d, func() {
+		if s.get() != nil {
+			r.kill(true, s)
+		}
+		if s.fails = false; slices.Contains(r.nodes, s) {
+			r.say("the failed disk works again: %s", r.afterPowerCut(s, rnd))
+		}
+	})
+	return fmt.Sprint(s.id, " for ", d)
+}
+
+func (r *run) fillDisk(rnd *rand.Rand) (what string) {
+	d := aWhile(rnd)
+	for range pick(rnd, []int{1, 1, 1, 2, 20}) {
+		if s := pick(rnd, r.nodes); !s.full {
+			s.full, r.filled = true, true
+			r.after(d, func() { s.full = false })
+			what += string(s.id) + " "
+		}
+	}
+	return fmt.Sprint(what, "for ", d)
+}
