@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
@@ -60,6 +61,9 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 			if _, err := n.Rep.Stage(t.Context(), h.StageRequest(0)); !errors.Is(err, store.ErrFailed) {
 				t.Errorf("staged on a disk that failed: %v", err)
 			}
+		}
+		if err := n.Rep.View(func(store.Txn) error { return store.ErrFailed }); dsv.KindOf(err) != dsv.KindUnavailable {
+			t.Errorf("a client asks no other node after: %v", err)
 		}
 		<-n.Rep.Failed()
 		if !errors.Is(n.Rep.Err(), syscall.EIO) {

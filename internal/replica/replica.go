@@ -281,11 +281,11 @@ func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func
 // The two ways to commit: one waits for the disk.
 var withSync, noSync = store.Txn.Commit, store.Txn.CommitNoSync
 
-// noteFailure stops the replica if the disk has failed. The store then has to be opened
-// again.
+// noteFailure stops the replica if the disk has failed. The error then is one after which a client asks another node.
 func (r *Replica) noteFailure(err error) error {
 	if errors.Is(err, store.ErrFailed) {
 		r.fail(err)
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: ErrStopped.Detail, Err: err}
 	}
 	return err
 }

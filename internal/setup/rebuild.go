@@ -156,7 +156,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
 			return err
 		}
-		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes")
+		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes. The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
 		if err := l.revokeOld(ctx, from[len(from)-1][0], how.Keep, key); err != nil {
 			return err
 		}

@@ -51,6 +51,9 @@ func (r *run) checkRunning() {
 				r.t.Fatalf("I11: the store of %s is at %v, and was at %d", s.id, at, was)
 			}
 			r.seen.digests[at], r.seen.places[own] = h.Digest, h.Offset
+			if s.fails {
+				continue
+			}
 			if r.seen.looks%50 == 0 && r.seen.looks/50%len(all) == i {
 				r.versions(rep, p)
 			}
