@@ -47,7 +47,7 @@ func backupCommand(a *app) *cobra.Command {
 	a.adminFlag(c)
 	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
 	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of so many nodes in one directory or bucket that they open every secret")
-	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept")
+	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept. If that is older than a week, store a whole one")
 	get := &cobra.Command{
 		Use: "get BACKUP --sha256 HEX --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 
@@ -159,6 +160,22 @@ func TestIncrementalNeedsOnlyTheNewestWholeOne(t *testing.T) {
 			s.Errorf("one new piece takes %d bytes", n)
 		}
 		s.gives(last, s.stream("n1", "aXcef", piece))
+	})
+}
+
+// A rule that deletes by age relies on this, also after the weekly whole backup has failed.
+func TestNothingBuildsOnABackupOlderThanAWeek(t *testing.T) {
+	everywhere(t, func(s *site) {
+		s.Incremental = true
+		for _, hours := range []time.Duration{7*24 + 1, 7*24 - 1} {
+			old := s.Out + "/prod-n1-" + time.Now().Add(-hours*time.Hour).UTC().Format(stamp) + suffix
+			s.replace(old, s.stream("n1", "abc", piece))
+			next := s.backUp("n1", "abc")
+			if strings.Contains(next, ".until-") != (hours < 7*24) {
+				s.Errorf("after %s comes %s", old, next)
+			}
+			s.must(s.remove(next))
+		}
 	})
 }
 

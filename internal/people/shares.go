@@ -155,7 +155,7 @@ func readShares(path string) (list []Share, err error) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
 		sum, s := sha256.Sum256(line), Share{}
 		if hex.EncodeToString(sum[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Need < 2 {
-			err = fmt.Errorf("this node's file %s is damaged: take it from a backup, or let other people open the node, which makes it anew", filepath.Base(path))
+			err = fmt.Errorf("this node's file %s is damaged: a node that is open makes it anew within seconds. If it is sealed, take the file from a backup, or let other people open the node", filepath.Base(path))
 			continue
 		}
 		list = append(list, s)

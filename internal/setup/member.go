@@ -320,7 +320,7 @@ func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Confi
 				wait = append(wait, fmt.Sprintf("%s lacks %d shards", n.ID, n.Lacks))
 			}
 		}
-		if now := strings.Join(wait, "; "); now != said {
+		if now := strings.Join(wait, "; "); now != said && ctx.Err() == nil {
 			said = now
 			r.say("waiting: %s (dsvctl status says more)", now)
 		}
