@@ -216,7 +216,7 @@ func (r *run) crashSome(rnd *rand.Rand) (what string) {
 
 func (r *run) stopOne(rnd *rand.Rand) string {
 	s := r.running(rnd)
-	if s == nil || s.hangs || s.full { // it could not close its store
+	if s == nil || s.hangs { // it could not close its store
 		return ""
 	}
 	r.must(s.take().Close())

@@ -37,6 +37,6 @@ func Here() *Machine { return &getg().machine }
 var disks = []overlay.Edit{
 	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full = func(*os.File) error { return nil }, func() bool { return false }\n\n"),
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
-	edit("internal/store/disk.go", ">= floorEvery {", ">= floorEvery || f.free == 0 {"), // else Close would leave Badger running, for a process that ends
+	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"), // Close leaves Badger running on a full disk, and here no process ends
 	edit("internal/store/store.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
 }
