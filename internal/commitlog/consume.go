@@ -53,8 +53,7 @@ type Batch struct {
 }
 
 const (
-	// maxFailing is how long one partition may answer with an error that
-	// retrying should not mend before it counts as diverged.
+	// maxFailing is how long a batch may be unreadable before its partition counts as diverged.
 	maxFailing = 3 * time.Second
 	// errorPause is between two polls when the first brought errors only.
 	errorPause = 50 * time.Millisecond
@@ -78,7 +77,8 @@ type reading struct {
 	epoch   int32
 	stopped bool
 	last    int64     // append time of the record before next, which is read once more; 0: not known
-	failing time.Time // since when every read has failed; zero if the last did not
+	failing time.Time // since when a batch is unreadable
+	failed  time.Time // when it last was; zero if it has been read
 }
 
 // Start begins to read every partition, each from its place in from, or from
@@ -239,7 +239,6 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		b.Records = append(b.Records, l.record(p, r))
 	}
 	if fp.Err == nil {
-		at.failing = time.Time{}
 		return ""
 	}
 	l.health.doubt()
@@ -261,24 +260,18 @@ func (at *reading) admit(r *kgo.Record) string {
 	case r.Attrs.TimestampType() != 1:
 		return fmt.Sprintf("the record at offset %d has no append time of the broker: message.timestamp.type is not LogAppendTime", r.Offset)
 	}
-	at.next, at.epoch, at.failing = r.Offset+1, r.LeaderEpoch, time.Time{}
+	at.next, at.epoch, at.failed = r.Offset+1, r.LeaderEpoch, time.Time{}
 	return ""
 }
 
-// fail judges an error of a fetch: one that tells of loss stops the partition
-// at once, any other when it persists. A broker that is away, has a bad certificate or refuses
-// this node tells nothing of the log: that is mended from outside, and the partition is merely not read.
+// fail judges an error of a fetch. One that tells of loss stops the partition at once, and an unreadable batch
+// does when it persists. A broker that is away, has a bad certificate, or answers with another
+// error tells nothing of the log: that is mended from outside, and the partition is merely not read.
 func (at *reading) fail(err error) string {
 	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
 	_, noDial := errors.AsType[dialError](err)
 	_, network := errors.AsType[net.Error](err)
-	if hangsUp || noDial || network || errors.Is(err, kerr.SaslAuthenticationFailed) || errors.Is(err, kerr.TopicAuthorizationFailed) {
-		at.failing = time.Time{}
-		return ""
-	}
-	if at.failing.IsZero() {
-		at.failing = time.Now()
-	}
+	_, refuses := errors.AsType[*kerr.Error](err)
 	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
 	case lost:
@@ -287,7 +280,12 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case time.Since(at.failing) < maxFailing:
+	case hangsUp, noDial, network, refuses:
+		return ""
+	case time.Since(at.failed) > 2*maxFailing: // the client library does not tell of the empty fetches between
+		at.failing = time.Now()
+	}
+	if at.failed = time.Now(); time.Since(at.failing) < maxFailing {
 		return ""
 	}
 	return fmt.Sprintf("offset %d cannot be read: %s", at.next, err)

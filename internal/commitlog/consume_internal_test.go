@@ -21,12 +21,12 @@ func TestAdmit(t *testing.T) {
 		"leader epoch 1":       {Offset: 5, LeaderEpoch: 1, Attrs: appended},
 		"no append time":       {Offset: 5, LeaderEpoch: 2},
 	} {
-		at := &reading{next: 5, epoch: 2, failing: time.Now()}
+		at := &reading{next: 5, epoch: 2, failed: time.Now()}
 		got := at.admit(&r)
 		if (say == "") != (got == "") || !strings.Contains(got, say) {
 			t.Errorf("%+v: %q, want %q", r, got, say)
 		}
-		if moved := at.next == 6 && at.failing.IsZero(); moved != (say == "") {
+		if moved := at.next == 6 && at.failed.IsZero(); moved != (say == "") {
 			t.Errorf("%q: stands at %+v", say, at)
 		}
 	}
@@ -43,9 +43,11 @@ func TestFail(t *testing.T) {
 			{&kgo.ErrDataLoss{}, 0, true},
 			{kerr.OffsetOutOfRange, 0, true},
 			{kerr.UnknownTopicID, 0, false},
-			{kerr.UnknownTopicID, maxFailing, true},
+			{kerr.UnknownTopicID, maxFailing, false}, // guard judges that
+			{kerr.UnknownServerError, maxFailing, false},
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},
+			{errors.New("crc"), time.Minute, false}, // the fetches between were good
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
 			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
@@ -67,10 +69,10 @@ func TestFailAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, outage := range []error{new(kgo.ErrFirstReadEOF), kerr.TopicAuthorizationFailed} {
 			at := &reading{next: 5}
-			at.fail(kerr.UnknownServerError)
+			at.fail(errors.New("crc"))
 			time.Sleep(time.Hour)
 			at.fail(outage)
-			if why := at.fail(kerr.UnknownServerError); why != "" {
+			if why := at.fail(errors.New("crc")); why != "" {
 				t.Errorf("after %T: %s", outage, why)
 			}
 		}

@@ -224,10 +224,10 @@ func (l *Log) guard() {
 			}
 			if missing != "" && missing != told {
 				l.health.refused.Store(true)
-				told, since = missing, time.Now()
+				since = time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			if lost != "" && time.Since(since) >= goneAfter {
+			if told = missing; lost != "" && time.Since(since) >= goneAfter { // an outage between begins the time anew
 				l.health.gone.Store(&lost)
 			}
 			if l.Gone() != "" || !sleep.For(l.life, silentAfter) {

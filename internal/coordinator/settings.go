@@ -45,7 +45,9 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		}
 	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
-	if revoked, made, _ := c.rep.Revoked(q.ID); len(q.Value) == 0 && revoked && !made {
+	if revoked, made, err := c.rep.Revoked(q.ID); len(q.Value) == 0 && err != nil {
+		return dsv.SettingApplied{}, withOp(replica.SettingUnknown(err), q.Type, "")
+	} else if len(q.Value) == 0 && revoked && !made {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {
 			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
@@ -20,12 +21,13 @@ type dying struct {
 	store.Store
 	broken atomic.Bool // the next sync fails
 	failed atomic.Bool // one has failed
+	gone   func() bool // if set, no transaction begins while this is true
 }
 
 var errDisk = fmt.Errorf("%w: %w", store.ErrFailed, syscall.EIO)
 
 func (s *dying) Begin(ctx context.Context, m store.Mode) (store.Txn, error) {
-	if s.failed.Load() {
+	if s.failed.Load() || s.gone != nil && s.gone() {
 		return nil, errDisk
 	}
 	tx, err := s.Store.Begin(ctx, m)
@@ -70,6 +72,29 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 			t.Errorf("it stopped because of: %v", n.Rep.Err())
 		}
 	})
+}
+
+// The disk fails just after a revocation was applied, at the first or the second look at it. The answer is neither
+// "no effect" nor, for an id that no token had, "revoked".
+func TestADiskFailsAfterASetting(t *testing.T) {
+	for good := range int32(2) {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			var before atomic.Uint64
+			var looks atomic.Int32
+			n := c.Nodes[0]
+			n.Stop()
+			n.Store = &dying{Store: n.Store, gone: func() bool {
+				return before.Load() > 0 && n.Rep.Book().Revision() > before.Load() && looks.Add(1) > good
+			}}
+			n.Start()
+			n.Ready()
+			before.Store(n.Rep.Book().Revision())
+			_, err := n.Coord.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
+			if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+				t.Errorf("after %d good looks: %v", good, err)
+			}
+		})
+	}
 }
 
 // A node whose disk hangs takes no stage. It leaves the load balancer only if others still take writes, once they have had time to notice.

@@ -118,10 +118,8 @@ func putSetting(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64, sum
 	}
 	if t == nil {
 		old, err := tokens.find(tx, s.GetId())
-		if old != nil {
-			err = sum.mixToken('t', old)
-		}
-		if err != nil {
+		was, unread := RemovedTokens.find(tx, s.GetId()) // only a false backup has both
+		if err = errors.Join(err, unread, sum.mixToken('t', old), sum.mixToken('x', was)); err != nil {
 			return false, err
 		}
 		gone := &metapb.Token{Id: s.GetId(), CreatedUs: old.GetCreatedUs()}
@@ -291,19 +289,20 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		}
 		return err
 	})
-	if err == nil && offset < 0 {
-		offset, err = r.appendSetting(ctx, s)
-	}
 	if err != nil {
 		return 0, err
 	}
-	if err := r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset}); err != nil {
-		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
-			Detail: "the change is in the log, but this node has not applied it yet; repeat a revocation, and revoke a new token that you cannot use"}
+	if sent := false; offset < 0 {
+		if offset, sent, err = r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}); !sent {
+			return 0, LogError(err)
+		}
 	}
-	revoked, _, err := r.Revoked(s.GetId())
-	if err != nil {
-		return 0, err
+	if err == nil {
+		err = r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset})
+	}
+	revoked, _, unread := r.Revoked(s.GetId())
+	if err = cmp.Or(err, unread); err != nil {
+		return 0, SettingUnknown(err)
 	}
 	if len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
 		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, and nothing took effect. Or somebody tampers with the log: so revoke a new token that you cannot use")
@@ -311,15 +310,8 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
 }
 
-// appendSetting returns the offset of the record.
-func (r *Replica) appendSetting(ctx context.Context, s *metapb.Setting) (int64, error) {
-	offset, sent, err := r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
-	if !sent {
-		return 0, LogError(err)
-	}
-	if err != nil {
-		return 0, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
-			Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
-	}
-	return offset, nil
+// SettingUnknown is the answer to a setting that may be in the log.
+func SettingUnknown(cause error) error {
+	return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: cause,
+		Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
 }

@@ -86,10 +86,12 @@ func (s *settingsSum) mix(kind byte, part []byte) {
 	subtle.XORBytes(s[:], s[:], h[:])
 }
 
-// mixToken is mix for a token, in force or removed.
+// mixToken is mix for a token, in force or removed. nil changes nothing.
 func (s *settingsSum) mixToken(kind byte, t *metapb.Token) error {
 	b, err := deterministic.Marshal(t)
-	s.mix(kind, b)
+	if t != nil {
+		s.mix(kind, b)
+	}
 	return err
 }
 

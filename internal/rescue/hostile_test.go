@@ -121,6 +121,8 @@ func TestFalseTokenOfAState(t *testing.T) {
 		if _, err := a.Rep.PutSetting(ctx, s); err != nil || a.Rep.Book().Has(c.Admin.ID) {
 			t.Errorf("he stays: %v", err)
 		}
+		a.Stop()
+		c.Must(a.Open(a.Config())) // the digest of the settings fits
 	})
 }
 

@@ -27,6 +27,23 @@ func FailProduce(b *commitlog.Broker, n int) {
 	b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce}, Err: kerr.OutOfOrderSequenceNumber, Count: n})
 }
 
+// FetchErrors are errors of a fetch that tell of no loss. The client library hands the first two on, and hides the third.
+var FetchErrors = []*kerr.Error{kerr.UnknownServerError, kerr.UnknownTopicID, kerr.KafkaStorageError}
+
+// FailFetches answers each fetch with an error, until end is called.
+func FailFetches(b *commitlog.Broker, err *kerr.Error) (end func()) { return refuse(b, err, kmsg.Fetch) }
+
+// HideTopics has the broker know no topic, as one that has just started, until end is called.
+func HideTopics(b *commitlog.Broker) (end func()) {
+	return refuse(b, kerr.UnknownTopicOrPartition, kmsg.Metadata, kmsg.Fetch)
+}
+
+func refuse(b *commitlog.Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
+	var ended atomic.Bool
+	b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1, When: func(kmsg.Request) bool { return !ended.Load() }})
+	return func() { ended.Store(true) }
+}
+
 // CountProduce returns how many produce requests have come since.
 func CountProduce(b *commitlog.Broker) func() int64 {
 	var n atomic.Int64

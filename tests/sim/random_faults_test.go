@@ -69,7 +69,7 @@ func schedule(rnd *rand.Rand, length time.Duration, kinds []fault) (steps []step
 func (r *run) randomFaults() {
 	leaders := r.random(2)
 	if exact && r.random(4).IntN(3) > 0 {
-		r.planMachineFaults()
+		r.planMoreFaults()
 	}
 	for _, s := range schedule(r.random(1), *length, allFaults) {
 		if r.brokers > 1 {

@@ -5,28 +5,31 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/dsvault/dsv/tests/faults"
 )
 
-// machineFaults need the build of make sim. They come beside the others, in a schedule of their own.
-var machineFaults = []fault{
+// moreFaults come beside the others in make sim, in a schedule of their own. Those of clocks and disks need its build.
+var moreFaults = []fault{
 	{"node's clock steps", 4, (*run).stepNodeClock},
 	{"power cut", 3, (*run).cutPower},
 	{"slow disk", 2, (*run).slowDisk},
 	{"disk hangs", 1, (*run).hangDisk},
 	{"disk fails", 1, (*run).failDisk},
 	{"disk full", 2, (*run).fillDisk},
+	{"fetches fail", 1, (*run).failFetches},
 }
 
-// usualSync is how long a sync takes at most, in a run with machineFaults.
+// usualSync is how long a sync takes at most, in a run with moreFaults.
 const usualSync = 5 * time.Millisecond
 
-// planMachineFaults has them come while time passes.
-func (r *run) planMachineFaults() {
+// planMoreFaults has them come while time passes.
+func (r *run) planMoreFaults() {
 	for _, s := range r.nodes {
 		s.slowest = usualSync
 	}
 	var at time.Duration
-	for _, s := range schedule(r.random(3), *length, machineFaults) {
+	for _, s := range schedule(r.random(3), *length, moreFaults) {
 		at += s.pause
 		r.after(at, func() {
 			if !r.mending {
@@ -105,4 +108,10 @@ func (r *run) fillDisk(rnd *rand.Rand) (what string) {
 		}
 	}
 	return fmt.Sprint(what, "for ", d)
+}
+
+func (r *run) failFetches(rnd *rand.Rand) string {
+	err, d := pick(rnd, faults.FetchErrors), aWhile(rnd)
+	r.after(d, faults.FailFetches(r.broker, err))
+	return fmt.Sprint(err.Message, " for ", d)
 }
