@@ -109,7 +109,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 func (o Options) plan(ctx context.Context, files []string, stem string, h rescue.Header) (file string, base rescue.Index) {
 	now, weekAgo := time.Now().UTC().Format(stamp), time.Now().UTC().AddDate(0, 0, -7).Format(stamp)
 	for _, f := range slices.Backward(files) {
-		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" || m[2] < "-"+weekAgo { // a rule that deletes by age relies on that week
+		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" || m[2] < "-"+weekAgo || m[2] > "-"+now { // a rule that deletes by age relies on that week
 			continue
 		}
 		err := read(ctx, f, func(r *rescue.Reader) (err error) {

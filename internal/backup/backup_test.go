@@ -163,15 +163,15 @@ func TestIncrementalNeedsOnlyTheNewestWholeOne(t *testing.T) {
 	})
 }
 
-// A rule that deletes by age relies on this, also after the weekly whole backup has failed.
+// A rule that deletes by age relies on this, also after a clock was ahead.
 func TestNothingBuildsOnABackupOlderThanAWeek(t *testing.T) {
 	everywhere(t, func(s *site) {
 		s.Incremental = true
-		for _, hours := range []time.Duration{7*24 + 1, 7*24 - 1} {
+		for _, hours := range []time.Duration{-1, 7*24 + 1, 7*24 - 1} {
 			old := s.Out + "/prod-n1-" + time.Now().Add(-hours*time.Hour).UTC().Format(stamp) + suffix
 			s.replace(old, s.stream("n1", "abc", piece))
 			next := s.backUp("n1", "abc")
-			if strings.Contains(next, ".until-") != (hours < 7*24) {
+			if strings.Contains(next, ".until-") != (hours == 7*24-1) {
 				s.Errorf("after %s comes %s", old, next)
 			}
 			s.must(s.remove(next))

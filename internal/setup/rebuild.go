@@ -161,6 +161,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			return err
 		}
 	}
+	r.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", cfg.Brokers)
 	pb, err := next.Sign(key, l.now)
 	if err == nil && restored {
 		if err = appendConfigs(ctx, l.Log, control, pb); err == nil {

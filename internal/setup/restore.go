@@ -48,7 +48,7 @@ func (r *Runner) copies() error {
 			return dsv.Invalid("BACKUP", fmt.Sprintf("the log was moved or made anew between %s and %s: give backups from one side of that only", first.File, path))
 		}
 		if gap := h.Gap(); gap != "" {
-			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost", path, h.Node, gap)
+			r.say("WARNING: %s is from when %s %s: unless one more node has a backup that is as new, some versions may be lost. If the complete backups are enough, leave it out: with it the restore may take newer versions, which then lack shards and hide the older ones", path, h.Node, gap)
 		}
 		r.backups[h.Node] = b
 	}
