@@ -53,8 +53,8 @@ type Batch struct {
 }
 
 const (
-	// maxFailing is how long a batch may be unreadable before its partition counts as diverged.
-	maxFailing = 3 * time.Second
+	// maxFailing is how long each fetch may fail before its partition counts as diverged. After a minute, status would advise a close that cannot end.
+	maxFailing = 45 * time.Second
 	// errorPause is between two polls when the first brought errors only.
 	errorPause = 50 * time.Millisecond
 )
@@ -77,8 +77,8 @@ type reading struct {
 	epoch   int32
 	stopped bool
 	last    int64     // append time of the record before next, which is read once more; 0: not known
-	failing time.Time // since when a batch is unreadable
-	failed  time.Time // when it last was; zero if it has been read
+	failing time.Time // since when each fetch has failed
+	failed  time.Time // when the last one has; zero after a record
 }
 
 // Start begins to read every partition, each from its place in from, or from
@@ -264,14 +264,13 @@ func (at *reading) admit(r *kgo.Record) string {
 	return ""
 }
 
-// fail judges an error of a fetch. One that tells of loss stops the partition at once, and an unreadable batch
-// does when it persists. A broker that is away, has a bad certificate, or answers with another
-// error tells nothing of the log: that is mended from outside, and the partition is merely not read.
+// fail judges an error of a fetch. One that tells of loss stops the partition at once, any other when it persists.
+// A broker that is away, has a bad certificate, refuses this node or lacks the topic (guard judges
+// that) tells nothing of the log: that is mended from outside, and the partition is merely not read.
 func (at *reading) fail(err error) string {
 	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
 	_, noDial := errors.AsType[dialError](err)
 	_, network := errors.AsType[net.Error](err)
-	_, refuses := errors.AsType[*kerr.Error](err)
 	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
 	case lost:
@@ -280,9 +279,9 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case hangsUp, noDial, network, refuses:
+	case hangsUp, noDial, network, errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
-	case time.Since(at.failed) > 2*maxFailing: // the client library does not tell of the empty fetches between
+	case time.Since(at.failed) > 2*goneAfter: // the client library does not tell of the empty fetches between
 		at.failing = time.Now()
 	}
 	if at.failed = time.Now(); time.Since(at.failing) < maxFailing {

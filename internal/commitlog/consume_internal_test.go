@@ -44,17 +44,16 @@ func TestFail(t *testing.T) {
 			{kerr.OffsetOutOfRange, 0, true},
 			{kerr.UnknownTopicID, 0, false},
 			{kerr.UnknownTopicID, maxFailing, false}, // guard judges that
-			{kerr.UnknownServerError, maxFailing, false},
+			{kerr.UnknownServerError, maxFailing, true},
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},
-			{errors.New("crc"), time.Minute, false}, // the fetches between were good
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
 			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
 			at := &reading{next: 5}
 			first := at.fail(c.err)
-			if c.at > 0 {
-				time.Sleep(c.at)
+			for range c.at / time.Second {
+				time.Sleep(time.Second)
 				first = at.fail(c.err)
 			}
 			if (first != "") != c.stopped {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,9 +32,9 @@ var errNoAnswer = errors.New("commitlog: the broker does not answer for the part
 // moves a place that is beyond the end, and takes an epoch that no broker knows
 // for a good sign.
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
-	for {
+	for began := time.Now(); ; {
 		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
-		verify := l.verifier(from)
+		verify := l.verifier(from, time.Since(began) > 2*goneAfter)
 		for p, cur := range from {
 			at, reason, told := verify(p, cur)
 			if !told {
@@ -57,7 +58,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 
 // verifier asks the leaders about some places. Its result returns why the place cur is not in p any more, "" if it is, and where
 // to begin to read: one record before, if that is known and still there. A log that lost its end may have grown beyond cur since.
-func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur Cursor) (at int64, reason string, told bool) {
+func (l *Log) verifier(from map[dsv.Partition]Cursor, final bool) func(p dsv.Partition, cur Cursor) (at int64, reason string, told bool) {
 	var ps []dsv.Partition
 	var ask kadm.OffsetForLeaderEpochRequest
 	for p, cur := range from {
@@ -85,8 +86,8 @@ func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur 
 		case cur.Next == Oldest:
 		case asked && (!answered || epoch.Err != nil) || !hasStart || !hasEnd:
 			return 0, "", false
-		case asked && epoch.EndOffset < 0:
-			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), true
+		case asked && epoch.EndOffset < 0: // a leader that was deposed says so too, and does not answer for long
+			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), final
 		case asked && epoch.EndOffset < cur.Next:
 			return 0, fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, epoch.EndOffset, cur.Next), true
 		case cur.Next < start-l.First():

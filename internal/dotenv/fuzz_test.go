@@ -134,7 +134,7 @@ func FuzzRender(f *testing.F) {
 		if d.d == smart {
 			checkUntouched(t, file, out)
 		}
-		if d.d == compose && bytes.IndexByte(text, '$') < 0 {
+		if d.d == compose && bytes.IndexByte(text, '$') < 0 && !bytes.Contains(text, []byte("urlencode(")) { // checkCompose expects the value as it is
 			checkCompose(t, file, value, out)
 		}
 	})

@@ -49,7 +49,7 @@ func (n *reported) timed(ctx context.Context, transfer func(context.Context) err
 	defer cancel()
 	began := time.Now()
 	err := transfer(ctx)
-	for tries := 1; err != nil && ctx.Err() == nil && tries < 3; tries++ {
+	for tries := 1; err != nil && tries < 3 && sleep.For(ctx, time.Second); tries++ {
 		err = transfer(ctx)
 	}
 	n.spent += time.Since(began)
@@ -79,12 +79,12 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	return out, nil
 }
 
-// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
+// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log, and 2 s for silent ones.
 func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
 		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
 			n.Report, n.err = n.Node.Report(ctx)
-			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
+			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows || errors.Is(n.err, rescue.ErrSilent) && time.Until(end) > openTime-2*time.Second
 			if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
 				return
 			}

@@ -30,6 +30,9 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	if len(have) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
 	}
+	if silent := those(without(nodes, have), r.trusts); len(silent) > 0 {
+		return nil, nil, false, conflict("--trust", ids(silent)+" has not told its state, so no new log was made: run this again once it answers. To give up what only it has, leave it out")
+	}
 	for _, n := range have {
 		for p := range n.Places {
 			n.Places[p] = cmp.Or(n.Outvoted[p], n.Places[p])

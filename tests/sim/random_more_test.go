@@ -88,7 +88,7 @@ func (r *run) failDisk(rnd *rand.Rand) string {
 	}
 	s.fails = true
 	r.after(d, func() {
-		if s.get() != nil {
+		if s.get() != nil && slices.Contains(r.nodes, s) { // else another process may have its address
 			r.kill(true, s)
 		}
 		if s.fails = false; slices.Contains(r.nodes, s) {
@@ -111,7 +111,7 @@ func (r *run) fillDisk(rnd *rand.Rand) (what string) {
 }
 
 func (r *run) failFetches(rnd *rand.Rand) string {
-	err, d := pick(rnd, faults.FetchErrors), aWhile(rnd)
+	err, d := pick(rnd, faults.FetchErrors), aWhile(rnd)/4
 	r.after(d, faults.FailFetches(r.broker, err))
 	return fmt.Sprint(err.Message, " for ", d)
 }

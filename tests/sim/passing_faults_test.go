@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"context"
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/faults"
+	"github.com/dsvault/dsv/tests/memnet"
+)
+
+func (w *world) mustRead(i int, key, want string) {
+	w.t.Helper()
+	c, s, ok := w.session(i)
+	if !ok {
+		w.t.Fatalf("%s does not serve", w.nodes[i].id)
+	}
+	if f, err := c.Get(context.Background(), s, simPath(key), dsv.ReadOptions{}); err != nil || string(f.Value.Reveal()) != want {
+		w.t.Fatalf("%s is %q, not %q: %v", key, f.Value.Reveal(), want, err)
+	}
+}
+
+// n5 is dead, so the rebuild needs --newest. Only n1 has applied the last write, and the operator's way to it fails for a while.
+func TestARebuildBearsAPassingFault(t *testing.T) {
+	for name, c := range map[string]struct {
+		dial  int32 // to n1, at which the fault begins
+		lasts time.Duration
+		trust []string
+	}{
+		"at the report":        {1, 200 * time.Millisecond, nil},
+		"at the rows":          {3, 200 * time.Millisecond, nil},
+		"long, of one trusted": {1, time.Minute, []string{"n1"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTLS(t, func(w *world) {
+				w.put(0, simPath("K1"), "old")
+				time.Sleep(time.Second)
+				for i := 1; i < 5; i++ {
+					w.net.CutBoth(host(i), brokerHost)
+				}
+				w.put(0, simPath("K1"), "new")
+				w.must(w.broker.Fake().DeleteTopic("sim.log"))
+				w.must(w.broker.Fake().DeleteTopic("sim.control"))
+				w.stopNode(4)
+				w.healLog()
+				time.Sleep(20 * time.Second)
+				tool, key := w.openTool(io.Discard)
+				defer func() { _ = tool.Close() }()
+				var dials atomic.Int32
+				var until atomic.Int64
+				dial := tool.Dial
+				tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+					if addr == host(0)+":8400" && dials.Add(1) == c.dial {
+						until.Store(time.Now().Add(c.lasts).UnixNano())
+					}
+					if addr == host(0)+":8400" && time.Now().UnixNano() < until.Load() {
+						return nil, memnet.ErrRefused
+					}
+					return dial(ctx, network, addr)
+				}
+				done := make(chan error, 1)
+				go func() {
+					done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: true, Trust: c.trust})
+				}()
+				w.restartFor(50 * time.Second)
+				if err := <-done; c.trust == nil {
+					w.mustRead(1, "K1", "new")
+				} else if err == nil || !strings.Contains(err.Error(), "n1 has not told its state") {
+					w.t.Errorf("it goes on without n1: %v", err)
+				}
+			})
+		})
+	}
+}
+
+// Three nodes start while a leader of Kafka answers them that was deposed, and does not know of that for 2 s.
+func TestAStartAtADeposedLeader(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		end := w.fork(nil, false)
+		endOldEpochs(w.broker.Fake())
+		w.must(w.broker.Fake().MoveTopicPartition("sim.log", 0, 0)) // the next leader epoch
+		time.Sleep(2 * time.Second)
+		w.put(0, simPath("K1"), "new")
+		time.Sleep(2 * time.Second)
+		w.deposed.Store(new(w.nodes[2:]))
+		for i := 2; i < 5; i++ {
+			w.stopNode(i)
+			w.start(i)
+		}
+		time.Sleep(2 * time.Second)
+		end()
+		w.restartFor(20 * time.Second)
+		w.mustRead(4, "K1", "new")
+		w.put(4, simPath("K1"), "newer")
+	})
+}
+
+// If fetches fail for good, the nodes name the error before status advises a new log.
+func TestFetchesThatFailForGood(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		defer faults.FailFetches(w.broker, faults.FetchErrors[0])()
+		time.Sleep(55 * time.Second)
+		if why := w.nodes[0].replica().Diverged(0); !strings.Contains(why, faults.FetchErrors[0].Message) {
+			w.t.Errorf("it says %q", why)
+		}
+	})
+}
