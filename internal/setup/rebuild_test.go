@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
@@ -134,7 +135,9 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 
 // What the new log begins with: never a state that is older than one that somebody was told of,
 // unless the operator says so, and nothing at all while a node may go on with the old log.
-func TestRebuildTakesTheNewestState(t *testing.T) {
+func TestRebuildTakesTheNewestState(t *testing.T) { synctest.Test(t, rebuildTakesTheNewestState) }
+
+func rebuildTakesTheNewestState(t *testing.T) {
 	said := func(next int64, change ...func(*rescue.Report)) *reported {
 		n := &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
 		for _, c := range change {

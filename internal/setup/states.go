@@ -30,9 +30,6 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	if len(have) == 0 {
 		return nil, nil, false, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "no node has told its state: start the nodes, and unseal them, then run this again")
 	}
-	if silent := those(without(nodes, have), r.trusts); len(silent) > 0 {
-		return nil, nil, false, conflict("--trust", ids(silent)+" has not told its state, so no new log was made: run this again once it answers. To give up what only it has, leave it out")
-	}
 	for _, n := range have {
 		for p := range n.Places {
 			n.Places[p] = cmp.Or(n.Outvoted[p], n.Places[p])
@@ -164,6 +161,9 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
 // It says what may be lost. have are those of nodes whose word counts.
 func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
+	if silent := those(without(nodes, r.answered(nodes)), r.trusts); len(silent) > 0 {
+		return nil, nil, conflict("--trust", ids(silent)+" has not told its state, so no new log was made: run this again once it answers. To give up what only it has, leave it out")
+	}
 	q := r.t.Quorum
 	have = those(have, func(n *reported) bool { return !n.Follows })
 	_, now, _ := newestChain(have, r.t.Cluster.ID)
