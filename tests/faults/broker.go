@@ -31,7 +31,9 @@ func FailProduce(b *commitlog.Broker, n int) {
 var FetchErrors = []*kerr.Error{kerr.UnknownServerError, kerr.UnknownTopicID, kerr.KafkaStorageError}
 
 // FailFetches answers each fetch with an error, until end is called.
-func FailFetches(b *commitlog.Broker, err *kerr.Error) (end func()) { return refuse(b, err, kmsg.Fetch) }
+func FailFetches(b *commitlog.Broker, err *kerr.Error) (end func()) {
+	return refuse(b, err, kmsg.Fetch)
+}
 
 // HideTopics has the broker know no topic, as one that has just started, until end is called.
 func HideTopics(b *commitlog.Broker) (end func()) {
