@@ -55,7 +55,7 @@ fuzz: ## every fuzz target for FUZZTIME each (10000x executions); FUZZ=Token run
 sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that many, SEED=7 replays that one
 	@set -e; [ ! -w /dev/shm ] || export TMPDIR=$${TMPDIR:-/dev/shm}; \
 	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; runtime=$$(go run ./tests/overlay/runtime "$$dir"); \
-	go test "$$runtime" -tags exact -vet=off -count=1 -timeout 0 -v -run TestExact ./tests/sim \
+	go test "$$runtime" -tags exact -vet=off -count=1 -timeout 0 -v -run 'TestExact|TestClocksOfMachines' ./tests/sim \
 		-seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
 
 .PHONY: chaos

@@ -3,7 +3,12 @@
 package sim
 
 import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"runtime"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +20,30 @@ func init() {
 	exact, here = true, runtime.Here
 	disk.Sync = syncFile
 	disk.Full = func() bool { m, ok := (*here()).(*machine); return ok && m.full }
+}
+
+// syncFile stands for fdatasync(2) of a store's file. What was written before the call is durable when it returns nil.
+// Only the machine's own goroutines wait: the one that ends all faults must not.
+func syncFile(f *os.File) error {
+	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd()))
+	if err != nil {
+		return err
+	}
+	m, name := mounted[filepath.Dir(filepath.Dir(path))], filepath.Base(f.Name())
+	end := written(f, m.synced[name])
+	if *here() == m && m.slowest > 0 {
+		time.Sleep(rand.N(m.slowest))
+	}
+	for *here() == m && m.hangs && !m.off {
+		time.Sleep(100 * time.Millisecond)
+	}
+	if m.fails {
+		return os.NewSyscallError("fdatasync", syscall.EIO)
+	}
+	if !m.off {
+		m.synced[name] = end
+	}
+	return nil
 }
 
 // A step of one machine's wall clock is seen by its goroutines and timers, by nobody else, and by no duration.

@@ -2,11 +2,9 @@ package sim
 
 import (
 	"bytes"
-	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 )
 
@@ -47,30 +45,6 @@ func (m *machine) powerOn(data string) {
 		m.off, m.synced, mounted[data] = false, map[string]int64{}, m
 		m.skew = max(m.skew, -time.Minute) // a node refuses to start before its certificate begins
 	}
-}
-
-// syncFile stands for fdatasync(2) of a store's file. What was written before the call is durable when it returns nil.
-// Only the machine's own goroutines wait: the one that ends all faults must not.
-func syncFile(f *os.File) error {
-	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd()))
-	if err != nil {
-		return err
-	}
-	m, name := mounted[filepath.Dir(filepath.Dir(path))], filepath.Base(f.Name())
-	end := written(f, m.synced[name])
-	if *here() == m && m.slowest > 0 {
-		time.Sleep(rand.N(m.slowest))
-	}
-	for *here() == m && m.hangs && !m.off {
-		time.Sleep(100 * time.Millisecond)
-	}
-	if m.fails {
-		return os.NewSyscallError("fdatasync", syscall.EIO)
-	}
-	if !m.off {
-		m.synced[name] = end
-	}
-	return nil
 }
 
 // written returns where the entries of a write-ahead log end, which is not before from. They are encrypted, and zeros follow them.
