@@ -78,7 +78,7 @@ type reading struct {
 	stopped bool
 	last    int64     // append time of the record before next, which is read once more; 0: not known
 	failing time.Time // since when each fetch has failed
-	failed  time.Time // when the last one has; zero after a record
+	failed  time.Time // when the last one has; zero after a good one that was handed on
 }
 
 // Start begins to read every partition, each from its place in from, or from
@@ -239,6 +239,7 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		b.Records = append(b.Records, l.record(p, r))
 	}
 	if fp.Err == nil {
+		at.failed = time.Time{}
 		return ""
 	}
 	l.health.doubt()
@@ -281,7 +282,7 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case hangsUp, noDial, network, errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
-	case time.Since(at.failed) > 2*goneAfter: // the client library does not tell of the empty fetches between
+	case time.Since(at.failed) > 2*goneAfter: // the client library hands on no fetch that brings nothing
 		at.failing = time.Now()
 	}
 	if at.failed = time.Now(); time.Since(at.failing) < maxFailing {

@@ -79,12 +79,12 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 	return out, nil
 }
 
-// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log, and 2 s for silent ones.
+// ask has all nodes report. With patience it waits for nodes that start, or that may just have lost the log.
 func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
 		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
-			n.Report, n.err = n.Node.Report(ctx)
-			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows || errors.Is(n.err, rescue.ErrSilent) && time.Until(end) > openTime-2*time.Second
+			n.err = n.timed(ctx, func(ctx context.Context) (err error) { n.Report, err = n.Node.Report(ctx); return err })
+			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
 			if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
 				return
 			}

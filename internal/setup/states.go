@@ -161,11 +161,11 @@ func (r *Runner) stateOf(ctx context.Context, have []*reported, now meta.Config,
 // newestStates returns the newest state of each partition, the control topic last, and the nodes that have it.
 // It says what may be lost. have are those of nodes whose word counts.
 func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newest bool) (places []meta.Place, from [][]*reported, err error) {
-	if silent := those(without(nodes, r.answered(nodes)), r.trusts); len(silent) > 0 {
-		return nil, nil, conflict("--trust", ids(silent)+" has not told its state, so no new log was made: run this again once it answers. To give up what only it has, leave it out")
-	}
 	q := r.t.Quorum
 	have = those(have, func(n *reported) bool { return !n.Follows })
+	if silent := those(without(nodes, have), r.trusts); len(silent) > 0 {
+		return nil, nil, conflict("--trust", ids(silent)+" has not told its state, or still reads the old log, so no new log was made. If the log is closed, writes wait: run this again once that node is ready. To give up what only it has, leave it out")
+	}
 	_, now, _ := newestChain(have, r.t.Cluster.ID)
 	var doubts, unproven []string // why it takes --newest, and what is said with it
 	nothing, first, silent := "nothing is lost", "", 0

@@ -32,10 +32,12 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 		dial  int32 // to n1, at which the fault begins
 		lasts time.Duration
 		trust []string
+		wait  time.Duration // before the command; without it, the nodes still say that they read the log
 	}{
-		"at the report":        {1, 200 * time.Millisecond, nil},
-		"at the rows":          {3, 200 * time.Millisecond, nil},
-		"long, of one trusted": {1, time.Minute, []string{"n1"}},
+		"at the report":        {1, 200 * time.Millisecond, nil, 20 * time.Second},
+		"at a later report":    {4, 200 * time.Millisecond, nil, 0},
+		"at the rows":          {3, 200 * time.Millisecond, nil, 20 * time.Second},
+		"long, of one trusted": {1, time.Minute, []string{"n1"}, 20 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
@@ -49,7 +51,7 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 				w.must(w.broker.Fake().DeleteTopic("sim.control"))
 				w.stopNode(4)
 				w.healLog()
-				time.Sleep(20 * time.Second)
+				time.Sleep(c.wait)
 				tool, key := w.openTool(io.Discard)
 				defer func() { _ = tool.Close() }()
 				var dials atomic.Int32
