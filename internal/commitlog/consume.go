@@ -55,8 +55,8 @@ type Batch struct {
 const (
 	// maxFailing is how long each fetch may fail before its partition counts as diverged. After a minute, status would advise a close that cannot end.
 	maxFailing = 45 * time.Second
-	// errorPause is between two polls when the first brought errors only.
-	errorPause = 50 * time.Millisecond
+	failingGap = 10 * time.Second      // without an error ends such a run
+	errorPause = 50 * time.Millisecond // between two polls when the first brought errors only
 )
 
 // consumer is the reading half of a Log.
@@ -282,7 +282,7 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
 	case hangsUp, noDial, network, errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
-	case time.Since(at.failed) > 2*goneAfter: // the client library hands on no fetch that brings nothing
+	case time.Since(at.failed) > failingGap: // the client library hands on no fetch that brings nothing
 		at.failing = time.Now()
 	}
 	if at.failed = time.Now(); time.Since(at.failing) < maxFailing {

@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -199,8 +200,7 @@ func (h *health) doubt() {
 
 // guard waits for a doubt, and asks Kafka about the topics until neither an ACL nor a topic is missing.
 // Meanwhile every partition is silent: writes that stop halfway, or that this process cannot read,
-// would keep others from reading. If nothing is missing, the partitions that could not be read on have
-// diverged.
+// would keep others from reading. If nothing is missing, the partitions that could not be read on have diverged.
 func (l *Log) guard() {
 	for {
 		select {
@@ -209,12 +209,12 @@ func (l *Log) guard() {
 		case <-l.health.doubts:
 		}
 		var suspects map[dsv.Partition]string
-		var since time.Time // something has been missing
-		for told := ""; ; {
+		var gone *string // as guard has set it
+		for told, since := "", time.Now(); ; {
 			l.consumer.mu.Lock()
 			suspects = maps.Clone(l.consumer.suspects)
 			l.consumer.mu.Unlock()
-			lost, err := l.lost()
+			lost, anew, err := l.lost()
 			if lost == "" && err == nil {
 				break
 			}
@@ -227,12 +227,16 @@ func (l *Log) guard() {
 				since = time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			if told = missing; lost != "" && time.Since(since) >= goneAfter { // an outage between begins the time anew
-				l.health.gone.Store(&lost)
+			told = missing // so an outage begins the time anew
+			if lost != "" && time.Since(since) >= goneAfter && l.health.gone.CompareAndSwap(gone, &lost) {
+				gone = &lost
 			}
-			if l.Gone() != "" || !sleep.For(l.life, silentAfter) {
+			if gone != nil && (anew || len(suspects) > 0) || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {
 				return
 			}
+		}
+		if !l.health.gone.CompareAndSwap(gone, nil) { // Leave came between
+			return
 		}
 		l.cl.ResumeFetchTopics(l.cfg.Topics()...)
 		l.health.refused.Store(false)
@@ -243,41 +247,39 @@ func (l *Log) guard() {
 	}
 }
 
-// lost asks Kafka which topics were deleted or made anew, and reads these no more.
-func (l *Log) lost() (string, error) {
+// lost asks Kafka which topics it lacks, and pauses their reading. anew tells that one has a successor of its name.
+func (l *Log) lost() (topics string, anew bool, err error) {
 	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
 	defer cancel()
 	st, err := inspect(ctx, l.adm, l.cfg)
 	if err != nil {
-		return "", err
+		return "", false, err
 	}
 	var names []string
 	l.consumer.mu.Lock()
 	for name, id := range l.ids {
 		if now, there := st.ids[name]; !there || now != id {
-			names = append(names, name)
+			names, anew = append(names, name), anew || there
 		}
 	}
 	l.consumer.mu.Unlock()
 	slices.Sort(names)
 	l.cl.PauseFetchTopics(names...) // else the client library asks for them without a pause
-	return strings.Join(names, ", "), nil
+	return strings.Join(names, ", "), anew, nil
 }
 
-// Leave has this process neither read nor write the log again: it is closed, and counts as Gone.
+// Leave has this process neither read nor write the log again: it is Gone for good.
 func (l *Log) Leave() {
-	names := l.cfg.controlTopic() + ", " + l.cfg.logTopic()
-	if l.health.gone.CompareAndSwap(nil, &names) {
-		l.cl.PauseFetchTopics(l.cfg.Topics()...)
-	}
+	l.health.gone.Store(new(cmp.Or(l.Gone(), l.cfg.controlTopic()+", "+l.cfg.logTopic())))
+	l.cl.PauseFetchTopics(l.cfg.Topics()...)
 }
 
 // Generation returns the generation of the topics.
 func (l *Log) Generation() int { return l.cfg.Generation }
 
 // Gone names the topics that were closed, deleted or made anew since they were last read, by this process or by
-// the process that saved the cursors for Start; "" if there are none. It never changes back: this process neither
-// reads nor writes them again. Every partition is Silent then, and none diverges.
+// the process that saved the cursors for Start; "" if there are none. Every partition is Silent then, and none diverges.
+// It changes back only if Kafka has merely hidden the topics, and Leave was not called.
 func (l *Log) Gone() string {
 	if names := l.health.gone.Load(); names != nil {
 		return *names

@@ -136,6 +136,9 @@ func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 	}
 	defer cl.Close()
 	md, err := kadm.NewClient(cl).Metadata(ctx) // of all topics
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
 	for name := range md.Topics {
 		later := cfg
 		later.Generation, _ = strconv.Atoi(strings.TrimPrefix(path.Ext(name), "."))
@@ -143,7 +146,6 @@ func Generations(ctx context.Context, cfg Config) (found []int, err error) {
 			found = append(found, later.Generation)
 		}
 	}
-	slices.Sort(found)
-	slices.Reverse(found)
-	return found, err
+	slices.SortFunc(found, func(a, b int) int { return b - a })
+	return found, nil
 }

@@ -19,10 +19,10 @@ import (
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
-// ListOffsets asks for these instead of a time.
 const (
-	latest   = -1 // the high watermark
-	earliest = -2 // the first offset kept
+	latest     = -1               // ListOffsets asks for the high watermark with this time
+	earliest   = -2               // and for the first offset kept with this
+	deposedFor = 10 * time.Second // a broker may answer this long for a partition that it leads no more
 )
 
 var errNoAnswer = errors.New("commitlog: the broker does not answer for the partition")
@@ -32,12 +32,15 @@ var errNoAnswer = errors.New("commitlog: the broker does not answer for the part
 // moves a place that is beyond the end, and takes an epoch that no broker knows
 // for a good sign.
 func (l *Log) assign(from map[dsv.Partition]Cursor) {
-	for began := time.Now(); ; {
+	for began, silent := time.Now(), map[dsv.Partition]time.Time{}; ; { // silent: when the leader last gave no answer
 		good := map[string]map[int32]kgo.Offset{l.cfg.logTopic(): {}, l.cfg.controlTopic(): {}}
-		verify := l.verifier(from, time.Since(began) > 2*goneAfter)
+		verify := l.verifier(from)
 		for p, cur := range from {
-			at, reason, told := verify(p, cur)
-			if !told {
+			at, reason, sure := verify(p, cur)
+			if reason == "" {
+				silent[p] = time.Now()
+			}
+			if !sure && time.Since(cmp.Or(silent[p], began)) < deposedFor {
 				l.health.doubt() // asked again below, unless the topic is gone
 				continue
 			}
@@ -50,7 +53,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 		}
 		maps.DeleteFunc(good, func(_ string, parts map[int32]kgo.Offset) bool { return len(parts) == 0 })
 		l.cl.AddConsumePartitions(good)
-		if len(from) == 0 || l.Gone() != "" || !sleep.For(l.life, retryPause) {
+		if len(from) == 0 || !sleep.For(l.life, retryPause) {
 			return
 		}
 	}
@@ -58,7 +61,7 @@ func (l *Log) assign(from map[dsv.Partition]Cursor) {
 
 // verifier asks the leaders about some places. Its result returns why the place cur is not in p any more, "" if it is, and where
 // to begin to read: one record before, if that is known and still there. A log that lost its end may have grown beyond cur since.
-func (l *Log) verifier(from map[dsv.Partition]Cursor, final bool) func(p dsv.Partition, cur Cursor) (at int64, reason string, told bool) {
+func (l *Log) verifier(from map[dsv.Partition]Cursor) func(p dsv.Partition, cur Cursor) (at int64, reason string, sure bool) {
 	var ps []dsv.Partition
 	var ask kadm.OffsetForLeaderEpochRequest
 	for p, cur := range from {
@@ -86,14 +89,14 @@ func (l *Log) verifier(from map[dsv.Partition]Cursor, final bool) func(p dsv.Par
 		case cur.Next == Oldest:
 		case asked && (!answered || epoch.Err != nil) || !hasStart || !hasEnd:
 			return 0, "", false
-		case asked && epoch.EndOffset < 0: // a leader that was deposed says so too, and does not answer for long
-			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), final
+		case asked && epoch.EndOffset < 0: // a leader that was deposed says so too
+			return 0, fmt.Sprintf("records lost: the leader does not know leader epoch %d, in which offset %d was read", cur.Epoch, cur.Next-1), false
 		case asked && epoch.EndOffset < cur.Next:
 			return 0, fmt.Sprintf("records lost: leader epoch %d ends at offset %d, before %d, where to go on", cur.Epoch, epoch.EndOffset, cur.Next), true
 		case cur.Next < start-l.First():
 			return 0, fmt.Sprintf("records lost: the log begins at offset %d, behind %d, where to go on", start-l.First(), cur.Next), true
 		case cur.Next > end-l.First():
-			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), true
+			return 0, fmt.Sprintf("records lost: the log ends at offset %d, before %d, where to go on", end-l.First(), cur.Next), asked // else it may be deposed
 		case cur.Next > start-l.First() && cur.Time > 0:
 			return cur.Next - 1, "", true
 		}

@@ -32,7 +32,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	set := &metapb.Setting{Type: q.Type, Id: q.ID, Revision: q.Revision, Value: q.Value, Author: q.Author, Signature: q.Signature}
-	revision, err := c.rep.PutSetting(ctx, set)
+	revision, stray, err := c.rep.PutSetting(ctx, set)
 	if err != nil {
 		return dsv.SettingApplied{}, withOp(err, q.Type, "")
 	}
@@ -45,9 +45,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 		}
 	})
 	out := dsv.SettingApplied{Missing: slices.DeleteFunc(members, func(m dsv.NodeID) bool { return m == "" })}
-	if revoked, made, err := c.rep.Revoked(q.ID); len(q.Value) == 0 && err != nil {
-		return dsv.SettingApplied{}, withOp(replica.SettingUnknown(err), q.Type, "")
-	} else if len(q.Value) == 0 && revoked && !made {
+	if stray {
 		detail := "no token has this id, and none can be made with it from now on"
 		if len(out.Missing) > 0 {
 			detail += fmt.Sprintf("; these nodes have not applied that: %v", out.Missing)

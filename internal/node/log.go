@@ -66,7 +66,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
 			return g, err
 		}
-		if has && g.Whole && errors.Is(err, rescue.ErrNoState) { // it serves what it has, and looks again later
+		if has && g.Whole && (errors.Is(err, rescue.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)) { // it serves what it has, and looks again later
 			return g, nil
 		}
 		if err.Error() != told {
@@ -172,7 +172,7 @@ func logGone(topics string) string {
 	if topics == "" {
 		return ""
 	}
-	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If Kafka has the same topics again, restart this node instead"
+	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If Kafka has the same topics again and this alarm stays, restart this node instead"
 }
 
 // follow connects to the log and lets the replica read it. It returns when the replica has

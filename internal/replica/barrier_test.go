@@ -164,7 +164,7 @@ func TestPutSettingOutcome(t *testing.T) {
 		put := func(ctx context.Context) error {
 			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "t", Prefixes: []string{""}, Verbs: []string{"read"}})
 			c.Must(err)
-			_, err = n.Rep.PutSetting(ctx, c.Signed(s).GetSetting())
+			_, _, err = n.Rep.PutSetting(ctx, c.Signed(s).GetSetting())
 			return err
 		}
 		c.Must(put(context.Background()))

@@ -74,27 +74,21 @@ func TestFailedDiskIsNeverAcknowledged(t *testing.T) {
 	})
 }
 
-// The disk fails just after a revocation was applied, at the first or the second look at it. The answer is neither
-// "no effect" nor, for an id that no token had, "revoked".
+// The disk fails just after a revocation was applied. The answer is neither "no effect" nor, for an id that no token had, "revoked".
 func TestADiskFailsAfterASetting(t *testing.T) {
-	for good := range int32(2) {
-		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-			var before atomic.Uint64
-			var looks atomic.Int32
-			n := c.Nodes[0]
-			n.Stop()
-			n.Store = &dying{Store: n.Store, gone: func() bool {
-				return before.Load() > 0 && n.Rep.Book().Revision() > before.Load() && looks.Add(1) > good
-			}}
-			n.Start()
-			n.Ready()
-			before.Store(n.Rep.Book().Revision())
-			_, err := n.Coord.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
-			if dsv.KindOf(err) != dsv.KindUnknownOutcome {
-				t.Errorf("after %d good looks: %v", good, err)
-			}
-		})
-	}
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		var before atomic.Uint64
+		n := c.Nodes[0]
+		n.Stop()
+		n.Store = &dying{Store: n.Store, gone: func() bool { return before.Load() > 0 && n.Rep.Book().Revision() > before.Load() }}
+		n.Start()
+		n.Ready()
+		before.Store(n.Rep.Book().Revision())
+		_, err := n.Coord.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
+		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
+			t.Error(err)
+		}
+	})
 }
 
 // A node whose disk hangs takes no stage. It leaves the load balancer only if others still take writes, once they have had time to notice.

@@ -16,13 +16,13 @@ func TestFetchErrorsPass(t *testing.T) {
 		for _, e := range faults.FetchErrors {
 			_, err := n.Put(path, e.Message)
 			c.Must(err)
-			for _, d := range []time.Duration{2 * time.Second, 6 * time.Second} {
+			for _, d := range []time.Duration{2 * time.Second, 6 * time.Second} { // further apart than errors may go on
 				end := faults.FailFetches(c.Broker, e)
 				time.Sleep(d)
 				_, err = n.Coord.Get(t.Context(), n.Session(), path, dsv.ReadOptions{})
 				c.Must(err)
 				end()
-				time.Sleep(10 * time.Second)
+				time.Sleep(50 * time.Second)
 			}
 		}
 		_, err := n.Put(path, "last")

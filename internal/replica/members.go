@@ -194,6 +194,15 @@ func (r *Replica) Lost() bool {
 	return r.cfg.Log.Gone() != "" || !slices.ContainsFunc(r.all(), func(p *part) bool { return p.diverged.Load() == nil && !r.ended(p.id, nil) })
 }
 
+// LeaveIfLost is Lost, but true is a promise on which the operator may build a new log: this process does not go back to topics that were only hidden.
+func (r *Replica) LeaveIfLost() bool {
+	lost := r.Lost()
+	if r.cfg.Log.Gone() != "" {
+		r.cfg.Log.Leave()
+	}
+	return lost && r.Lost() // the topics may have come back between
+}
+
 // ErrEnded refuses a record after the end of a closed log: nobody would read it.
 var ErrEnded = errors.New("replica: the log is closed")
 

@@ -22,7 +22,7 @@ func TestANodeOnAnOldLogRefuses(t *testing.T) {
 		if dsv.CodeOf(rep.Judging()) != dsv.CodeLogDiverged {
 			t.Errorf("it goes on: %v", rep.Judging())
 		}
-		if _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+		if _, _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it takes a revocation: %v", err)
 		}
 	})

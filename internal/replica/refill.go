@@ -24,7 +24,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 		}
 		rows[i] = r.seal.seal(m.Path, m.Set, rank, m.Shard)
 	}
-	err := r.changeShards(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *applied) error {
+	return r.changeShards(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *applied) error {
 		tx = meta.InOrder(tx, "rs") // it asks for each shard once, before it writes it
 		for i, m := range list {
 			if err := r.refill(tx, m.Lost, rows[i], out); err != nil {
@@ -33,7 +33,6 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 		}
 		return nil
 	})
-	return storeError(err)
 }
 
 // refill stores one sealed shard and ends its hole. A hole goes when the shards of a destroyed version go.

@@ -245,7 +245,7 @@ func (r *Replica) fail(err error) {
 
 // View runs f on a snapshot of the newest applied state.
 func (r *Replica) View(f func(store.Txn) error) error {
-	return r.noteFailure(View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
+	return r.storeError(View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
 }
 
 // Read is Replica.View for an f with a result.
@@ -258,7 +258,7 @@ func Read[T any](r *Replica, f func(store.Txn) (T, error)) (v T, err error) {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.noteFailure(Transact(ctx, r.cfg.Store, mode, withSync, f))
+	return r.storeError(Transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
 // sync returns when all that is committed is on the disk.
@@ -275,17 +275,22 @@ func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func
 	if err == nil {
 		r.publish(out)
 	}
-	return r.noteFailure(err)
+	return r.storeError(err)
 }
 
 // The two ways to commit: one waits for the disk.
 var withSync, noSync = store.Txn.Commit, store.Txn.CommitNoSync
 
-// noteFailure stops the replica if the disk has failed. The error then is one after which a client asks another node.
-func (r *Replica) noteFailure(err error) error {
-	if errors.Is(err, store.ErrFailed) {
+// storeError turns errors of the store into those that users see. It stops the replica if the disk has failed.
+func (r *Replica) storeError(err error) error {
+	switch {
+	case errors.Is(err, store.ErrFailed):
 		r.fail(err)
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: ErrStopped.Detail, Err: err}
+		return &dsv.Error{Kind: ErrStopped.Kind, Code: ErrStopped.Code, Detail: ErrStopped.Detail, Err: err} // a client asks another node
+	case errors.Is(err, store.ErrDiskFull):
+		return &dsv.Error{Kind: dsv.KindDiskFull, Code: dsv.CodeDiskFull, Detail: "the disk of a node that has to store this is full", Err: err}
+	case errors.Is(err, store.ErrTxnTooBig), errors.Is(err, store.ErrTooLarge):
+		return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Detail: "the request is too large to be stored at once; split it", Err: err}
 	}
 	return err
 }

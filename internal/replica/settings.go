@@ -269,17 +269,17 @@ func (r *Replica) loadSettings(tx store.Txn) error {
 }
 
 // PutSetting appends a setting and waits until it is applied here. It returns the revision of the
-// settings with it. A setting that would have no effect is not appended: a second revocation
-// succeeds, and any other is refused.
-func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, error) {
+// settings with it, and whether it has revoked an id that no token ever had. A setting that would have no
+// effect is not appended: a second revocation succeeds, and any other is refused.
+func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision uint64, stray bool, err error) {
 	if err := cmp.Or(r.Stuck(), r.LeftBehind()); err != nil {
-		return 0, err
+		return 0, false, err
 	}
 	if r.Diverged(commitlog.Control) != "" {
-		return 0, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, "the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
+		return 0, false, dsv.E(dsv.KindUnavailable, dsv.CodeLogDiverged, "the settings are damaged in the log, so no token can be made or revoked; `dsvctl status` says what to do")
 	}
 	offset := int64(-1)
-	err := r.View(func(tx store.Txn) error {
+	err = r.View(func(tx store.Txn) error {
 		conf, _, err := meta.ReadConfig(tx, commitlog.Control)
 		if err == nil {
 			_, err = judgeSetting(tx, conf, s, time.Now().UnixMicro())
@@ -290,28 +290,24 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (uint64, er
 		return err
 	})
 	if err != nil {
-		return 0, err
+		return 0, false, err
 	}
-	if sent := false; offset < 0 {
+	if offset < 0 {
+		var sent bool
 		if offset, sent, err = r.send(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}); !sent {
-			return 0, LogError(err)
+			return 0, false, LogError(err)
 		}
 	}
 	if err == nil {
 		err = r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset})
 	}
-	revoked, _, unread := r.Revoked(s.GetId())
+	revoked, made, unread := r.revoked(s.GetId())
 	if err = cmp.Or(err, unread); err != nil {
-		return 0, SettingUnknown(err)
+		return 0, false, &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: err,
+			Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
 	}
 	if len(s.GetValue()) == 0 && !revoked || len(s.GetValue()) > 0 && !r.Book().Has(s.GetId()) { // its author was revoked, or its token is already
-		return 0, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, and nothing took effect. Or somebody tampers with the log: so revoke a new token that you cannot use")
+		return 0, false, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, "another change of the tokens or members came first, and nothing took effect. Or somebody tampers with the log: so revoke a new token that you cannot use")
 	}
-	return min(uint64(offset)+1, r.Book().Revision()), nil // less if another record had done the same
-}
-
-// SettingUnknown is the answer to a setting that may be in the log.
-func SettingUnknown(cause error) error {
-	return &dsv.Error{Kind: dsv.KindUnknownOutcome, Code: dsv.CodeOutcomeUnknown, Err: cause,
-		Detail: "it is not known yet whether the change took effect; repeat a revocation, and revoke a new token that you cannot use"}
+	return min(uint64(offset)+1, r.Book().Revision()), revoked && !made, nil // less if another record had done the same
 }

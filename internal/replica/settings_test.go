@@ -132,7 +132,7 @@ func TestStrangersLearnOfNoToken(t *testing.T) {
 			c.Must(err)
 			for _, s := range []*metapb.Setting{made, auth.Revocation(id)} {
 				stranger.Sign(c.Config().ClusterID, s)
-				if _, err := n.Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+				if _, _, err := n.Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 					t.Errorf("revision %d: %v", s.Revision, err)
 				}
 			}
@@ -147,7 +147,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 		n := c.Nodes[0]
 		c.RevokeToken(c.Admin.ID)
 		n.Applied(commitlog.Control, 3)
-		if _, err := n.Rep.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
+		if _, _, err := n.Rep.PutSetting(context.Background(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeAdministration {
 			t.Errorf("signed by who was dismissed: %v", err)
 		}
 		put := func(key ed25519.PrivateKey) bool {
@@ -248,7 +248,7 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 		c.Must(err)
 		s := &metapb.Setting{Type: auth.TokenType, Id: stranger.ID, Revision: 1, Value: value}
 		stranger.Sign(c.Config().ID(), s)
-		if _, err := c.Nodes[0].Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
+		if _, _, err := c.Nodes[0].Rep.PutSetting(context.Background(), s); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("got %.200v", err)
 		}
 	})

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"time"
 
@@ -208,25 +207,14 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 
 // put writes rows durably.
 func (r *Replica) put(ctx context.Context, rows []store.Row) error {
-	return storeError(r.change(ctx, store.ReadWrite, func(tx store.Txn) error {
+	return r.change(ctx, store.ReadWrite, func(tx store.Txn) error {
 		for _, row := range rows {
 			if err := tx.Put(row.Key, row.Value); err != nil {
 				return err
 			}
 		}
 		return nil
-	}))
-}
-
-// storeError turns errors of the store into those that users see.
-func storeError(err error) error {
-	switch {
-	case errors.Is(err, store.ErrDiskFull):
-		return &dsv.Error{Kind: dsv.KindDiskFull, Code: dsv.CodeDiskFull, Detail: "the disk of a node that has to store this is full", Err: err}
-	case errors.Is(err, store.ErrTxnTooBig), errors.Is(err, store.ErrTooLarge):
-		return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Detail: "the request is too large to be stored at once; split it", Err: err}
-	}
-	return err
+	})
 }
 
 // fill stores shards that came after their COMMIT.

@@ -57,8 +57,8 @@ func decodeToken(b []byte) (*metapb.Token, error) {
 	return t, nil
 }
 
-// Revoked reports whether an id was revoked, and whether a token had it then.
-func (r *Replica) Revoked(id string) (revoked, made bool, err error) {
+// revoked reports whether an id was revoked, and whether a token had it then.
+func (r *Replica) revoked(id string) (revoked, made bool, err error) {
 	gone, err := Read(r, func(tx store.Txn) (*metapb.Token, error) { return RemovedTokens.find(tx, id) })
 	return gone != nil && !r.Book().Has(id), gone.GetCreatedUs() != 0, err
 }

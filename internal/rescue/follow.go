@@ -91,7 +91,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 	chain := meta.Chain{ClusterID: cfg.ClusterID, Generation: cfg.Generation, Known: own}
 	var want []byte
 	filled, logKey := false, named(cfg.Key) // the operator has said so, of a log with this key
-	err = Read(ctx, l, answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	err = Read(ctx, l, 2*answerTime, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition != commitlog.Control {
 			return false, nil
 		}
@@ -129,7 +129,7 @@ func readControl(ctx context.Context, cfg commitlog.Config, own meta.Config) (c 
 }
 
 const (
-	answerTime = 30 * time.Second // for an answer of Kafka, with the logins at its brokers: each takes seven round trips
+	answerTime = 30 * time.Second // for an answer of Kafka, with the logins at its brokers: each takes seven round trips. A batch that cannot be read is told within twice this
 	goneAfter  = 5 * time.Second  // how often Read looks whether the topics that it reads are still there
 	maxMark    = 256              // bytes; marks come before the CONFIGs that tell whose they are
 )

@@ -118,7 +118,7 @@ func TestFalseTokenOfAState(t *testing.T) {
 		a.Ready()
 		s := auth.Revocation(c.Admin.ID)
 		auth.SignAs(auth.Operator, c.Operator, c.Config().ClusterID, s)
-		if _, err := a.Rep.PutSetting(ctx, s); err != nil || a.Rep.Book().Has(c.Admin.ID) {
+		if _, _, err := a.Rep.PutSetting(ctx, s); err != nil || a.Rep.Book().Has(c.Admin.ID) {
 			t.Errorf("he stays: %v", err)
 		}
 		a.Stop()

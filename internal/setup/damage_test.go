@@ -179,7 +179,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 		n.Start()
 		n.Ready()
 		c.Hear(2)
-		_, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
+		_, _, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
 		c.Hear(10)
 		r, out := closeCore(c)
 		_, from, _, err2 := r.states(t.Context(), reportsOf(c), false)
@@ -214,7 +214,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		c.Must(err)
 		scope, _ := c.Nodes[0].Rep.SettingScope()
 		auth.SignAs(auth.Operator, stolen, scope.Config, s)
-		_, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
+		_, _, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
 		time.Sleep(time.Second)
 		if err == nil {
 			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Book().Has(tok.ID))

@@ -214,8 +214,8 @@ func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 		return r.errNoRestore()
 	}
 	for _, n := range nodes {
-		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || len(r.answered(nodes)) == 0) {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed by this run (if an earlier one has closed it, writes wait): start all nodes and run this again, or add --newest, which needs at least one node that counts", n.ID))
+		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || r.trusts(n) || len(r.answered(nodes)) == 0) {
+			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed by this run (if an earlier one has closed it, writes wait): start all nodes and run this again, or add --newest and leave it out of --trust, which needs at least one node that counts", n.ID))
 		}
 		if n.err == nil && n.LacksKeepers > 0 {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again. If that node may be in foreign hands, cut it off, and add --newest", n.ID))

@@ -49,7 +49,7 @@ func (n *reported) timed(ctx context.Context, transfer func(context.Context) err
 	defer cancel()
 	began := time.Now()
 	err := transfer(ctx)
-	for tries := 1; err != nil && tries < 3 && sleep.For(ctx, time.Second); tries++ {
+	for tries := 1; err != nil && !errors.Is(err, rescue.ErrNew) && !errors.Is(err, rescue.ErrKey) && tries < 3 && sleep.For(ctx, time.Second); tries++ {
 		err = transfer(ctx)
 	}
 	n.spent += time.Since(began)

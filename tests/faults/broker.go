@@ -41,9 +41,7 @@ func HideTopics(b *commitlog.Broker) (end func()) {
 }
 
 func refuse(b *commitlog.Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
-	var ended atomic.Bool
-	b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1, When: func(kmsg.Request) bool { return !ended.Load() }})
-	return func() { ended.Store(true) }
+	return b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1}).Remove
 }
 
 // CountProduce returns how many produce requests have come since.

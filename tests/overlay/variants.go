@@ -21,7 +21,7 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Edits: []Edit{
-		{"internal/replica/stage.go", "storeError(r.change(ctx, store.ReadWrite,", "storeError(Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}},
+		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}},
 		Fixed: &Schedule{"./internal/replica", "TestFailedDiskIsNeverAcknowledged", "the simulation's disks keep what was not synced"}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{

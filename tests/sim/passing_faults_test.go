@@ -105,6 +105,78 @@ func TestAStartAtADeposedLeader(t *testing.T) {
 	})
 }
 
+// Kafka knows no topic for a while, and then has the same ones again.
+func TestHiddenTopicsComeBack(t *testing.T) {
+	for _, d := range []time.Duration{8 * time.Second, 2 * time.Minute} {
+		withPartitions(t, 1, func(w *world) {
+			w.put(0, simPath("K1"), "old")
+			end := faults.HideTopics(w.broker)
+			time.Sleep(d - time.Second)
+			if w.nodes[0].replica().Log().Gone() == "" {
+				w.t.Fatal("the topics do not count as gone: this shows nothing")
+			}
+			end()
+			time.Sleep(15 * time.Second)
+			w.put(0, simPath("K1"), "new")
+			for i := range w.nodes {
+				w.mustRead(i, "K1", "new")
+				if alarms := w.status(i).Alarms; len(alarms) > 0 {
+					w.t.Errorf("alarms stay: %q", alarms)
+				}
+			}
+		})
+	}
+}
+
+// A node that has told its state for a new log must not write to the old one again: that write would be lost.
+func TestNoWayBackToHiddenTopicsAfterAReport(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		end := faults.HideTopics(w.broker)
+		time.Sleep(10 * time.Second)
+		if w.rebuildLog(io.Discard, setup.Rebuilding{}) == nil {
+			w.t.Fatal("a log was made in a Kafka that shows no topics")
+		}
+		end()
+		time.Sleep(15 * time.Second)
+		if w.write(0, simPath("K1").NS, dsv.Op{Kind: dsv.OpDelete, Key: simPath("K1").Key}) == nil {
+			w.t.Fatal("the old log took a write")
+		}
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.restartFor(10 * time.Second)
+		w.mustRead(1, "K1", "old")
+		w.put(0, simPath("K1"), "new")
+	})
+}
+
+// The nodes have ended themselves for a new log, and Kafka goes away before they are up again.
+func TestKafkaGoesWhileNodesRestartForANewLog(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		time.Sleep(3 * time.Second)
+		tool, key := w.openTool(io.Discard)
+		defer func() { _ = tool.Close() }()
+		_ = tool.RebuildLog(context.Background(), key, setup.Rebuilding{Close: true}) // it waits in vain: nobody restarts them yet
+		w.cutLog()
+		w.restartFor(time.Minute)
+		w.mustRead(0, "K1", "v")
+		w.healLog()
+		w.restartFor(30 * time.Second)
+		w.put(0, simPath("K1"), "w")
+	})
+}
+
+// Once the log is closed, writes wait. So a command that would stop for --trust stops before.
+func TestASilentTrustedNodeKeepsTheLogOpen(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.stopNode(4)
+		if w.rebuildLog(io.Discard, setup.Rebuilding{Close: true, Newest: true, Trust: []string{"n5"}}) == nil {
+			w.t.Fatal("it goes on without n5")
+		}
+		w.put(0, simPath("K1"), "v")
+	})
+}
+
 // If fetches fail for good, the nodes name the error before status advises a new log.
 func TestFetchesThatFailForGood(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
