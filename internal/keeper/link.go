@@ -47,7 +47,7 @@ func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link
 	}
 	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) { // with it, the transport speaks HTTP/1.1 only
-			ctx, cancel := context.WithTimeout(ctx, timeout)
+			ctx, cancel := context.WithTimeout(ctx, 4*timeout)
 			defer cancel()
 			return dial(ctx, network, addr)
 		},

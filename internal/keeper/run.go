@@ -86,7 +86,7 @@ func (c *Client) look(ctx context.Context, l *link) sight {
 	case due != nil && a.digest == digestOf(due):
 		s.holds, s.own = true, c.next == nil
 	default:
-		c.inspect(&s, Place(l.Keeper), a.body)
+		c.inspect(&s, l.Keeper, a.body)
 	}
 	return s
 }
@@ -94,7 +94,7 @@ func (c *Client) look(ctx context.Context, l *link) sight {
 // inspect finds the share of this split in what a keeper holds. A share of
 // another generation of the same key is left from a change of the threshold that
 // was cut short.
-func (c *Client) inspect(s *sight, place byte, body []byte) {
+func (c *Client) inspect(s *sight, id dsv.NodeID, body []byte) {
 	check := c.split.checkFile()
 	shares, _ := decodeShares(body)
 	for _, sh := range shares {
@@ -104,7 +104,7 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 	}
 	for _, sh := range shares {
 		if c.split.has(sh) {
-			s.holds, s.own, s.other = true, sh.x == place, [32]byte{}
+			s.holds, s.own, s.other = true, sh.x == Place(id), [32]byte{}
 			return
 		}
 		if sh.key != c.split.key || sh.generation >= c.split.generation { // an earlier split is no successor's
@@ -112,8 +112,8 @@ func (c *Client) inspect(s *sight, place byte, body []byte) {
 		}
 	}
 	_, s.foreign = read(answer{body: body}, &c.cfg, &check)
-	if s.foreign == "" && !c.changing && slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation }) {
-		s.foreign = fmt.Sprintf("a share of another split of generation %d", check.Generation)
+	if s.foreign == "" && !c.changing && (c.holders[id] || slices.ContainsFunc(shares, func(sh share) bool { return sh.generation == check.Generation })) {
+		s.foreign = "a share of another split"
 	}
 }
 
