@@ -136,7 +136,8 @@ kafka-down: ## stop what kafka-up started
 	$(KAFKACTL) down
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck
+lint: ## gofmt, go vet, staticcheck; the copy of Badger is its release with the patch
+	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; third_party/badger.sh "$$dir/b" && diff -r "$$dir/b" third_party/badger
 	@files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$files" ]; then echo "gofmt would change:"; echo "$$files"; exit 1; fi
 	go vet ./...
@@ -144,7 +145,8 @@ lint: ## gofmt, go vet, staticcheck
 	$(TOOL) staticcheck ./...
 
 .PHONY: generate
-generate: ## Go code of the .proto files, docs/API.md, and the reference in docs/OPERATIONS.md
+generate: ## Go code of the .proto files, the copy of Badger, docs/API.md, and the reference in docs/OPERATIONS.md
+	rm -rf third_party/badger && third_party/badger.sh third_party/badger
 	cd tools && go run ./protogen ../internal/meta/metapb meta.proto
 	cd tools && go run ./protogen ../internal/wire wire.proto
 	go test -count=1 -run TestReference ./internal/node ./internal/api -update

@@ -13,6 +13,9 @@ import (
 // any other file written by hand is about one subject, and read in one go.
 func TestMainsAndFilesAreShort(t *testing.T) {
 	err := filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
+		if p == "../third_party" {
+			return filepath.SkipDir
+		}
 		if err != nil || d.IsDir() || !strings.HasSuffix(p, ".go") || strings.HasSuffix(p, ".pb.go") {
 			return err
 		}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dsvault/dsv/internal/disk"
 )
 
@@ -41,7 +42,7 @@ type Badger struct {
 	rested   time.Time             // the next sync comes then; set by the one under way
 	durable  uint64                // the newest commit known to be on the disk
 	failed   atomic.Pointer[error] // why nothing begins any more
-	harmless atomic.Uint64         // the tables were sound after so many mismatches
+	harmless atomic.Uint64         // the tables were sound after so many table.BadBlocks
 	late     atomic.Int32          // see watch
 	soon     atomic.Bool           // a sync is due within SyncWithin
 
@@ -153,7 +154,7 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.synced = sync.NewCond(&s.syncing)
-	s.harmless.Store(mismatches.Load())
+	s.harmless.Store(table.BadBlocks.Load())
 	return s
 }
 

@@ -50,12 +50,6 @@ func (c *cache) add(key, value []byte, at uint64) {
 	}
 }
 
-func (c *cache) purge() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.rows.Purge()
-}
-
 // commit caches what a commit wrote. It is called before any transaction sees the commit.
 func (c *cache) commit(wrote map[string][]byte, at uint64) {
 	c.mu.Lock()

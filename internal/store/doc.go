@@ -30,14 +30,12 @@
 // returned (see wal). Open checks all tables. It returns ErrCorrupt for a damaged table or
 // MANIFEST, and if there are data but no MANIFEST or KEYREGISTRY.
 //
-// Badger does not notice three kinds of damage:
+// Badger does not notice two kinds of damage:
 //
 //   - A damaged write-ahead log is read up to the damage. Newer commits are missing.
 //   - If MANIFEST ends early after a crash, newer tables are missing, but not the newest commits.
-//   - If a block of a table is damaged after Open, its rows seem older, or not to exist.
 //
-// Whole reports whether the first two can have happened. The third is ErrFailed and ErrCorrupt; if the
-// end of the block is hit, only Txn.Verify finds it. To be sure that no row is missing, keep a digest of the rows.
+// Whole reports whether they can have happened. A block of a table that is damaged after Open is ErrFailed and ErrCorrupt.
 //
 // Badger writes through memory maps, so a full disk would kill the process. Options.FreeFloor
 // refuses writes before that.

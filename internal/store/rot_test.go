@@ -67,8 +67,8 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 	}
 }
 
-// A block is unreadable for a while, and whole again before any check. The older row must not stay in the cache.
-func TestAMisreadIsForgotten(t *testing.T) {
+// The lengths at the end of a block are hit, so Badger finds no checksum to compare. The older row must not show.
+func TestDamageAtTheEndOfABlock(t *testing.T) {
 	dir := t.TempDir()
 	for _, value := range []string{"old", "new"} {
 		s := openTest(t, dir, Options{memTable: 1 << 20})
@@ -79,17 +79,12 @@ func TestAMisreadIsForgotten(t *testing.T) {
 	defer s.Close()
 	f, err := os.OpenFile(filepath.Join(dir, "000002.sst"), os.O_RDWR, 0)
 	must(t, err)
-	defer f.Close()
-	good := make([]byte, 48) // the end of the only block lies in there
-	_, err = f.ReadAt(good, 0)
-	must(t, err)
-	_, err = f.WriteAt(make([]byte, len(good)), 0)
-	must(t, err)
-	same(t, "while Badger cannot find the checksum", get(t, s, "k"), "old")
-	_, err = f.WriteAt(good, 0)
+	_, err = f.WriteAt(make([]byte, 48), 0) // the end of the only block lies in there
+	must(t, errors.Join(err, f.Close()))
 	tx := begin(t, s, ReadOnly)
-	must(t, errors.Join(err, tx.Verify(), tx.Abort()))
-	same(t, "after the check", get(t, s, "k"), "new")
+	defer tx.Abort()
+	_, err = tx.Get([]byte("k"))
+	wantErr(t, err, ErrCorrupt)
 }
 
 func orWrong(err error) error {

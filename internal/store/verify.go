@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,12 +12,10 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync/atomic"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
-	"github.com/dgraph-io/badger/v4/y"
 	"github.com/dgraph-io/ristretto/v2"
 )
 
@@ -99,25 +98,14 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistr
 	return nil
 }
 
-// mismatches counts the blocks with a wrong checksum that Badger has read in this process. It takes such a block
-// for the end of its table and tells nobody, so rows would seem older, or not to exist. But it first puts
-// its error into words, and that is counted (TestDamageUnderAnOpenStore fails if it no longer does).
-var mismatches atomic.Uint64
-
-type counted struct{ error }
-
-func (e counted) Error() string { mismatches.Add(1); return e.error.Error() }
-
-func init() { y.ErrChecksumMismatch = counted{y.ErrChecksumMismatch} }
-
-// read runs a read from Badger. After a new mismatch it checks the tables. If they are sound, the block is of
-// another store, or was wrong only for a moment: so it reads again.
+// read runs a read from Badger, to which a bad block is the end of its table. So after a new one it checks the tables.
+// If they are sound, the block is of another store, or was wrong only for a moment: then it reads again.
 func (s *Badger) read(do func() error) error {
 	for {
 		known := s.harmless.Load()
-		if err := do(); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-			return fmt.Errorf("%w: %w", ErrCorrupt, err)
-		} else if mismatches.Load() == known {
+		if err := mayPanic(do); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
+			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", ErrCorrupt, err))
+		} else if table.BadBlocks.Load() == known {
 			return nil
 		} else if err := s.verifyTables(); err != nil {
 			return err
@@ -126,14 +114,15 @@ func (s *Badger) read(do func() error) error {
 }
 
 func (s *Badger) verifyTables() error {
-	seen := mismatches.Load()
-	if err := func() (err error) { defer recovered(&err); return s.db.VerifyChecksum() }(); err != nil { // Badger's own words are a panic
+	seen := table.BadBlocks.Load()
+	if mayPanic(s.db.VerifyChecksum) != nil {
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
 	}
 	s.harmless.Store(seen)
-	s.cache.purge() // it may have older rows from a block that was wrong for a while
 	return nil
 }
+
+func mayPanic(f func() error) (err error) { defer recovered(&err); return f() }
 
 func (t *txn) Verify() error {
 	if err := t.enter(false); err != nil {

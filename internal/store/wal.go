@@ -77,7 +77,7 @@ func (w *wal) find() error {
 	}
 	logs, _ := filepath.Glob(filepath.Join(w.dir, "*.mem"))
 	if len(logs) == 0 {
-		return fmt.Errorf("%w: no write-ahead log in %s", ErrCorrupt, w.dir)
+		return fmt.Errorf("%s cannot be listed: look at the limit of open files", w.dir) // Badger has just begun a log
 	}
 	return w.use(slices.MaxFunc(logs, func(a, b string) int { return logID(a) - logID(b) }))
 }

@@ -1,0 +1,142 @@
+package store
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+	_ "unsafe" // for go:linkname
+)
+
+// These tests fail with Badger's release: see third_party/badger.patch.
+
+const rowsOfATable = 300
+
+// fiveTables leaves five tables in level 0, so the next start merges them within a second.
+func fiveTables(t *testing.T) (dir string) {
+	dir = t.TempDir()
+	for round := range 5 {
+		s := openTest(t, dir, Options{})
+		var rows []string
+		for i := range rowsOfATable {
+			rows = append(rows, fmt.Sprintf("k%03d-%d", i, round), strings.Repeat(rand.Text(), 40))
+		}
+		put(t, s, rows...)
+		must(t, s.Close())
+	}
+	return dir
+}
+
+// told notes whether Badger has logged that a merge failed.
+type told struct{ seen atomic.Bool }
+
+func (l *told) Write(b []byte) (int, error) {
+	if strings.Contains(string(b), "doCompact") {
+		l.seen.Store(true)
+	}
+	return len(b), nil
+}
+
+// mergeUnder starts a store with five tables, and has a fault last until a merge has met it. All rows must be there after the next merge, and after a restart.
+func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
+	for range 20 {
+		dir, log := fiveTables(t), new(told)
+		s := openTest(t, dir, Options{Logger: slog.New(slog.NewTextHandler(log, nil))})
+		merged := func() bool { return s.db.Levels()[0].NumTables == 0 }
+		end := fault(dir)
+		for !log.seen.Load() && !merged() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		end()
+		for !merged() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		for range 2 {
+			tx := begin(t, s, ReadOnly)
+			n, err := tx.Count(nil)
+			must(t, errors.Join(err, tx.Abort(), s.Close()))
+			same(t, "rows", n, 5*rowsOfATable)
+			s = openTest(t, dir, Options{})
+		}
+		if must(t, s.Close()); log.seen.Load() || t.Failed() { // else the merge came before the fault
+			return
+		}
+	}
+	t.Error("no merge has told of the fault")
+}
+
+func TestAMergeCannotMakeItsTable(t *testing.T) {
+	for what, limit := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
+		mergeUnder(t, func(string) func() {
+			var was syscall.Rlimit
+			must(t, syscall.Getrlimit(what, &was))
+			must(t, syscall.Setrlimit(what, &syscall.Rlimit{Cur: limit, Max: was.Max})) // no test of this package runs beside this one
+			return func() { must(t, syscall.Setrlimit(what, &was)) }
+		})
+	}
+}
+
+func TestAMergeCannotReadABlock(t *testing.T) {
+	mergeUnder(t, func(dir string) func() {
+		f, err := os.OpenFile(filepath.Join(dir, "000002.sst"), os.O_RDWR, 0)
+		if errors.Is(err, os.ErrNotExist) {
+			return func() {}
+		}
+		good := make([]byte, 8192) // with the end of a block
+		_, err2 := f.ReadAt(good, 100_000)
+		_, err3 := f.WriteAt(make([]byte, len(good)), 100_000)
+		must(t, errors.Join(err, err2, err3))
+		return func() { _, err := f.WriteAt(good, 100_000); must(t, errors.Join(err, f.Close())) }
+	})
+}
+
+//go:linkname syncManifest github.com/dgraph-io/badger/v4.syncFunc
+var syncManifest func(*os.File) error
+
+func TestASyncOfTheManifestFails(t *testing.T) {
+	dir := t.TempDir()
+	sound, failed := syncManifest, false
+	defer func() { syncManifest = sound }()
+	syncManifest = func(f *os.File) error {
+		if failed {
+			return sound(f)
+		}
+		failed = true
+		return syscall.ENOSPC
+	}
+	s := openTest(t, dir, Options{})
+	put(t, s, "k", "v")
+	must(t, s.Close())
+	same(t, "a sync has failed", failed, true)
+	s = openTest(t, dir, Options{})
+	same(t, "k", get(t, s, "k"), "v")
+	must(t, s.Close())
+}
+
+// Badger reads the index of a table again when its cache has dropped it. A damaged one would hide rows.
+func TestADamagedIndexIsNotReadAgain(t *testing.T) {
+	dir := t.TempDir()
+	for range 2 {
+		s := openTest(t, dir, Options{})
+		put(t, s, "k", "v")
+		must(t, s.Close())
+	}
+	info, err := os.Stat(filepath.Join(dir, "000002.sst"))
+	must(t, err)
+	for at := info.Size() - 100; at < info.Size()-20; at += 8 { // the index ends before its length and checksum
+		wantErr(t, readDamaged(t, dir, at, func(tx Txn) error {
+			cache := reflect.ValueOf(tx.(*txn).s.db).Elem().FieldByName("indexCache")
+			(*indexCache)(cache.UnsafePointer()).Clear()
+			_, err := tx.Get([]byte("k"))
+			return err
+		}), ErrCorrupt)
+	}
+}
