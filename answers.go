@@ -49,7 +49,7 @@ type Written struct {
 	Key             string `json:"key,omitempty"`
 	Version         uint64 `json:"version"`
 	ValidFrom       Time   `json:"valid_from"`          // start of the interval that this write opened
-	PreviousValidTo Time   `json:"previous_valid_to"`   // end of the interval that this write closed
+	PreviousValidTo Time   `json:"previous_valid_to"`   // end of the interval that a delete or destroy closed
 	Unchanged       bool   `json:"unchanged,omitempty"` // the value was current already
 	Operation       string `json:"operation,omitempty"`
 	// Position is the place of the decision in the log. Sent back as

@@ -39,7 +39,7 @@ func TestLifeOfASecret(t *testing.T) {
 		t.Errorf("second create: %v", err)
 	}
 	one := uint64(1)
-	if w, err = c.Update(ctx, p, val("two"), &client.WriteOptions{IfVersion: &one}); err != nil || w.Version != 2 || w.PreviousValidTo != at(1) {
+	if w, err = c.Update(ctx, p, val("two"), &client.WriteOptions{IfVersion: &one}); err != nil || w.Version != 2 || w.ValidFrom != at(1) {
 		t.Fatalf("update: %+v, %v", w, err)
 	}
 	if _, err = c.Update(ctx, p, val("x"), &client.WriteOptions{IfVersion: &one}); dsv.CodeOf(err) != dsv.CodeVersionMismatch {

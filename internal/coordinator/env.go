@@ -188,7 +188,7 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 // nextKey gives m the idempotency key of this try. The log keeps a refusal under its key, so each try has one of
 // its own: the first that was not refused. done tells that it has taken effect.
 func (e *envRun) nextKey(v Vault, m *Meta) (done bool, err error) {
-	state, most := meta.TxRejected, 8*envTries
+	state, most := meta.TxRejected, 512*envTries
 	if e.s.Caller.AllowNamespace(auth.Read, e.ns) != nil { // it has one try, whose refusal is its answer
 		most = 1
 	}

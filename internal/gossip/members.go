@@ -131,6 +131,9 @@ func (d *delegate) NotifyLeave(n *memberlist.Node) {
 func (d *delegate) AckPayload() []byte { return nil }
 
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
+	if d.g.Member(dsv.NodeID(n.Name)).Status == Unknown { // SetMembers has dropped it and taken it again: memberlist tells of no second join
+		d.NotifyJoin(n)
+	}
 	d.about(n.Name, func(m *member) { m.seen = time.Now() })
 }
 

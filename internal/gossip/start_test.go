@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
@@ -40,4 +41,18 @@ func TestAForgedWordAtTheStart(t *testing.T) {
 			t.Fatalf("start %d takes itself for dead", i)
 		}
 	}
+}
+
+// n1 starts with the members of its file, reads an older CONFIG without n3, and then the newest.
+func TestAMemberOfALaterConfig(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, g *group) {
+		for _, id := range g.ids {
+			g.open.Store(id, true)
+			g.start(id)
+		}
+		g.within(20*time.Second, "alive", alive)
+		g.live["n1"].SetMembers(map[dsv.NodeID]string{"n2": host("n2") + ":7946"})
+		g.live["n1"].SetMembers(map[dsv.NodeID]string{"n2": host("n2") + ":7946", "n3": host("n3") + ":7946"})
+		g.within(20*time.Second, "alive again", alive)
+	})
 }

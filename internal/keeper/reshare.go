@@ -49,7 +49,7 @@ func (c *Client) reshare(ctx context.Context, to dsv.KeeperSet, keep func() erro
 	c.insist, c.changing = true, true
 	err := c.stage(ctx, to.Threshold)
 	next := c.next
-	c.next, c.changing, c.insist = nil, false, true
+	c.next, c.changing, c.insist = nil, false, true // what this try leaves at keepers is no successor's
 	if err == nil {
 		err = keep()
 	}

@@ -60,7 +60,8 @@ const (
 // Pool holds one connection to each other member and calls over it.
 type Pool struct {
 	cfg        PoolConfig
-	process    uint64 // random, tells this process from a former one
+	process    uint64        // random, tells this process from a former one
+	dials      atomic.Uint64 // of all members and addresses: the acceptor refuses a lower count than it has seen
 	log        *slog.Logger
 	tooMany    []byte // the encoded answer
 	maxQueued  int    // bytes waiting for one peer

@@ -75,9 +75,9 @@ func (r *remote) close() {
 // dialLoop keeps one connection to a node with a larger id.
 func (p *Pool) dialLoop(r *remote) {
 	backoff, said := backoffMin, ""
-	for n := uint64(1); p.ctx.Err() == nil && !r.closed.Load(); n++ {
+	for p.ctx.Err() == nil && !r.closed.Load() {
 		began := time.Now()
-		m, err := p.connect(r, n)
+		m, err := p.connect(r, p.dials.Add(1))
 		if errors.Is(err, errSealed) { // this node is sealed
 			sleep.For(p.ctx, backoffMin)
 			continue

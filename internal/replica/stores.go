@@ -80,7 +80,8 @@ func (r *Replica) Admit(node dsv.NodeID, binding []byte, proofs []*wire.StorePro
 		})
 	}
 	forged := func(p *wire.StoreProof) bool {
-		return !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)
+		own := len(p.GetStoreId()) == len(r.keys.ID) && (dsv.StoreID(p.GetStoreId()) == r.keys.ID || r.wasOwn(dsv.StoreID(p.GetStoreId()))) // sent back from this node's hello
+		return own || !proof.Verify(p.GetStoreId(), p.GetSignature(), proof.Hello, r.cfg.ClusterID, binding)
 	}
 	if !slices.ContainsFunc(proofs, inForce) { // first: the pool asks again a hundred times a second while it is denied
 		return dsv.E(dsv.KindDenied, dsv.CodeDenied, fmt.Sprintf("%s does not prove to have the store of %s, as far as %s has read the log", node, node, r.cfg.Node))

@@ -260,7 +260,9 @@ func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op,
 	hit := func(v uint64) bool { return op.Kind != dsv.OpDestroy || op.All || slices.Contains(op.Versions, v) }
 	if last := len(list) - 1; live(list) && hit(list[last].Version.Version) {
 		list[last].State, list[last].Intervals[len(list[last].Intervals)-1].To = dsv.VersionPast, at
-		out.PreviousValidTo = at
+		if !op.HasValue() {
+			out.PreviousValidTo = at
+		}
 	}
 	switch op.Kind {
 	case dsv.OpUndelete:

@@ -1,0 +1,20 @@
+package peer_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// n1 dials n5 and speaks first. n5 puts the proof of n1 into its own hello.
+func TestAReflectedProofCountsForNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		a, b, binding := c.Nodes[0], c.Nodes[4], make([]byte, 32)
+		c.Must(a.Rep.Admit(b.ID, binding, b.Rep.Hello(binding).Stores))
+		if err := a.Rep.Admit(b.ID, binding, append(b.Rep.Hello(binding).Stores, a.Rep.Hello(binding).Stores...)); err == nil {
+			t.Error("n1 believes that n5 has proved the store of n1")
+		}
+	})
+}
