@@ -122,14 +122,10 @@ func (e dialError) Unwrap() error { return e.error }
 
 // dialer dials in bounded time, and speaks TLS if cfg says so.
 func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) {
-	dial := cfg.Dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+	return func(ctx context.Context, _, addr string) (net.Conn, error) {
 		tcp, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		conn, err := dial(tcp, network, addr)
+		conn, err := cfg.Dial.TCP(tcp, addr)
 		if err != nil {
 			return nil, dialError{err}
 		} else if conn = (&steady{Conn: conn}); cfg.TLS == nil {

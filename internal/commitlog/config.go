@@ -2,14 +2,13 @@ package commitlog
 
 import (
 	"cmp"
-	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"net"
 	"strconv"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dial"
 )
 
 // Control is the pseudo partition of the control topic's only partition. The
@@ -21,17 +20,17 @@ const MaxBody = 512 << 10
 
 // Config is what a Log needs. The zero value opens nothing.
 type Config struct {
-	Brokers     []string                                                          // host:port of some brokers
-	TLS         func(host string) *tls.Config                                     // settings for a connection to host; nil is plain text
-	Dial        func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer; with TLS it is wrapped
-	Login       Login                                                             // to the brokers; the zero value is none
-	Cluster     string                                                            // prefix of the topic names
-	Generation  int                                                               // of the topics: 0 is the first
-	ClusterID   string                                                            // bound into every record
-	Partitions  int                                                               // of the log topic
-	Key         dsv.Secret                                                        // cluster log key, 32 bytes
-	Incarnation dsv.Incarnation                                                   // of this process
-	Logger      *slog.Logger                                                      // nil is silent
+	Brokers     []string                      // host:port of some brokers
+	TLS         func(host string) *tls.Config // settings for a connection to host; nil is plain text
+	Dial        dial.Func                     // with TLS it is wrapped
+	Login       Login                         // to the brokers; the zero value is none
+	Cluster     string                        // prefix of the topic names
+	Generation  int                           // of the topics: 0 is the first
+	ClusterID   string                        // bound into every record
+	Partitions  int                           // of the log topic
+	Key         dsv.Secret                    // cluster log key, 32 bytes
+	Incarnation dsv.Incarnation               // of this process
+	Logger      *slog.Logger                  // nil is silent
 }
 
 // validate tells what is wrong with c. What a user can get wrong, the node's

@@ -6,13 +6,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
-	"net"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -31,8 +31,7 @@ type ClientConfig struct {
 	// that takes another number of shares is split anew in Run, once every
 	// keeper answers.
 	Threshold int
-	// Dial opens a connection; nil is net.Dialer.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Dial      dial.Func
 	// TLS is the client side of mutual TLS towards one keeper; it must check
 	// that the server is that keeper.
 	TLS       func(keeper dsv.NodeID) *tls.Config

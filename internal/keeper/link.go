@@ -41,15 +41,11 @@ type link struct {
 // newLink makes a link. timeout bounds one request in all, and each step of making
 // a connection: the next request waits for one that is being made.
 func newLink(t dsv.KeeperAddress, cfg ClientConfig, timeout time.Duration) *link {
-	dial := cfg.Dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
 	l := &link{KeeperAddress: t, url: "http://" + t.Addr + pathShare, node: cfg.Node, timeout: timeout, http: &http.Transport{
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) { // with it, the transport speaks HTTP/1.1 only
-			ctx, cancel := context.WithTimeout(ctx, 4*timeout)
+		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) { // with it, the transport speaks HTTP/1.1 only
+			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			return dial(ctx, network, addr)
+			return cfg.Dial.TCP(ctx, addr)
 		},
 		TLSHandshakeTimeout:    timeout,
 		MaxConnsPerHost:        1,

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"io"
 	"log/slog"
 	"net"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
@@ -22,8 +22,8 @@ type World struct {
 	// Listen opens the listeners of the API and of the port between nodes; nil
 	// is net.Listen.
 	Listen func(network, addr string) (net.Listener, error)
-	// Dial reaches nodes, keepers and brokers; nil is net.Dialer.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Dial reaches nodes, keepers and brokers; nil is the network.
+	Dial dial.Func
 	// Gossip carries the packets and streams of gossip; nil is UDP and TCP.
 	Gossip gossip.Transport
 	// Insecure turns off TLS between nodes and to keepers, and the API's port. It is for

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/dial"
 )
 
 // Handler answers the requests of peers. It runs on a goroutine of the pool,
@@ -29,8 +30,7 @@ type PoolConfig struct {
 	Members map[dsv.NodeID]string // addresses; Self may be among them and is ignored
 	// Listener is where nodes with a smaller id connect; the pool closes it.
 	Listener net.Listener
-	// Dial opens a plain connection; nil is net.Dialer.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	Dial     dial.Func
 	// ServerTLS, ClientTLS and PeerName are given all or none. None is for
 	// simulation: a hello is then believed.
 	ServerTLS *tls.Config
@@ -82,9 +82,6 @@ func NewPool(cfg PoolConfig) *Pool {
 	cfg.MaxFrame = cmp.Or(cfg.MaxFrame, DefaultMaxFrame)
 	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, DefaultMaxInFlight)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if cfg.Dial == nil {
-		cfg.Dial = new(net.Dialer).DialContext
-	}
 	if cfg.ServerTLS != nil {
 		cfg.ServerTLS = wholeRecords(cfg.ServerTLS)
 	}

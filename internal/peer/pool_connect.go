@@ -112,7 +112,7 @@ func (p *Pool) connect(r *remote, n uint64) (*mux, error) {
 	if err != nil {
 		return nil, err
 	}
-	raw, err := p.cfg.Dial(ctx, "tcp", r.addr)
+	raw, err := p.cfg.Dial.TCP(ctx, r.addr)
 	if err != nil {
 		return nil, err
 	}

@@ -2,14 +2,12 @@ package people
 
 import (
 	"bytes"
-	"context"
 	"crypto/hpke"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"slices"
 
@@ -17,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -130,7 +129,7 @@ type Key struct {
 	Private keyText  `yaml:"key"` // secret
 	Cluster *Cluster `yaml:"cluster,omitempty"`
 	// Dial reaches the nodes; nil is the network. Simulations set it.
-	Dial func(ctx context.Context, network, addr string) (net.Conn, error) `yaml:"-"`
+	Dial dial.Func `yaml:"-"`
 
 	key hpke.PrivateKey
 }

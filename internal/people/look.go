@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -90,11 +89,7 @@ func (k *Key) ask(ctx context.Context, n Node, share []byte) (a Answer, ends tim
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	dial := k.Dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	raw, err := dial(ctx, "tcp", n.API)
+	raw, err := k.Dial.TCP(ctx, n.API)
 	if err != nil {
 		return a, ends, fmt.Errorf("it does not answer: %w", err)
 	}

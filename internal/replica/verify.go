@@ -59,7 +59,7 @@ func (r *Replica) scrubLoop(ctx context.Context) {
 }
 
 // Verify reads all of a store with so many partitions. It returns store.ErrCorrupt if a table is damaged. It returns
-// ErrDamaged if rows do not match their digest: a merge of damaged tables drops rows, and leaves no other trace.
+// ErrDamaged if rows do not match their digest, as after a damaged write-ahead log or MANIFEST.
 func Verify(tx store.Txn, partitions int) error {
 	err := tx.Verify()
 	if err == nil && !absent(tx, settingsDigestKey) { // it comes with the first CONFIG

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"time"
 	"unicode"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -33,8 +33,8 @@ type Node struct {
 	Cluster string // id
 	Author  string // auth.Operator, or an administrator's token id
 	Key     ed25519.PrivateKey
-	Member  []byte                                                            // the public key that the node must prove, except for a backup: whoever has ca.key has its certificate too
-	Dial    func(ctx context.Context, network, addr string) (net.Conn, error) // nil is net.Dialer
+	Member  []byte // the public key that the node must prove, except for a backup: whoever has ca.key has its certificate too
+	Dial    dial.Func
 }
 
 // ErrSilent means that no process has proven to be the node.
@@ -157,11 +157,7 @@ type talk struct {
 func (n *Node) ask(ctx context.Context, q question) (*talk, error) {
 	dialing, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
-	dial := n.Dial
-	if dial == nil {
-		dial = new(net.Dialer).DialContext
-	}
-	c, err := dial(dialing, "tcp", n.API)
+	c, err := n.Dial.TCP(dialing, n.API)
 	if err != nil {
 		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
 	}

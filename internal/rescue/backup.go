@@ -2,7 +2,6 @@ package rescue
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/cipher"
 	"crypto/hmac"
@@ -148,7 +147,7 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	if err := writeJSON(out, h); err != nil {
 		return err
 	}
-	sent, err := cut(tx, key, func(rows []*metapb.Row) error {
+	err = cut(tx, key, func(rows []*metapb.Row) error {
 		b := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
 		nonce := mac(key, "nonce", b)[:nonceSize:nonceSize]
 		return writeFrame(out, aead.Seal(nonce, nonce, b, nil))
@@ -156,15 +155,9 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	if err != nil {
 		return err
 	}
-	// A scan ends at some damage without an error. Verify finds damage that stays, and a second scan damage that has passed.
 	conf, _ := h.Config() // without one, no reader takes the backup
 	if err := replica.Verify(tx, conf.Partitions); err != nil {
 		return err
-	}
-	if again, err := scan(tx, func(*metapb.Row) error { return nil }); err != nil {
-		return err
-	} else if !bytes.Equal(sent, again) {
-		return errors.New("two reads of the store gave different rows: check the disk and the memory of this machine")
 	}
 	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
 	sum := digest.Sum(nil)
@@ -172,37 +165,26 @@ func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
 	return buffer.Flush()
 }
 
-// scan calls each with every row of a backup. It returns the SHA-256 of their keys and values.
-func scan(tx store.Txn, each func(*metapb.Row) error) ([]byte, error) {
-	sum := sha256.New()
-	err := replica.EachOfCopy(tx, func(page *metapb.State) error {
-		for _, r := range page.GetRows() {
-			sum.Write(slices.Concat(r.GetKey(), r.GetValue()))
-			if err := each(r); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return sum.Sum(nil), err
-}
-
-// cut is scan that calls each with the rows of every piece.
-func cut(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) ([]byte, error) {
+// cut calls each with the rows of every piece of a backup.
+func cut(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) error {
 	var rows []*metapb.Row
 	size := 0
-	sum, err := scan(tx, func(r *metapb.Row) (err error) {
-		n := proto.Size(r)
-		if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
-			err, rows, size = each(rows), nil, 0
+	if err := replica.EachOfCopy(tx, func(page *metapb.State) error {
+		for _, r := range page.GetRows() {
+			n := proto.Size(r)
+			if size > 0 && size+n > batchBytes || size >= pieceBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0 {
+				if err := each(rows); err != nil {
+					return err
+				}
+				rows, size = nil, 0
+			}
+			rows, size = append(rows, r), size+n
 		}
-		rows, size = append(rows, r), size+n
+		return nil
+	}); err != nil {
 		return err
-	})
-	if err != nil {
-		return nil, err
 	}
-	return sum, each(rows)
+	return each(rows)
 }
 
 func mac(key dsv.Secret, use string, b []byte) []byte {

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 
@@ -16,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -29,7 +29,7 @@ type LogOptions struct {
 	Identity *identity.Identity // the operator's, for TLS to the brokers; nil: plain TCP
 	Key      dsv.Secret         // the log key
 	Operator ed25519.PrivateKey // signs the first tokens
-	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial     dial.Func
 	Logger   *slog.Logger
 }
 

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
@@ -42,7 +42,7 @@ type Options struct {
 	// Timeout bounds the work on the log; default one minute.
 	Timeout time.Duration
 	// Dial reaches the brokers and nodes; nil is the network.
-	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	Dial dial.Func
 	// Logger of the log's client; nil is silent.
 	Logger *slog.Logger
 }
