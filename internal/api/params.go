@@ -102,7 +102,7 @@ func (c *call) header(name string) string { return strings.Join(c.r.Header[name]
 // ifMatch reads If-Match: one strong entity tag that is a version.
 func (c *call) ifMatch() (*uint64, error) {
 	s := c.header("If-Match")
-	if s == "" {
+	if c.r.Header["If-Match"] == nil {
 		return nil, nil
 	}
 	v, err := strconv.ParseUint(strings.Trim(s, `"`), 10, 64)
@@ -117,6 +117,9 @@ func (c *call) meta() (m coordinator.Meta, err error) {
 	m = coordinator.Meta{RequestID: c.id, IdempotencyKey: c.header("Idempotency-Key"), RequestedAt: time.Now().UTC().Truncate(time.Microsecond)}
 	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
 		return m, dsv.Invalid("Idempotency-Key", "is empty, or given twice")
+	}
+	if c.path.Key.IsZero() && c.r.Header["If-Match"] != nil {
+		return m, dsv.Invalid("If-Match", "is for one secret: in a batch, give if_version to each operation")
 	}
 	if at := c.header("Dsv-Requested-At"); at != "" {
 		m.RequestedAt, err = parseTime("DSV-Requested-At", at)

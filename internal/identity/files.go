@@ -113,7 +113,7 @@ func WriteWhole(path string, data []byte, mode fs.FileMode) error {
 // WriteIf is WriteWhole unless may returns an error; nil allows it. It asks when the new file lies beside the old one. So it
 // replaces no file that may has not seen: if a disk is mounted there later, the renaming fails.
 func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
-	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(mode), renameio.WithExistingPermissions(), renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
+	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(mode), renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
 	if err != nil {
 		return cannotWrite(path, err)
 	}

@@ -162,7 +162,8 @@ func build(f Files, cas, certs []*x509.Certificate, keys []crypto.Signer) (ID, *
 	case now.Before(leaf.NotBefore):
 		faults = append(faults, fmt.Errorf("identity: certificate %s is not valid before %s: set the clock of this machine. If that is right, set that of the machine that made it, and renew it", f.Cert, leaf.NotBefore.Format(time.RFC3339)))
 	default:
-		if err := VerifyChain(m.roots, certs, x509.ExtKeyUsageAny, grace); err != nil {
+		uses := map[Role]x509.ExtKeyUsage{RoleNode: x509.ExtKeyUsageClientAuth} // as its peers check it; for other roles, any use
+		if err := VerifyChain(m.roots, certs, uses[id.Role], grace); err != nil {
 			faults = append(faults, fmt.Errorf("%w (certificate %s, CA %s)", err, f.Cert, f.CA))
 		}
 	}

@@ -60,7 +60,7 @@ func (s Share) fits(share []byte) bool {
 // backups stay good; then it returns false. For may, see identity.WriteIf.
 func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, may func() error) (bool, error) {
 	check := root.Check()
-	if old, _ := readShares(path); current(old, root, g) {
+	if old, err := readShares(path); err == nil && current(old, root, g) {
 		return false, nil
 	}
 	parts, err := root.Split(g.Need, len(g.People))
