@@ -28,8 +28,10 @@ func (r *Replica) auditLoop(ctx context.Context) {
 	}
 	r.checked.Store(true)
 	// The first wait is random, so that a node that often starts anew has its turn, too.
-	for wait := rand.N(auditEvery); sleep.For(ctx, wait); wait = auditEvery {
-		r.audit(ctx, 10)
+	for wait := rand.N(auditEvery); sleep.For(ctx, wait); {
+		if wait = auditEvery; !r.audit(ctx, 10) {
+			wait = time.Hour
+		}
 	}
 }
 
@@ -45,11 +47,11 @@ func (r *Replica) noteChecked(ctx context.Context) bool {
 // audit looks for every shard that this node should have. A missing or damaged one is stored as a
 // hole, which repair fills. What is left of destroyed versions is removed, and if rest > 0, so are
 // shards that have long belonged to no version. Each partition waits until this store has joined
-// it. After each page it pauses rest times as long as the page took. It reports whether it came to
+// it, or it has stopped. After each page it pauses rest times as long as the page took. It reports whether it came to
 // the end.
 func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	for _, p := range r.parts {
-		for !r.joined(p.id) {
+		for !r.joined(p.id) && p.diverged.Load() == nil {
 			if !sleep.For(ctx, joinEvery) {
 				return false
 			}

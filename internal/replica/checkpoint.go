@@ -184,13 +184,13 @@ func (r *Replica) marked(ctx context.Context, rec entry) error {
 
 // keepState confirms the state that tx sees, and writes it into the log if this node has asked for that.
 func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark entry) error {
+	r.summing.Lock() // one partition at a time; the wait for that is no work, and earns no rest
 	began := time.Now()
 	pause := func() error {
 		sleep.For(ctx, pieceRest*time.Since(began))
 		began = time.Now()
 		return ctx.Err()
 	}
-	r.summing.Lock() // one partition at a time
 	sums, err := StateSums(tx, p.id, pause)
 	r.summing.Unlock()
 	if err != nil {

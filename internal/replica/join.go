@@ -128,6 +128,7 @@ func (r *Replica) joinLoop(ctx context.Context) {
 			}
 		}
 		if missing == 0 {
+			r.waits.Store(false)           // a JOIN can land after its error
 			if r.stats.holes.Load() == 0 { // of a new cluster; else repair knows when
 				_ = r.EndFilling()
 			}

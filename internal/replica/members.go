@@ -195,12 +195,13 @@ func (r *Replica) Lost() bool {
 }
 
 // LeaveIfLost is Lost, but true is a promise on which the operator may build a new log: this process does not go back to topics that were only hidden.
-func (r *Replica) LeaveIfLost() bool {
+// missing tells that it has not found them since its start.
+func (r *Replica) LeaveIfLost(missing bool) bool {
 	lost := r.Lost()
-	if r.cfg.Log.Gone() != "" {
+	if r.cfg.Log.Gone() != "" || missing && r.Config().Epoch > 0 { // else it waits for dsvctl init
 		r.cfg.Log.Leave()
 	}
-	return lost && r.Lost() // the topics may have come back between
+	return missing || lost && r.Lost() // the topics may have come back between
 }
 
 // ErrEnded refuses a record after the end of a closed log: nobody would read it.

@@ -77,7 +77,7 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 	if err != nil {
 		return false, err
 	}
-	if !r.joined(p.id) {
+	if !r.joined(p.id) || r.cfg.Log.Gone() != "" { // a write to a log that this node has left may be missing in the next
 		return false, ErrNotJoined
 	}
 	r.awaitRecords(ctx, p, func() bool {

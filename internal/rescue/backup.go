@@ -132,7 +132,9 @@ func (s *Source) sendBackup(w io.Writer) error {
 }
 
 func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
-	r, err := s.Report()
+	asked := *s
+	asked.Follows = func() bool { return true } // a backup promises nothing
+	r, err := asked.Report()
 	if err != nil {
 		return err
 	}

@@ -220,9 +220,9 @@ func (s *Badger) Close() error {
 	} else {
 		defer s.unpin() // only now: a Badger that runs on must not get into another directory with that number
 		err = errors.Join(err, s.db.Close())
+		clear(s.key) // only now: a Badger that runs on would seal its next data key with zeros
 	}
 	err = errors.Join(err, s.wal.close())
-	clear(s.key)
 	if err == nil && s.opt.Dir != "" && s.whole.Load() {
 		err = writeMark(s.opt.Dir, last)
 	}

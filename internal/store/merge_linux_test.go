@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -139,4 +140,50 @@ func TestADamagedIndexIsNotReadAgain(t *testing.T) {
 			return err
 		}), ErrCorrupt)
 	}
+}
+
+// While one merge waits for the disk, another takes the other tables of level 0. It must keep the mark of a deleted row.
+func TestAMergeWithinLevel0RevivesNoRow(t *testing.T) {
+	sound, small := syncManifest, Options{memTable: 1 << 20}
+	defer func() { syncManifest = sound }()
+	for range 3 { // which merge comes first is chance
+		dir := t.TempDir()
+		for i, key := range []string{"a", "z", "z", "z", "z"} {
+			s := openTest(t, dir, small)
+			tx := begin(t, s, ReadWrite)
+			must(t, tx.Put([]byte(key), nil))
+			if i == 2 {
+				_, err := tx.Delete([]byte("a"))
+				must(t, err)
+			}
+			must(t, errors.Join(tx.Commit(), s.Close()))
+			must(t, os.Chtimes(filepath.Join(dir, fmt.Sprintf("%06d.sst", i+1)), time.Time{}, time.Now().Add(-time.Minute))) // it leaves new tables alone
+		}
+		slow := sync.OnceFunc(func() { time.Sleep(1200 * time.Millisecond) })
+		syncManifest = func(f *os.File) error { slow(); return sound(f) }
+		s := openTest(t, dir, small)
+		for range 64 { // then old versions may go
+			put(t, s, "z", "w")
+		}
+		time.Sleep(2300 * time.Millisecond)
+		must(t, s.Close())
+		s = openTest(t, dir, small)
+		same(t, "the deleted row", get(t, s, "a"), "-")
+		must(t, s.Close())
+	}
+}
+
+// On a full disk Close leaves Badger running. That may still seal a data key.
+func TestABadgerThatRunsOnKeepsItsKey(t *testing.T) {
+	var full atomic.Bool
+	s := openTest(t, t.TempDir(), Options{FreeFloor: 1 << 20, free: func(string) (int64, error) {
+		if full.Load() {
+			return 1 << 20, nil
+		}
+		return 1 << 40, nil
+	}})
+	full.Store(true)
+	wantErr(t, s.Close(), ErrDiskFull)
+	same(t, "its key", s.db.Opts().EncryptionKey, testKey().Reveal())
+	must(t, s.db.Close())
 }

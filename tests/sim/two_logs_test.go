@@ -1,0 +1,104 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/faults"
+)
+
+// onLine calls a function with each line that the tool says.
+type onLine func(string)
+
+func (f onLine) Write(b []byte) (int, error) { f(string(b)); return len(b), nil }
+
+// Kafka hides the topics, the operator makes the log anew, and the old topics show again once the nodes have told their states.
+// Nobody has closed them. Whatever a node acknowledges from then on must be there in the end.
+func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
+	restart := func(n int) func(*world) {
+		return func(w *world) {
+			for i := range n {
+				w.stopNode(i)
+				w.start(i)
+				time.Sleep(5 * time.Second)
+			}
+		}
+	}
+	nothing := func(*world) {}
+	for name, c := range map[string]struct {
+		before, filled func(*world) // the command; once the new log is complete
+		newest         bool
+	}{
+		"four have started without topics": {restart(4), nothing, false},
+		"one is not asked":                 {func(w *world) { w.net.CutBoth("operator", host(0)) }, nothing, true},
+		"one is restarted by hand":         {nothing, func(w *world) { w.stopNode(0); w.start(0) }, false},
+		"Kafka is away at their restart": {nothing, func(w *world) {
+			time.Sleep(10 * time.Second)
+			w.cutLog()
+			w.restartFor(45 * time.Second)
+			w.healLog()
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTLS(t, func(w *world) {
+				path, last := simPath("K1"), "old"
+				w.put(0, path, last)
+				time.Sleep(2 * time.Second)
+				show := faults.HideTopics(w.broker)
+				time.Sleep(10 * time.Second)
+				c.before(w)
+				filled, done := make(chan struct{}), make(chan error, 1)
+				tool, key := w.openTool(onLine(func(line string) {
+					switch {
+					case strings.Contains(line, "n5  has its state ready"):
+						show()
+					case strings.Contains(line, "writing into the new topics"):
+						time.Sleep(6 * time.Second) // a state of some size
+					case strings.Contains(line, "have all of it"):
+						close(filled)
+					}
+				}))
+				defer func() { _ = tool.Close() }()
+				go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: c.newest}) }()
+				for i := 0; w.nodes[0].replica() == nil || w.nodes[0].replica().Log().Generation() == 0; i++ {
+					select {
+					case <-filled:
+						filled = nil
+						c.filled(w)
+					case <-time.After(300 * time.Millisecond):
+					}
+					value := fmt.Sprint("v", i)
+					if _, _, serves := w.session(0); serves && w.nodes[0].replica().Log().Generation() == 0 && w.write(0, path.NS, dsv.Op{Kind: dsv.OpPut, Key: path.Key, Value: dsv.SecretOf([]byte(value))}) == nil {
+						last = value
+					}
+					if w.restartEnded(); i == 1000 {
+						w.t.Fatal("n1 does not follow the new log")
+					}
+				}
+				w.restartFor(90 * time.Second)
+				w.must(<-done)
+				w.mustRead(1, "K1", last)
+			})
+		})
+	}
+}
+
+// A backup promises nothing about the log, so its node goes on when the topics show again.
+func TestABackupWhileTopicsAreHidden(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		show := faults.HideTopics(w.broker)
+		time.Sleep(10 * time.Second)
+		_, err := w.backup(0)
+		w.must(err)
+		show()
+		time.Sleep(15 * time.Second)
+		w.put(0, simPath("K1"), "new")
+	})
+}
