@@ -29,8 +29,8 @@ const (
 	maxWaitingSize = 64 << 20               // their bytes
 )
 
-// newClient makes the one client that produces, consumes and asks. Nothing here gives up on a record: there is
-// no delivery timeout, no limit of retries and no cancelling. Whoever waits for a record answers from a timer
+// newClient makes the one client that produces, consumes and asks. Only an error of TLS or of a login gives up on
+// a record: there is no delivery timeout, no limit of retries and no cancelling. Whoever waits for a record answers from a timer
 // of its own. One request to each broker is on its way at a time, which keeps the order.
 func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 	opts := []kgo.Opt{
@@ -50,8 +50,8 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.ProducerBatchMaxBytes(maxBatchBytes),
-		kgo.BrokerMaxWriteBytes(1 << 20), // a request must cross a slow line within its time
-		kgo.ProduceRequestTimeout(produceTimeout),
+		kgo.BrokerMaxWriteBytes(1 << 20),                                                              // a request must cross a slow line within its time
+		kgo.ProduceRequestTimeout(produceTimeout + time.Duration(cfg.Partitions)*10*time.Millisecond), // a broker syncs those of a request in turn
 		kgo.ProducerLinger(maxLinger),
 		kgo.MaxBufferedRecords(2 * maxWaiting), // never reached: Append counts
 		kgo.UnknownTopicRetries(-1),
@@ -115,11 +115,6 @@ func (l clientLog) Log(level kgo.LogLevel, msg string, keyvals ...any) {
 	l.log.Log(context.Background(), to, "kafka client: "+msg, keyvals...)
 }
 
-// dialError is why no connection to a broker was made.
-type dialError struct{ error }
-
-func (e dialError) Unwrap() error { return e.error }
-
 // dialer dials in bounded time, and speaks TLS if cfg says so.
 func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
@@ -127,7 +122,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		defer cancel()
 		conn, err := cfg.Dial.TCP(tcp, addr)
 		if err != nil {
-			return nil, dialError{err}
+			return nil, err
 		} else if conn = (&steady{Conn: conn}); cfg.TLS == nil {
 			return conn, nil
 		}
@@ -138,7 +133,7 @@ func dialer(cfg Config) func(context.Context, string, string) (net.Conn, error) 
 		secure := tls.Client(conn, tc)
 		if err := secure.HandshakeContext(hs); err != nil {
 			_ = conn.Close()
-			return nil, dialError{err}
+			return nil, err
 		}
 		return checked(secure, tc), nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"net"
 	"sync"
 	"time"
 
@@ -243,7 +242,7 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		return ""
 	}
 	l.health.doubt()
-	return at.fail(fp.Err)
+	return at.fail(fp.Err, fp.HighWatermark == 0 && fp.LogStartOffset == 0) // both are 0 only if no fetch was answered
 }
 
 // admit moves on by one record, or tells why it cannot be the next one.
@@ -268,10 +267,7 @@ func (at *reading) admit(r *kgo.Record) string {
 // fail judges an error of a fetch. One that tells of loss stops the partition at once, any other when it persists.
 // A broker that is away, has a bad certificate, refuses this node or lacks the topic (guard judges
 // that) tells nothing of the log: that is mended from outside, and the partition is merely not read.
-func (at *reading) fail(err error) string {
-	_, hangsUp := errors.AsType[*kgo.ErrFirstReadEOF](err)
-	_, noDial := errors.AsType[dialError](err)
-	_, network := errors.AsType[net.Error](err)
+func (at *reading) fail(err error, noFetch bool) string {
 	_, lost := errors.AsType[*kgo.ErrDataLoss](err)
 	switch {
 	case lost:
@@ -280,7 +276,7 @@ func (at *reading) fail(err error) string {
 		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case hangsUp, noDial, network, errors.Is(err, kerr.SaslAuthenticationFailed), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
+	case noFetch, errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
 	case time.Since(at.failed) > failingGap: // the client library hands on no fetch that brings nothing
 		at.failing = time.Now()

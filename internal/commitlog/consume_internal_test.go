@@ -48,13 +48,12 @@ func TestFail(t *testing.T) {
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
-			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
 			at := &reading{next: 5}
-			first := at.fail(c.err)
+			first := at.fail(c.err, false)
 			for range c.at / time.Second {
 				time.Sleep(time.Second)
-				first = at.fail(c.err)
+				first = at.fail(c.err, false)
 			}
 			if (first != "") != c.stopped {
 				t.Errorf("%v after %v: %q", c.err, c.at, first)
@@ -68,10 +67,10 @@ func TestFailAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, outage := range []error{new(kgo.ErrFirstReadEOF), kerr.TopicAuthorizationFailed} {
 			at := &reading{next: 5}
-			at.fail(errors.New("crc"))
+			at.fail(errors.New("crc"), false)
 			time.Sleep(time.Hour)
-			at.fail(outage)
-			if why := at.fail(errors.New("crc")); why != "" {
+			at.fail(outage, false)
+			if why := at.fail(errors.New("crc"), false); why != "" {
 				t.Errorf("after %T: %s", outage, why)
 			}
 		}

@@ -227,8 +227,8 @@ func (l *Log) guard() {
 				since = time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			told = missing // so an outage begins the time anew
-			if lost != "" && time.Since(since) >= goneAfter && l.health.gone.CompareAndSwap(gone, &lost) {
+			told = missing                                                                                           // so an outage begins the time anew
+			if (anew || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) { // after another id, the client library writes no more
 				gone = &lost
 			}
 			if gone != nil && (anew || len(suspects) > 0) || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {

@@ -28,7 +28,9 @@ func (f Func) TCP(ctx context.Context, addr string) (net.Conn, error) {
 	}(addr)
 	<-search.Done()
 	if to, ok := found.Load(addr); ok && search.Err() == context.DeadlineExceeded {
-		addr = to.(string)
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", to.(string)); err == nil { // else the name may have other addresses
+			return conn, nil
+		}
 	}
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }

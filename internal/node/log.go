@@ -172,7 +172,7 @@ func logGone(topics string) string {
 	if topics == "" {
 		return ""
 	}
-	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If Kafka has the same topics again and no such command runs, restart this node instead"
+	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move"
 }
 
 // follow connects to the log and lets the replica read it. It returns when the replica has
@@ -184,11 +184,6 @@ func (n *Node) follow(ctx context.Context, o *opened) error {
 	}
 	if err := n.connect(ctx, o, from); err != nil {
 		return err
-	}
-	asking, cancel := context.WithTimeout(ctx, connectFor)
-	defer cancel()
-	if newest, _ := rescue.Newer(asking, n.logConfig(replica.Generation{Number: o.log.Generation()}), o.rep.Config()); newest > o.log.Generation() {
-		o.log.Leave() // the old log may be open, and what is written there is lost
 	}
 	if err := o.rep.Start(from, n.peers.Info); err != nil {
 		return err

@@ -289,11 +289,11 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	if err != nil {
 		return n.damaged(fmt.Errorf("read the store in %s: %w", n.storeDir(), err))
 	}
-	source.LacksKeepers = n.lacksKeepers
+	source.LacksKeepers, source.Leave = n.lacksKeepers, o.rep.Leave
 	source.Damaged, source.Outvoted, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Config
 	source.Current, source.Fresh, source.Stuck = o.rep.Current, o.rep.Fresh, func() error { return cmp.Or(n.tooFull(), o.rep.Stuck()) }
 	source.Whole = func() bool { return n.settled() && o.rep.Whole() && o.rep.Current() } // cut off from all, it would not know what it lacks
-	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.LeaveIfLost(n.noLog.Load()) }
+	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
 	n.source.Store(&source)
 	n.peers.Connect(o.rep)
 	o.runner = txn.New(o.rep, n.peers)

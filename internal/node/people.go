@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/rescue"
@@ -22,6 +23,8 @@ func (n *Node) ownShares() ([]byte, error) {
 	shares, err := people.ReadFile(n.sharesFile())
 	if errors.Is(n.sameDisk(), errOtherDisk) {
 		return nil, errOtherDisk
+	} else if err == nil && n.people.Load() == dsv.Nobody {
+		return nil, errors.New("the node has too few of them: dsvctl status says what to do")
 	}
 	return shares, err
 }

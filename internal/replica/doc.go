@@ -19,6 +19,7 @@
 //	'r' 'm'                                   the public key of this member
 //	'r' 'u'                                   this store has not looked for all its shards yet
 //	'r' 'g'                                   generation of the log that it follows
+//	'r' 'v' generation(8)                     it has left that log for good
 //	'r' 'c' epoch(8)                          a signed CONFIG of the control topic
 //	'r' 'n' epoch(8)                          a signed CONFIG of another partition
 //	'r' 'q'                                   digest of the settings

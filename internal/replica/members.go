@@ -194,14 +194,11 @@ func (r *Replica) Lost() bool {
 	return r.cfg.Log.Gone() != "" || !slices.ContainsFunc(r.all(), func(p *part) bool { return p.diverged.Load() == nil && !r.ended(p.id, nil) })
 }
 
-// LeaveIfLost is Lost, but true is a promise on which the operator may build a new log: this process does not go back to topics that were only hidden.
-// missing tells that it has not found them since its start.
-func (r *Replica) LeaveIfLost(missing bool) bool {
-	lost := r.Lost()
-	if r.cfg.Log.Gone() != "" || missing && r.Config().Epoch > 0 { // else it waits for dsvctl init
-		r.cfg.Log.Leave()
-	}
-	return missing || lost && r.Lost() // the topics may have come back between
+// Leave has this store neither read nor write its log again, also after a restart: the operator builds a new one on its state.
+// A disk that is too full to note that takes no writes either.
+func (r *Replica) Leave() {
+	r.cfg.Log.Leave()
+	_ = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(leftKey(r.cfg.Log.Generation()), nil) })
 }
 
 // ErrEnded refuses a record after the end of a closed log: nobody would read it.

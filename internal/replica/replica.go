@@ -166,6 +166,9 @@ func (r *Replica) load(tx store.Txn) error {
 			return err
 		}
 	}
+	if !absent(tx, leftKey(r.cfg.Log.Generation())) {
+		r.cfg.Log.Leave()
+	}
 	filled, err1 := store.Value(tx, filledKey)
 	shards, err2 := tx.Count([]byte("rs"))
 	holes, err3 := Lacks(tx)

@@ -33,7 +33,10 @@ func knownKey(p dsv.Partition) []byte   { return partKey('k', p) }
 func shardKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 's'}) }
 func holeKey(s dsv.ShareSet) []byte  { return s.AppendBinary([]byte{'r', 'h'}) }
 func strayKey(s dsv.ShareSet) []byte { return s.AppendBinary([]byte{'r', 'a'}) }
-func stagedKey(t dsv.TxID) []byte    { return t.AppendBinary([]byte{'r', 'x'}) }
+func leftKey(generation int) []byte {
+	return binary.BigEndian.AppendUint64([]byte{'r', 'v'}, uint64(generation))
+}
+func stagedKey(t dsv.TxID) []byte { return t.AppendBinary([]byte{'r', 'x'}) }
 
 func appendPath(b []byte, p dsv.Path) []byte {
 	b = append(b, p.NS.String()...)

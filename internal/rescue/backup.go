@@ -132,9 +132,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 }
 
 func (s *Source) sendCopy(w io.Writer, tx store.Txn, h Header) error {
-	asked := *s
-	asked.Follows = func() bool { return true } // a backup promises nothing
-	r, err := asked.Report()
+	r, err := s.Report()
 	if err != nil {
 		return err
 	}

@@ -47,6 +47,7 @@ type question struct {
 
 	Generation int  `json:"generation"` // see Node.NextLog
 	Closing    bool `json:"closing"`    // see Node.MayClose
+	Leave      bool `json:"leave"`      // see Node.Leave
 }
 
 const (
@@ -82,9 +83,10 @@ type Source struct {
 	Damaged      func(dsv.Partition) bool // see Report; nil before the node reads the log
 	Outvoted     func(dsv.Partition) bool // see replica; this and Config: nil before the node reads the log
 	Config       func() meta.Config       // the newest of any partition
-	Current      func() bool              // see replica; this, Fresh and Stuck: nil before the node reads the log
+	Current      func() bool              // see replica; this, Fresh, Stuck and Leave: nil before the node reads the log
 	Fresh        func(spare bool) bool
 	Stuck        func() error
+	Leave        func()
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -138,6 +140,9 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 			}
 			err = answer(conn, Report{}, err)
 			break
+		}
+		if q.Leave && from.Leave != nil {
+			from.Leave()
 		}
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)
 		r, fault := from.Report()

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -279,6 +280,7 @@ func (r *Runner) addMember(c *meta.Config, n Node) error {
 	if all, _, _ := r.known(); c.MemberKeys[i] == nil && named(all[:min(len(all), int(c.Epoch))], public(key)) {
 		return conflict(r.lay.MemberKey(n.ID), "has counted for another node before, so nothing was done: delete it, and run this again")
 	} else if c.MemberKeys[i] == nil {
+		_ = os.Remove(r.lay.NodeConfig(n.ID)) // of a run that did not come so far
 		c.MemberKeys[i] = public(key)
 		c.Addresses = slices.Insert(slices.Clone(c.Addresses), at, addr)
 	}

@@ -51,8 +51,9 @@ func (r *Runner) people() error {
 // a name keeps its key, a new one gets one, and FILE.pub is the public key of somebody who
 // made it alone.
 func (r *Runner) SetPeople(asked string) error {
+	back := r.takeBack(r.lay.People())
 	old, err := readPeople(r.lay)
-	if err != nil {
+	if err := cmp.Or(back, err); err != nil {
 		return err
 	}
 	g, fresh, err := r.choose(asked, old)

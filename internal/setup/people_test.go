@@ -100,3 +100,18 @@ func TestPrivateKeysAreNowhereElse(t *testing.T) {
 		t.Errorf("a file was in %s: %v", tmp, err)
 	}
 }
+
+// The operator has handed out the keys, and emptied the folder. A name that stays must keep its key all the same.
+func TestPeopleKeepTheirKeysWithoutTheFolder(t *testing.T) {
+	l := begin(t)
+	do(t, Options{Dir: l.Dir})
+	before, _ := readPeople(l)
+	files, _ := filepath.Glob(filepath.Join(l.Dir, "people", "*"))
+	for _, f := range files {
+		_ = os.Remove(f)
+	}
+	err := setPeople(l.Dir, "2/person-1,person-2,dana", new(strings.Builder))
+	if after, _ := readPeople(l); err != nil || !before.People[0].SameKey(after.People[0]) {
+		t.Error("person-1 has another key:", err)
+	}
+}

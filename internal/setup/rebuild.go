@@ -137,7 +137,10 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			return err
 		}
 	}
-	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err != nil {
+	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err == nil && !restored && !r.closed(r.answered(nodes)) {
+		err = leave(ctx, r.answered(nodes))
+	}
+	if err != nil {
 		return err
 	}
 	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {

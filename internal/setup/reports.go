@@ -107,6 +107,20 @@ func (r *Runner) following(nodes []*reported) []*reported {
 	return those(r.answered(nodes), func(n *reported) bool { return n.Follows })
 }
 
+// leave has nodes leave a log that is not closed. Kafka may only have hidden it, and what is written there
+// from now on would be lost. It is an error if one has gone on since its report.
+func leave(ctx context.Context, nodes []*reported) error {
+	errs := make([]error, len(nodes))
+	lists.AtOnce(nodes, func(i int, n *reported) {
+		var now rescue.Report
+		err := n.timed(ctx, func(ctx context.Context) (err error) { now, err = n.Leave(ctx); return err })
+		if err != nil || len(now.Undecided) > len(n.Undecided) || !slices.EqualFunc(now.Places, n.Places, func(a, b meta.Place) bool { return a == b || a.Next <= 0 }) {
+			errs[i] = conflict(string(n.ID), "does not confirm the state that it has told, so no new log was made. Writes wait: run this again. If this comes back, stop that node")
+		}
+	})
+	return cmp.Or(errs...)
+}
+
 // awaitNodes returns when all nodes that have answered follow the new log.
 func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation int) error {
 	r.say("Make new backups of k nodes when this command has ended: those from before cannot be mixed with later ones")

@@ -40,6 +40,11 @@ func HideTopics(b *commitlog.Broker) (end func()) {
 	return refuse(b, kerr.UnknownTopicOrPartition, kmsg.Metadata, kmsg.Fetch)
 }
 
+// DenyTopic lets nobody see or read a topic, until end is called.
+func DenyTopic(b *commitlog.Broker, topic string) (end func()) {
+	return b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.TopicAuthorizationFailed, Count: -1}).Remove
+}
+
 func refuse(b *commitlog.Broker, err *kerr.Error, requests ...kmsg.Key) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1}).Remove
 }

@@ -128,8 +128,8 @@ func TestHiddenTopicsComeBack(t *testing.T) {
 	}
 }
 
-// A node that has told its state for a new log must not write to the old one again: that write would be lost.
-func TestNoWayBackToHiddenTopicsAfterAReport(t *testing.T) {
+// A rebuild that could not begin has promised nothing, so the nodes go on when the topics show again.
+func TestHiddenTopicsAfterARebuildThatFailed(t *testing.T) {
 	withTLS(t, func(w *world) {
 		w.put(0, simPath("K1"), "old")
 		end := faults.HideTopics(w.broker)
@@ -139,12 +139,6 @@ func TestNoWayBackToHiddenTopicsAfterAReport(t *testing.T) {
 		}
 		end()
 		time.Sleep(15 * time.Second)
-		if w.write(0, simPath("K1").NS, dsv.Op{Kind: dsv.OpDelete, Key: simPath("K1").Key}) == nil {
-			w.t.Fatal("the old log took a write")
-		}
-		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
-		w.restartFor(10 * time.Second)
-		w.mustRead(1, "K1", "old")
 		w.put(0, simPath("K1"), "new")
 	})
 }

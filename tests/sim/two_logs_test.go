@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,10 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 		"four have started without topics": {restart(4), nothing, false},
 		"one is not asked":                 {func(w *world) { w.net.CutBoth("operator", host(0)) }, nothing, true},
 		"one is restarted by hand":         {nothing, func(w *world) { w.stopNode(0); w.start(0) }, false},
+		"all restart, and cannot read the new log": {nothing, func(w *world) {
+			time.AfterFunc(time.Minute, faults.DenyTopic(w.broker, "sim.control.1"))
+			restart(5)(w)
+		}, false},
 		"Kafka is away at their restart": {nothing, func(w *world) {
 			time.Sleep(10 * time.Second)
 			w.cutLog()
@@ -100,5 +105,28 @@ func TestABackupWhileTopicsAreHidden(t *testing.T) {
 		show()
 		time.Sleep(15 * time.Second)
 		w.put(0, simPath("K1"), "new")
+	})
+}
+
+// The topics show again, and a write is acknowledged, after the nodes have told their states and before they leave the log.
+func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		show := faults.HideTopics(w.broker)
+		time.Sleep(10 * time.Second)
+		err := w.rebuildLog(onLine(func(line string) {
+			if strings.Contains(line, "n5  has its state ready") {
+				show()
+				time.Sleep(10 * time.Second)
+				w.put(0, simPath("K1"), "new")
+			}
+		}), setup.Rebuilding{})
+		if err == nil || !strings.Contains(err.Error(), "run this again") {
+			w.t.Fatal(err)
+		}
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		w.restartFor(10 * time.Second)
+		w.mustRead(1, "K1", "new")
 	})
 }
