@@ -38,7 +38,7 @@ func backupCommand(a *app) *cobra.Command {
 				defer clear(key)
 				path, err := backup.Make(cmd.Context(), info, dsv.NodeID(list[0]), admin.ID, key, o)
 				if err == nil {
-					fmt.Fprintln(a.stdout, path)
+					err = a.data([]byte(path + "\n"))
 				}
 				return cmp.Or(err, warned)
 			})

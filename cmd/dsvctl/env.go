@@ -153,7 +153,12 @@ func (s *storing) losesNothing(name string, text, template []byte, more ...strin
 // commitTemplate writes the template of what was stored. Where that fails it goes to standard
 // output: it must not be lost.
 func (a *app) commitTemplate(file *target, template []byte) error {
-	err := file.commit(template)
+	err := usage(file.name + " was changed meanwhile: put the new text into it by hand")
+	if now, _ := os.Stat(file.name); file.size < 0 || now == nil || file.seen != nil && now.ModTime().Equal(file.seen.ModTime()) {
+		err = file.commit(template)
+	} else {
+		file.size = -1 // else drop would cut off what was saved
+	}
 	if err != nil {
 		a.note("the secrets are stored, but %s could not be written: its new text is on standard output", file.name)
 		_ = a.data(template)

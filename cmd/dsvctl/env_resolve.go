@@ -27,7 +27,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 	case err == nil && len(got.References) != len(refs):
 		return dsv.Env{}, errOtherFile
 	case err == nil:
-	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "":
+	case failed.Kind == dsv.KindUnknownOutcome && failed.Operation != "" && len(plan.Stores) > 0 && !q.DryRun:
 		return got, a.settle(ctx, c, failed)
 	case len(failed.Faults) == 0:
 		return got, err

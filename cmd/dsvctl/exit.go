@@ -132,5 +132,5 @@ func (a *app) reportJSON(e *dsv.Error, code int) {
 		out.RequestID = at.RequestID
 	}
 	b, _ := json.Marshal(out) // strings and numbers only
-	fmt.Fprintln(a.stderr, withoutTokens(string(b)))
+	a.note("%s", b)
 }

@@ -24,6 +24,7 @@ type target struct {
 	f    *os.File
 	size int64       // of f before; -1 for a device or a pipe
 	mode fs.FileMode // for f; 0 leaves it
+	seen fs.FileInfo // of name when it was ready; nil if there was none
 }
 
 // prepare opens the file name and reserves size bytes. If mode is 0, a new file gets 0600 and an
@@ -43,6 +44,7 @@ func prepare(ctx context.Context, name string, size int, mode fs.FileMode) (*tar
 			return nil, cannotWrite(name, err)
 		}
 	}
+	t.seen, _ = os.Stat(name)
 	return t, nil
 }
 

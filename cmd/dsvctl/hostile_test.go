@@ -62,13 +62,17 @@ func TestEditRefusesAnAnswerForAnotherFile(t *testing.T) {
 
 // nodeThatSays starts a node that gives one answer to every request, and returns an environment that names it. Each of look sees every request.
 func nodeThatSays(t *testing.T, answer string, look ...func(*http.Request)) func(string) string {
-	node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
 		for _, f := range look {
 			f(r)
 		}
 		w.Header().Set("DSV-Code", "ok")
 		io.WriteString(w, answer)
-	}))
+	})
+}
+
+func nodeThatDoes(t *testing.T, answer http.HandlerFunc) func(string) string {
+	node := httptest.NewTLSServer(answer)
 	t.Cleanup(node.Close)
 	env := map[string]string{"DSV_ADDR": node.URL, "DSV_CA_PEM": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw}))}
 	return func(name string) string { return env[name] }

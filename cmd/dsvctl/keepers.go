@@ -66,7 +66,7 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 		}
 		left = append(left, m.Node)
 		first = cmp.Or(first, err)
-		a.note("%s stays with its keepers: %v", m.Node, err)
+		a.note("%s may still have its old keepers: %v", m.Node, err)
 	}
 	err := a.print(map[string]any{"changed": done, "unchanged": left}, func(w io.Writer) {
 		for _, id := range done {

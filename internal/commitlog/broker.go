@@ -111,18 +111,11 @@ func (b *Broker) Addrs() []string { return b.addrs }
 func (b *Broker) Fake() *kfake.Cluster { return b.cluster }
 func (b *Broker) Jump(d time.Duration) { b.ahead.Add(int64(d)) }
 
-// CutConnections closes every connection; answers under way are lost.
-func (b *Broker) CutConnections() {
-	for _, c := range b.conns.Range {
-		_ = c.(*brokerConn).Close()
-	}
-}
-
 // Close ends the broker. It can be repeated.
 func (b *Broker) Close() (err error) {
 	b.once.Do(func() {
 		b.cluster.Close()
-		b.CutConnections()
+		b.conns.Range(func(_, c any) bool { _ = c.(*brokerConn).Close(); return true })
 		err = b.unlock()
 	})
 	return err

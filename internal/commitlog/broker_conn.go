@@ -185,7 +185,8 @@ func (c *brokerConn) next() error {
 	}
 	size := binary.BigEndian.Uint32(head)
 	key, version := int16(binary.BigEndian.Uint16(head[4:])), int16(binary.BigEndian.Uint16(head[6:]))
-	forbidden := slices.Contains(managing, kmsg.Key(key)) && !c.manages()
+	may := c.broker.cfg.Manages
+	forbidden := slices.Contains(managing, kmsg.Key(key)) && c.secure != nil && may != nil && !may(new(c.secure.ConnectionState()))
 	if size < requestHeader-4 || size > maxRequest || kmsg.RequestForKey(key) == nil || forbidden {
 		return errRequest
 	}
@@ -195,12 +196,6 @@ func (c *brokerConn) next() error {
 	c.left = 4 + int(size)
 	c.known.Do(func() { c.broker.strangers.Leave(c.wire.Conn); c.wire.Allow(math.MaxInt64) })
 	return nil
-}
-
-// manages reports whether the other side may change topics.
-func (c *brokerConn) manages() bool {
-	may := c.broker.cfg.Manages
-	return c.secure == nil || may == nil || may(new(c.secure.ConnectionState()))
 }
 
 // Write gets one whole answer; kfake writes no other way.

@@ -24,3 +24,10 @@ func (b *Broker) MoveLeaders(cfg Config) error {
 
 // TakeAnyBatch has the broker take batches that nodes cannot read, as a hostile one would.
 func (b *Broker) TakeAnyBatch() { b.lax.Store(true) }
+
+// CutConnections closes every connection; answers under way are lost.
+func (b *Broker) CutConnections() {
+	for _, c := range b.conns.Range {
+		_ = c.(*brokerConn).Close()
+	}
+}

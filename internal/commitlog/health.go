@@ -200,7 +200,7 @@ func (h *health) doubt() {
 
 // guard waits for a doubt, and asks Kafka about the topics until neither an ACL nor a topic is missing.
 // Meanwhile every partition is silent: writes that stop halfway, or that this process cannot read,
-// would keep others from reading. If nothing is missing, the partitions that could not be read on have diverged.
+// would keep others from reading. An outage begins the time for goneAfter anew. If nothing is missing, the partitions that could not be read on have diverged.
 func (l *Log) guard() {
 	for {
 		select {
@@ -227,8 +227,8 @@ func (l *Log) guard() {
 				since = time.Now()
 				l.cfg.logger().Error("the log is away, for something is missing in Kafka", "missing", missing)
 			}
-			told = missing                                                                                           // so an outage begins the time anew
-			if (anew || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) { // after another id, the client library writes no more
+			told = missing
+			if (anew || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) {
 				gone = &lost
 			}
 			if gone != nil && (anew || len(suspects) > 0) || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {
@@ -247,7 +247,7 @@ func (l *Log) guard() {
 	}
 }
 
-// lost asks Kafka which topics it lacks, and pauses their reading. anew tells that one has a successor of its name.
+// lost asks Kafka which topics it lacks, and pauses their reading. anew tells that another topic has the name of one: the client library never writes there again.
 func (l *Log) lost() (topics string, anew bool, err error) {
 	ctx, cancel := context.WithTimeout(l.life, requestTimeout)
 	defer cancel()

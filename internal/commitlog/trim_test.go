@@ -25,7 +25,7 @@ func TestTrim(t *testing.T) {
 	if err := a.Trim(ctx(t), 0, 3); err != nil {
 		t.Fatal(err)
 	}
-	if at, err := a.Begin(ctx(t), 0); at != 3 || err != nil {
+	if at, err := a.Spans(ctx(t), 0); err != nil || at[0].Begin != 3 {
 		t.Errorf("it begins at %d, %v", at, err)
 	}
 	read := a.get(0)[2]

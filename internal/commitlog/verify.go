@@ -152,13 +152,7 @@ func (l *Log) EndOffset(ctx context.Context, p dsv.Partition) (int64, error) {
 	return ends[p], err
 }
 
-// Begin is EndOffset for the oldest record that is left in p, or the end if there is none.
-func (l *Log) Begin(ctx context.Context, p dsv.Partition) (int64, error) {
-	begins, err := l.offsets(ctx, earliest, p)
-	return begins[p], err
-}
-
-// Span is the Begin and the EndOffset of a partition.
+// Span has the oldest record that is left in a partition, or its end if there is none, and its EndOffset.
 type Span struct{ Begin, End int64 }
 
 // Spans returns that of each of ps, in their order. It takes two round trips for all of them.
@@ -210,7 +204,7 @@ func (l *Log) LastBegin(p dsv.Partition) int64 {
 	return l.First()
 }
 
-// Trim deletes the records of p before an offset that is after Begin. Some of them may come back
+// Trim deletes the records of p before an offset that is after its Span.Begin. Some of them may come back
 // when a broker is killed.
 //
 // Errors: ErrRefused if this process lacks the right, or those of the brokers.
@@ -219,10 +213,7 @@ func (l *Log) Trim(ctx context.Context, p dsv.Partition, before int64) error {
 	var at kadm.Offsets
 	at.AddOffset(topic, part, before-l.First(), -1)
 	answers, err := l.adm.DeleteRecords(ctx, at)
-	if err == nil {
-		err = answers[topic][part].Err
-	}
-	if err == nil {
+	if err = cmp.Or(err, answers[topic][part].Err); err == nil {
 		l.health.begins.Store(p, before)
 	}
 	if errors.Is(err, kerr.TopicAuthorizationFailed) {

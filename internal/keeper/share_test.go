@@ -290,3 +290,5 @@ func FuzzCheckFile(f *testing.F) {
 		}
 	})
 }
+
+func keyShare(x byte, y []byte) []byte { return append(append([]byte{}, y...), x) }

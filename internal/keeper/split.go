@@ -53,7 +53,7 @@ func combine(shares []share) *split {
 		var parts [][]byte
 		for i, sh := range shares {
 			if subset&(1<<i) != 0 {
-				parts = append(parts, keyShare(sh.x, sh.y))
+				parts = append(parts, slices.Concat(sh.y, []byte{sh.x})) // the form of package shard
 			}
 		}
 		s := splitOf(shares[0].head, parts)
@@ -139,9 +139,4 @@ func (s *split) wipe() {
 	if s != nil {
 		s.mem.free()
 	}
-}
-
-// keyShare is the form of package shard: y, then x. The caller wipes it.
-func keyShare(x byte, y []byte) []byte {
-	return append(append(make([]byte, 0, shard.KeyShareSize), y...), x)
 }

@@ -50,10 +50,6 @@ func (p Proof) to(store dsv.StoreID) *wire.Proof {
 	return m
 }
 
-func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
-	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
-}
-
 // decodeStage returns copies of the shards, for the caller to wipe, also with an error.
 func decodeStage(b []byte) (m *wire.Stage, err error) {
 	m = new(wire.Stage)

@@ -148,3 +148,7 @@ func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
 		t.Error("a clipped text keeps the whole one in memory")
 	}
 }
+
+func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
+	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
+}

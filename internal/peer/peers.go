@@ -74,7 +74,7 @@ func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest
 		done(nil, err)
 		return answered
 	}
-	frame := encodeStage(q, signed)
+	frame := wire.Marshal(&wire.Stage{Proof: signed, Prepare: q.Bytes, Shards: q.Shards})
 	defer clear(frame) // Go copies it
 	return p.pool.Go(to, kindStage, frame, func(resp []byte, err error) {
 		a := new(metapb.Ack)

@@ -92,10 +92,11 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, old bool) error {
 	ctx, cancel := context.WithTimeout(ctx, trimFor)
 	defer cancel()
-	begin, err := r.cfg.Log.Begin(ctx, p.id)
+	spans, err := r.cfg.Log.Spans(ctx, p.id)
 	if err != nil {
 		return err
 	}
+	begin := spans[0].Begin
 	if begin > p.begin { // somebody has the right, and one node is enough
 		r.mayNotTrim.Store("")
 	}

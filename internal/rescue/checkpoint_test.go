@@ -18,6 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 func trimming(t *testing.T, f func(*core.Cluster)) {
@@ -35,7 +36,7 @@ func begins(c *core.Cluster, l *commitlog.Log, after int64) (at int64) {
 			c.Tick(0)
 		}
 		time.Sleep(time.Second)
-		if at, err = l.Begin(ctx, 0); err == nil && at <= after {
+		if at, err = faults.Begin(ctx, l, 0); err == nil && at <= after {
 			err = fmt.Errorf("the log begins at %d", at)
 		}
 		return err
@@ -328,7 +329,7 @@ func TestTrimmedLogMadeAnew(t *testing.T) {
 				c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
 			}
 			var err error
-			now, err = m.Begin(ctx, 0)
+			now, err = faults.Begin(ctx, m.Log, 0)
 			c.Must(err)
 		}
 		wiped.Wipe()

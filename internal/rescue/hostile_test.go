@@ -24,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // An administrator who was dismissed gets no backup, not even of a node that cannot read that from
@@ -206,7 +207,7 @@ func TestTrimmingIgnoresTheBrokersClock(t *testing.T) {
 			l := c.OpenLog("tool", dsv.NewIncarnation())
 			c.Eventually(10*keep, func() error {
 				time.Sleep(time.Second)
-				if at, err := l.Begin(ctx, 0); err != nil || at == 0 {
+				if at, err := faults.Begin(ctx, l, 0); err != nil || at == 0 {
 					return fmt.Errorf("after a jump of %v the log begins at %d: %v", jump, at, err)
 				}
 				return nil

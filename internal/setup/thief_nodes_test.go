@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // robbed is a cluster with one secret. A thief has its second key of the operator, its log key, and all rights in Kafka.
@@ -83,7 +84,7 @@ func (r *robbed) replaceBehind(n *core.Node) {
 			r.Tick(0)
 		}
 		time.Sleep(time.Second)
-		if begin, _ = l.Begin(r.t.Context(), 0); i > 100 {
+		if begin, _ = faults.Begin(r.t.Context(), l, 0); i > 100 {
 			r.t.Fatal("the log is not trimmed")
 		}
 	}

@@ -49,6 +49,15 @@ func refuse(b *commitlog.Broker, err *kerr.Error, requests ...kmsg.Key) (end fun
 	return b.Fake().Fault(kfake.Fault{Keys: requests, Err: err, Count: -1}).Remove
 }
 
+// Begin returns the offset of the oldest record that is left in a partition.
+func Begin(ctx context.Context, l *commitlog.Log, p dsv.Partition) (int64, error) {
+	spans, err := l.Spans(ctx, p)
+	if err != nil {
+		return 0, err
+	}
+	return spans[0].Begin, nil
+}
+
 // CountProduce returns how many produce requests have come since.
 func CountProduce(b *commitlog.Broker) func() int64 {
 	var n atomic.Int64

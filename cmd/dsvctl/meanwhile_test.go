@@ -1,0 +1,61 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/tests/apitest"
+)
+
+// command runs dsvctl in this process, and returns all that it has printed, and its exit code.
+func command(t *testing.T, getenv func(string) string, line string) (string, int) {
+	said := new(strings.Builder)
+	a := &app{stdout: said, stderr: said, getenv: getenv}
+	root := newRoot(a)
+	root.SetArgs(strings.Fields(line))
+	code := a.report(t.Context(), root.ExecuteContext(t.Context()))
+	return said.String(), code
+}
+
+// An editor saves the file while its secrets are being stored. The new line may be the only copy of a value.
+func TestSavedWhileSecretsAreStored(t *testing.T) {
+	const saved = "X=enc(\"one\")\nNEW=only-copy\n"
+	for _, linked := range []bool{false, true} { // a file with two names is written in place
+		v := apitest.New()
+		n := apitest.Serve(t, v, nil)
+		env := map[string]string{"DSV_ADDR": n.URL, "DSV_CA": n.CAFile, "DSV_TOKEN": v.Token(auth.AllVerbs, "")}
+		file := filepath.Join(t.TempDir(), "file")
+		if os.WriteFile(file, []byte("X=enc(\"one\")\n"), 0o600) != nil || linked && os.Link(file, file+"2") != nil {
+			t.Fatal("no file")
+		}
+		v.FailWith(func(op string) error {
+			if op != "batch" {
+				return nil
+			}
+			time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
+			return os.WriteFile(file, []byte(saved), 0o600)
+		})
+		said, code := command(t, func(name string) string { return env[name] }, "env encrypt --in-place -n a "+file)
+		if got, _ := os.ReadFile(file); string(got) != saved || code == 0 || !strings.Contains(said, "X=secret(X)") {
+			t.Errorf("exit %d, the file has %q: %s", code, got, said)
+		}
+	}
+}
+
+// A hostile node puts commands for the terminal into an error.
+func TestAnErrorInJSONCommandsNoTerminal(t *testing.T) {
+	getenv := nodeThatDoes(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("DSV-Code", "invalid")
+		w.WriteHeader(http.StatusBadRequest)
+		_, _ = io.WriteString(w, `{"detail":"mark\u009d52;c;aWQK\u009c\u009b2J"}`)
+	})
+	if said, _ := command(t, getenv, "secret get a:B -o json"); strings.ContainsAny(said, "\u009b\u009d") || !strings.Contains(said, "mark") {
+		t.Errorf("%+q", said)
+	}
+}
