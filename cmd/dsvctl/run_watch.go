@@ -83,7 +83,7 @@ func (w *watcher) run(ctx context.Context, a *app, c *client.Client, e *envFile,
 					_ = child.Process.Signal(tell)
 				} else if !restart {
 					a.note("dsvctl: a secret has changed; the program is restarted")
-					_ = child.Process.Signal(unix.SIGSTOP) // else it could start something after we have looked
+					send([]int{child.Process.Pid}, unix.SIGSTOP) // else it could start something after we have looked
 					ending, restart, kill = send(send(family(child.Process.Pid), unix.SIGTERM), unix.SIGCONT), true, time.After(w.grace)
 				}
 			case <-kill:

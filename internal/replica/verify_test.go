@@ -64,7 +64,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 			return err
 		})
 		rc := n.Config()
-		rc.Store = n.Store
+		rc.Store, rc.Log = n.Store, c.Nodes[1].Log
 		if _, err := replica.New(rc); err != nil { // it never joins
 			t.Fatal(err)
 		}

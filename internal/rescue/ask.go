@@ -83,9 +83,9 @@ func (n *Node) FreshReport(ctx context.Context) (Report, error) {
 	return n.report(ctx, question{Want: wantReport, Fresh: true})
 }
 
-// Leave is Report, but first the node leaves its log for good, though Kafka may show that again. Earlier versions only report.
-func (n *Node) Leave(ctx context.Context) (Report, error) {
-	return n.report(ctx, question{Want: wantReport, Leave: true})
+// Leave is Report, but first the node leaves a generation of the log for good, though Kafka may show that again. Earlier versions only report.
+func (n *Node) Leave(ctx context.Context, generation int) (Report, error) {
+	return n.report(ctx, question{Want: wantReport, Leave: true, Generation: generation})
 }
 
 // NextLog asks a node which Brokers and Topics its configuration file names now. It is an error if the node does not

@@ -45,7 +45,7 @@ type question struct {
 	Prove     bool          `json:"prove"` // the answer is to begin with a proof.Answer, which is empty while the store is not open
 	Fresh     bool          `json:"fresh"` // see Node.FreshReport
 
-	Generation int  `json:"generation"` // see Node.NextLog
+	Generation int  `json:"generation"` // see Node.NextLog and Node.Leave
 	Closing    bool `json:"closing"`    // see Node.MayClose
 	Leave      bool `json:"leave"`      // see Node.Leave
 }
@@ -141,7 +141,7 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 			err = answer(conn, Report{}, err)
 			break
 		}
-		if q.Leave && from.Leave != nil {
+		if q.Leave && from.Leave != nil && from.Config().Generation <= q.Generation { // another run may have made a new log meanwhile
 			from.Leave()
 		}
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)

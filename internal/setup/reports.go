@@ -113,9 +113,9 @@ func leave(ctx context.Context, nodes []*reported) error {
 	errs := make([]error, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
 		var now rescue.Report
-		err := n.timed(ctx, func(ctx context.Context) (err error) { now, err = n.Leave(ctx); return err })
+		err := new(reported).timed(ctx, func(ctx context.Context) (err error) { now, err = n.Leave(ctx, n.Generation); return err }) // n may have used up its time for rows
 		if err != nil || len(now.Undecided) > len(n.Undecided) || !slices.EqualFunc(now.Places, n.Places, func(a, b meta.Place) bool { return a == b || a.Next <= 0 }) {
-			errs[i] = conflict(string(n.ID), "does not confirm the state that it has told, so no new log was made. Writes wait: run this again. If this comes back, stop that node")
+			errs[i] = conflict(string(n.ID), "does not confirm the state that it has told, so no new log was made. Writes wait: run this again, with --close if it asks for that. If this comes back, stop that node")
 		}
 	})
 	return cmp.Or(errs...)

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -128,5 +130,31 @@ func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
 		w.restartFor(10 * time.Second)
 		w.mustRead(1, "K1", "new")
+	})
+}
+
+// A request to leave the first log is held up on its way, and arrives when another run has made the next log.
+func TestALateRequestToLeave(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		time.Sleep(10 * time.Second)
+		var late atomic.Bool
+		tool, key := w.openTool(onLine(func(line string) { late.Store(strings.Contains(line, "nothing is lost")) }))
+		dial, held, done := tool.Dial, make(chan struct{}), make(chan error, 1)
+		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			if addr == host(0)+":8400" && late.CompareAndSwap(true, false) {
+				_ = tool.Close() // the other run has a copy of the directory
+				close(held)
+				time.Sleep(time.Minute)
+			}
+			return dial(ctx, network, addr)
+		}
+		go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{}) }()
+		<-held
+		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{}))
+		if <-done == nil {
+			w.t.Error("both runs have made a log")
+		}
+		w.put(0, simPath("K1"), "new")
 	})
 }
