@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -39,10 +40,15 @@ func TestALoginThatFailsIsNoDamage(t *testing.T) {
 			})
 		}
 		var unreadable atomic.Bool
+		var toNext sync.Map // the connections to the next leader
 		w := &world{t: t, cfg: newConfig(kafka.ListenAddrs())}
 		w.cfg.Dial = func(ctx context.Context, kind, addr string) (net.Conn, error) {
 			time.Sleep(2 * time.Millisecond) // without it, the client library spins after a change of leader, and time stands
-			return network.DialFrom("n")(ctx, kind, addr)
+			conn, err := network.DialFrom("n")(ctx, kind, addr)
+			if err == nil && addr == kafka.ListenAddrs()[1] {
+				toNext.Store(conn, nil)
+			}
+			return conn, err
 		}
 		w.cfg.Login = commitlog.Login{Mechanism: commitlog.Plain, User: "dsv", Password: func() (dsv.Secret, error) {
 			if unreadable.Load() {
@@ -58,6 +64,9 @@ func TestALoginThatFailsIsNoDamage(t *testing.T) {
 		n.append(0, "a")
 		n.waitCount(0, 1)
 		unreadable.Store(true)
+		for conn := range toNext.Range { // it has restarted
+			_ = conn.(net.Conn).Close()
+		}
 		if err := errors.Join(err, kafka.MoveTopicPartition(w.cfg.Cluster+".log", 0, 1)); err != nil {
 			t.Fatal(err)
 		}

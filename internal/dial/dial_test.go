@@ -67,10 +67,15 @@ func TestSlowNameServers(t *testing.T) {
 			t.Fatal("no dial waits long enough, and none learns from an earlier one")
 		}
 	}
+	server.delay.Store(int64(3 * time.Second))
+	time.Sleep(2500 * time.Millisecond) // a dial can join a question that is under way
+	if !reaches() {
+		t.Error("the last address is not used")
+	}
 	server.delay.Store(0)
 	for _, x := range []uint32{2, 0} { // nobody listens there; the name is gone
 		server.x.Store(x)
-		time.Sleep(2500 * time.Millisecond) // a question joins one that is under way
+		time.Sleep(3500 * time.Millisecond)
 		if reaches() {
 			t.Errorf("the name server answers %d at once, and the old address is used", x)
 		}
