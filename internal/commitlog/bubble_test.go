@@ -31,12 +31,7 @@ func TestSimulated(t *testing.T) {
 			minutes = 60
 		}
 		begin := time.Now()
-		network := memnet.New()
-		b, err := commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, Brokers: 3, NetListen: network.Listen})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = b.Close() })
+		b, network := memBrokers(t, 3)
 		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}
 		w.cfg.Dial = network.DialFrom("init")
 		if err := commitlog.Init(t.Context(), w.cfg); err != nil {
@@ -137,12 +132,7 @@ func compare(t *testing.T, ns []*node, acked map[dsv.Partition]map[int64]string)
 // bubble runs f inside a bubble with one Log on one broker on a network in memory.
 func bubble(t *testing.T, f func(t *testing.T, w *world, a *node, network *memnet.Net)) {
 	synctest.Test(t, func(t *testing.T) {
-		network := memnet.New()
-		b, err := commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = b.Close() })
+		b, network := memBrokers(t, 1)
 		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}
 		w.cfg.Dial = network.DialFrom("n")
 		if err := commitlog.Init(t.Context(), w.cfg); err != nil {

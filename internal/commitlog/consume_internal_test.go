@@ -48,12 +48,14 @@ func TestFail(t *testing.T) {
 			{errors.New("crc"), maxFailing / 2, false},
 			{errors.New("crc"), maxFailing, true},
 			{kerr.TopicAuthorizationFailed, time.Hour, false},
+			{kerr.SaslAuthenticationFailed, time.Hour, false},
 		} {
 			at := &reading{next: 5}
-			first := at.fail(c.err, false)
+			noFetch := c.err == kerr.SaslAuthenticationFailed
+			first := at.fail(c.err, noFetch)
 			for range c.at / time.Second {
 				time.Sleep(time.Second)
-				first = at.fail(c.err, false)
+				first = at.fail(c.err, noFetch)
 			}
 			if (first != "") != c.stopped {
 				t.Errorf("%v after %v: %q", c.err, c.at, first)

@@ -35,12 +35,8 @@ func (l line) Read(b []byte) (int, error) {
 // onALine gives f a new log, and a change of the configuration that puts a reader 200 ms from it, behind such a line.
 func onALine(t *testing.T, partitions, rate int, f func(w *world, behind func(*commitlog.Config), read *atomic.Int64)) {
 	synctest.Test(t, func(t *testing.T) {
-		network, read := memnet.New(), new(atomic.Int64)
-		b, err := commitlog.StartBroker(commitlog.BrokerConfig{Memory: true, NetListen: network.Listen})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = b.Close() })
+		b, network := memBrokers(t, 1)
+		read := new(atomic.Int64)
 		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}
 		w.cfg.Dial, w.cfg.Partitions = network.DialFrom("near"), partitions
 		if err := commitlog.Init(t.Context(), w.cfg); err != nil {

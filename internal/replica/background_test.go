@@ -2,8 +2,6 @@ package replica_test
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/sha256"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -11,7 +9,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -54,10 +51,9 @@ func TestCheckpointsOfManyPartitionsAtOnce(t *testing.T) {
 	}
 	time.Sleep(3 * time.Second) // they compare their copies
 	slow.Store(true)
-	n, seed := c.Nodes[0], sha256.Sum256([]byte("n1\x00"))
+	n := c.Nodes[0]
 	for p := range dsv.Partition(partitions) {
-		mark := meta.NewMark(c.Config().ClusterID, p, n.ID, -1, ed25519.NewKeyFromSeed(seed[:]))
-		c.Must(n.Rep.Append(p, &metapb.Record{Body: &metapb.Record_Mark{Mark: mark}}, nil))
+		c.Must(n.Rep.Append(p, n.Mark(p, -1), nil))
 	}
 	for p, end := dsv.Partition(0), time.Now().Add(30*time.Second); p < partitions; time.Sleep(10 * time.Millisecond) {
 		n.View(func(tx store.Txn) error {

@@ -1,8 +1,6 @@
 package rescue_test
 
 import (
-	"crypto/ed25519"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,11 +25,6 @@ func checkpointRow(n *core.Node) (row *metapb.CheckpointRow) {
 	return row
 }
 
-func markOf(c *core.Cluster, n *core.Node, after int64) *metapb.Record {
-	seed := sha256.Sum256(append([]byte(n.ID), 0))
-	return &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(c.Config().ClusterID, 0, n.ID, after, ed25519.NewKeyFromSeed(seed[:]))}}
-}
-
 // One late CONFIRM of an older MARK must not hide the state that members write after a change of members.
 func TestALateConfirmHidesNoState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -41,7 +34,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		n4.Stop() // a restart
 		h.Stop()  // stands for: he keeps his CONFIRM
-		c.Must(n1.Rep.Append(0, markOf(c, n1, -1), nil))
+		c.Must(n1.Rep.Append(0, n1.Mark(0, -1), nil))
 		time.Sleep(time.Second)
 		a := checkpointRow(n1).GetWhole()
 		n4.Start()
@@ -56,7 +49,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		c.Enforce(next.Retire(n2.ID), commitlog.Control, 0)
 		n4.Stop()
 		h.Stop()
-		m0 := c.Append(0, markOf(c, h, checkpointRow(n1).GetMark()))
+		m0 := c.Append(0, h.Mark(0, checkpointRow(n1).GetMark()))
 		time.Sleep(200 * time.Millisecond)
 		row := checkpointRow(n1)
 		sum := row.GetConfirmed()[0].GetSum()
@@ -65,7 +58,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 		h.Start()
 		h.Ready()
 		c.DelayLog(4, 20*time.Millisecond) // so that time passes between the last CONFIRM and his pieces
-		c.Must(h.Rep.Append(0, markOf(c, h, m0), nil))
+		c.Must(h.Rep.Append(0, h.Mark(0, m0), nil))
 		for end := time.Now().Add(time.Minute); len(checkpointRow(n1).GetWant()) == 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
 				t.Fatal("the state is not confirmed")

@@ -11,17 +11,23 @@ import (
 	"github.com/dsvault/dsv/tests/disk"
 )
 
+// limit lowers a limit of this process until end is called. No test of this package runs beside another.
+func limit(t *testing.T, what int, to uint64) (end func()) {
+	var was syscall.Rlimit
+	must(t, syscall.Getrlimit(what, &was))
+	must(t, syscall.Setrlimit(what, &syscall.Rlimit{Cur: to, Max: was.Max}))
+	return func() { must(t, syscall.Setrlimit(what, &was)) }
+}
+
 // An operator moves a store away that is called damaged. A limit of the machine is no reason for that.
 func TestALimitIsNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	s := openTest(t, dir, Options{})
 	put(t, s, "k", "v")
 	must(t, s.Close())
-	var was syscall.Rlimit
-	must(t, syscall.Getrlimit(syscall.RLIMIT_FSIZE, &was))
-	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &syscall.Rlimit{Cur: 32 << 20, Max: was.Max})) // no test of this package runs beside this one
+	end := limit(t, syscall.RLIMIT_FSIZE, 32<<20)
 	_, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey()})
-	must(t, syscall.Setrlimit(syscall.RLIMIT_FSIZE, &was))
+	end()
 	if !errors.Is(err, syscall.EFBIG) || errors.Is(err, ErrCorrupt) {
 		t.Errorf("with files of 32 MiB at most: %v", err)
 	}

@@ -75,13 +75,8 @@ func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
 }
 
 func TestAMergeCannotMakeItsTable(t *testing.T) {
-	for what, limit := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
-		mergeUnder(t, func(string) func() {
-			var was syscall.Rlimit
-			must(t, syscall.Getrlimit(what, &was))
-			must(t, syscall.Setrlimit(what, &syscall.Rlimit{Cur: limit, Max: was.Max})) // no test of this package runs beside this one
-			return func() { must(t, syscall.Setrlimit(what, &was)) }
-		})
+	for what, to := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
+		mergeUnder(t, func(string) func() { return limit(t, what, to) })
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
@@ -65,6 +67,11 @@ func rowKey(id dsv.NodeID) []byte {
 	k := make([]byte, 32)
 	copy(k, id)
 	return k
+}
+
+// Mark returns the record with which the node asks for a checkpoint of p, after the one at an offset.
+func (n *Node) Mark(p dsv.Partition, after int64) *metapb.Record {
+	return &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(n.c.conf.ClusterID, p, n.ID, after, n.c.memberKey(n.ID))}}
 }
 
 func (c *Cluster) memberKey(id dsv.NodeID) ed25519.PrivateKey {

@@ -17,19 +17,6 @@ import (
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
-// stopAt ends a command when it says some words.
-type stopAt struct {
-	words string
-	stop  context.CancelFunc
-}
-
-func (s stopAt) Write(p []byte) (int, error) {
-	if bytes.Contains(p, []byte(s.words)) {
-		s.stop()
-	}
-	return len(p), nil
-}
-
 // A move is interrupted when the old log is closed, and then a node dies. The same command must get writes going again.
 func TestMoveGoesOnWithoutANode(t *testing.T) {
 	dir := t.TempDir()
@@ -51,7 +38,7 @@ func TestMoveGoesOnWithoutANode(t *testing.T) {
 		}
 		ctx, stop := context.WithCancel(r.ctx)
 		defer stop()
-		if move(ctx, stopAt{"has closed the log", stop}) == nil {
+		if move(ctx, &hook{on: "has closed the log", f: stop}) == nil {
 			t.Fatal("the move was not interrupted")
 		}
 		r.kill(true, r.nodes[4])
@@ -121,7 +108,7 @@ func TestMoveGoesOnWhileANodeLags(t *testing.T) {
 		defer w.anotherBroker().Close()
 		ctx, stop := context.WithCancel(context.Background())
 		defer stop()
-		if err := w.moveTo(ctx, stopAt{"has closed the log", stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
+		if err := w.moveTo(ctx, &hook{on: "has closed the log", f: stop}, setup.Rebuilding{}); ctx.Err() == nil || err == nil {
 			w.t.Fatalf("the move was not interrupted: %v", err)
 		}
 		time.Sleep(10 * time.Second)

@@ -131,9 +131,7 @@ func TestHiddenTopicsComeBack(t *testing.T) {
 // A rebuild that could not begin has promised nothing, so the nodes go on when the topics show again.
 func TestHiddenTopicsAfterARebuildThatFailed(t *testing.T) {
 	withTLS(t, func(w *world) {
-		w.put(0, simPath("K1"), "old")
-		end := faults.HideTopics(w.broker)
-		time.Sleep(10 * time.Second)
+		end := w.hideTopics()
 		if w.rebuildLog(io.Discard, setup.Rebuilding{}) == nil {
 			w.t.Fatal("a log was made in a Kafka that shows no topics")
 		}

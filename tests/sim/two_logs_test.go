@@ -20,6 +20,15 @@ type onLine func(string)
 
 func (f onLine) Write(b []byte) (int, error) { f(string(b)); return len(b), nil }
 
+// hideTopics writes "old" to K1, and has Kafka hide the topics until the nodes take them for gone.
+func (w *world) hideTopics() (show func()) {
+	w.put(0, simPath("K1"), "old")
+	time.Sleep(2 * time.Second)
+	show = faults.HideTopics(w.broker)
+	time.Sleep(10 * time.Second)
+	return show
+}
+
 // Kafka hides the topics, the operator makes the log anew, and the old topics show again once the nodes have told their states.
 // Nobody has closed them. Whatever a node acknowledges from then on must be there in the end.
 func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
@@ -54,10 +63,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withTLS(t, func(w *world) {
 				path, last := simPath("K1"), "old"
-				w.put(0, path, last)
-				time.Sleep(2 * time.Second)
-				show := faults.HideTopics(w.broker)
-				time.Sleep(10 * time.Second)
+				show := w.hideTopics()
 				c.before(w)
 				filled, done := make(chan struct{}), make(chan error, 1)
 				tool, key := w.openTool(onLine(func(line string) {
@@ -98,10 +104,7 @@ func TestNoWriteIsLostBetweenTwoLogs(t *testing.T) {
 // A backup promises nothing about the log, so its node goes on when the topics show again.
 func TestABackupWhileTopicsAreHidden(t *testing.T) {
 	withTLS(t, func(w *world) {
-		w.put(0, simPath("K1"), "old")
-		time.Sleep(2 * time.Second)
-		show := faults.HideTopics(w.broker)
-		time.Sleep(10 * time.Second)
+		show := w.hideTopics()
 		_, err := w.backup(0)
 		w.must(err)
 		show()
@@ -113,17 +116,12 @@ func TestABackupWhileTopicsAreHidden(t *testing.T) {
 // The topics show again, and a write is acknowledged, after the nodes have told their states and before they leave the log.
 func TestARebuildNoticesThatTheNodesHaveGoneOn(t *testing.T) {
 	withTLS(t, func(w *world) {
-		w.put(0, simPath("K1"), "old")
-		time.Sleep(2 * time.Second)
-		show := faults.HideTopics(w.broker)
-		time.Sleep(10 * time.Second)
-		err := w.rebuildLog(onLine(func(line string) {
-			if strings.Contains(line, "n5  has its state ready") {
-				show()
-				time.Sleep(10 * time.Second)
-				w.put(0, simPath("K1"), "new")
-			}
-		}), setup.Rebuilding{})
+		show := w.hideTopics()
+		err := w.rebuildLog(&hook{on: "n5  has its state ready", f: func() {
+			show()
+			time.Sleep(10 * time.Second)
+			w.put(0, simPath("K1"), "new")
+		}}, setup.Rebuilding{})
 		if err == nil || !strings.Contains(err.Error(), "run this again") {
 			w.t.Fatal(err)
 		}
