@@ -40,6 +40,15 @@ func HideTopics(b *commitlog.Broker) (end func()) {
 	return refuse(b, kerr.UnknownTopicOrPartition, kmsg.Metadata, kmsg.Fetch)
 }
 
+// HideTopic is HideTopics for those with these names. Others can be made and used.
+func HideTopic(b *commitlog.Broker, topics ...string) (end func()) {
+	var each []kfake.Fault
+	for _, topic := range topics {
+		each = append(each, kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.UnknownTopicOrPartition, Count: -1})
+	}
+	return b.Fake().Fault(each...).Remove
+}
+
 // DenyTopic lets nobody see or read a topic, until end is called.
 func DenyTopic(b *commitlog.Broker, topic string) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.TopicAuthorizationFailed, Count: -1}).Remove

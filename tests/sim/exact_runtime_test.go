@@ -4,7 +4,6 @@ package sim
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -18,7 +17,7 @@ import (
 
 func init() {
 	exact, here = true, runtime.Here
-	disk.Sync = syncFile
+	disk.Sync, os.Before, flushAt = syncFile, before, &disk.FlushAt
 	disk.Full = func() bool { m, ok := (*here()).(*machine); return ok && m.full }
 }
 
@@ -31,17 +30,15 @@ func syncFile(f *os.File) error {
 	}
 	m, name := mounted[filepath.Dir(filepath.Dir(path))], filepath.Base(f.Name())
 	end := written(f, m.synced[name])
-	if *here() == m && m.slowest > 0 {
-		time.Sleep(rand.N(m.slowest))
-	}
-	for *here() == m && m.hangs && !m.off {
-		time.Sleep(100 * time.Millisecond)
+	if *here() == m {
+		m.takeTime()
 	}
 	if m.fails {
 		return os.NewSyscallError("fdatasync", syscall.EIO)
 	}
 	if !m.off {
 		m.synced[name] = end
+		m.durable(path)
 	}
 	return nil
 }

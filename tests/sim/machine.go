@@ -15,6 +15,9 @@ var exact bool
 type machine struct {
 	skew time.Duration // by so much its clock is ahead
 
+	dir string // its data directory
+	files
+
 	slowest time.Duration    // a sync takes up to that long
 	hangs   bool             // no sync ends
 	fails   bool             // each sync fails
@@ -42,8 +45,22 @@ var mounted = map[string]*machine{}
 // powerOn prepares the machine for a new process.
 func (m *machine) powerOn(data string) {
 	if exact {
-		m.off, m.synced, mounted[data] = false, map[string]int64{}, m
+		m.off, m.synced, m.refused, mounted[data] = false, map[string]int64{}, 0, m
+		if m.dir != data {
+			m.dir = data
+			m.settle()
+		}
 		m.skew = max(m.skew, -time.Minute) // a node refuses to start before its certificate begins
+	}
+}
+
+// takeTime is the wait for a sync.
+func (m *machine) takeTime() {
+	if m.slowest > 0 {
+		time.Sleep(rand.N(m.slowest))
+	}
+	for (m.hangs || m.isFrozen()) && !m.off {
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 

@@ -182,8 +182,9 @@ func (r *run) running(rnd *rand.Rand) *slot {
 }
 
 // startLater starts a node in a while, unless it was removed by then.
-func (r *run) startLater(s *slot, rnd *rand.Rand) string {
-	d := aWhile(rnd)
+func (r *run) startLater(s *slot, rnd *rand.Rand) string { return r.startAfter(s, aWhile(rnd)) }
+
+func (r *run) startAfter(s *slot, d time.Duration) string {
 	r.after(d, func() {
 		if slices.Contains(r.nodes, s) {
 			r.boot(s, false)
@@ -219,7 +220,9 @@ func (r *run) stopOne(rnd *rand.Rand) string {
 	if s == nil || s.hangs { // it could not close its store
 		return ""
 	}
-	r.must(s.take().Close())
+	if err := s.take().Close(); err != nil && !names(err, s.refused) {
+		r.t.Fatal(err)
+	}
 	return r.startLater(s, rnd)
 }
 

@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"syscall"
 	"time"
 
+	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/faults"
 )
 
@@ -13,12 +15,18 @@ import (
 var moreFaults = []fault{
 	{"node's clock steps", 4, (*run).stepNodeClock},
 	{"power cut", 3, (*run).cutPower},
+	{"power cut at a call on a file", 3, (*run).cutPowerAtCall},
+	{"no descriptor, or no room for a file", 3, (*run).refuseFiles},
 	{"slow disk", 2, (*run).slowDisk},
 	{"disk hangs", 1, (*run).hangDisk},
 	{"disk fails", 1, (*run).failDisk},
 	{"disk full", 2, (*run).fillDisk},
 	{"fetches fail", 1, (*run).failFetches},
+	{"topics hidden", 2, (*run).hideTopicsAWhile},
 }
+
+// flushAt is the size in bytes at which Badger writes its table in memory to disk. It has an effect only if exact is true.
+var flushAt = new(int64)
 
 // usualSync is how long a sync takes at most, in a run with moreFaults.
 const usualSync = 5 * time.Millisecond
@@ -63,7 +71,44 @@ func (r *run) afterPowerCut(s *slot, rnd *rand.Rand) string {
 	if lost > 0 {
 		r.done.add("(disk loses what was not synced)")
 	}
-	return fmt.Sprint(r.startLater(s, rnd), "without ", lost, " bytes ")
+	hit := r.loseChanges(&s.files, rnd)
+	if hit > 0 {
+		r.done.add("(disk loses names or bytes of other files)")
+	}
+	return fmt.Sprint(r.startLater(s, rnd), "without ", lost, " bytes and ", hit, " changes ")
+}
+
+// cutPowerAtCall waits for one of a node's next calls on its files. So the cut comes within a flush, a merge or a start.
+func (r *run) cutPowerAtCall(rnd *rand.Rand) string {
+	s := pick(rnd, r.nodes)
+	if s.freezeIn > 0 || r.calm {
+		return ""
+	}
+	s.freezeIn = 1 + rnd.IntN(pick(rnd, []int{10, 40}))
+	r.when(func() bool { return r.mending || s.freezeIn <= 0 }, func() {
+		if s.freezeIn = 0; s.isFrozen() && s.get() != nil && !s.fails && slices.Contains(r.nodes, s) {
+			r.kill(true, s)
+			r.say("the power is cut: %s", r.afterPowerCut(s, rnd))
+			r.done.add("(power is cut within a call on a file)")
+		}
+	})
+	return fmt.Sprint(s.id, " in ", s.freezeIn, " calls")
+}
+
+// refuseFiles takes the descriptors or the room away, without a warning, and often from all nodes at once.
+func (r *run) refuseFiles(rnd *rand.Rand) (what string) {
+	if r.calm {
+		return ""
+	}
+	why, d := pick(rnd, []syscall.Errno{syscall.EMFILE, syscall.ENOSPC}), aWhile(rnd)/4
+	for range pick(rnd, []int{1, 1, 2, 20}) {
+		if s := pick(rnd, r.nodes); time.Now().After(s.until) {
+			s.refusal, s.until = why, time.Now().Add(d)
+			what += string(s.id) + " "
+		}
+	}
+	r.when(func() bool { return !slices.ContainsFunc(r.nodes, func(s *slot) bool { return s.refuses(why) }) }, func() {})
+	return fmt.Sprint(what, "get \"", why, "\" for ", d)
 }
 
 func (r *run) slowDisk(rnd *rand.Rand) string {
@@ -102,7 +147,7 @@ func (r *run) fillDisk(rnd *rand.Rand) (what string) {
 	d := aWhile(rnd)
 	for range pick(rnd, []int{1, 1, 1, 2, 20}) {
 		if s := pick(rnd, r.nodes); !s.full {
-			s.full, r.filled = true, true
+			s.full, r.fullAt = true, time.Now()
 			r.after(d, func() { s.full = false })
 			what += string(s.id) + " "
 		}
@@ -114,4 +159,19 @@ func (r *run) failFetches(rnd *rand.Rand) string {
 	err, d := pick(rnd, faults.FetchErrors), aWhile(rnd)/4
 	r.after(d, faults.FailFetches(r.broker, err))
 	return fmt.Sprint(err.Message, " for ", d)
+}
+
+// hideTopicsAWhile has Kafka know no topic, and then show the same ones again. The operator may take them for
+// deleted, and begin a rebuild. That must lose nothing, whenever they show.
+func (r *run) hideTopicsAWhile(rnd *rand.Rand) string {
+	d := aWhile(rnd)
+	if r.command || !r.allWell() || rnd.IntN(3) == 0 {
+		r.after(d, faults.HideTopics(r.broker))
+		return fmt.Sprint("for ", d)
+	}
+	d += 6 * time.Second
+	r.after(d, faults.HideTopic(r.broker, r.topics()...))
+	r.calm = true
+	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
+	return fmt.Sprint("for ", d, ", and the operator makes the log anew")
 }

@@ -190,7 +190,7 @@ func (r *run) moveLog(rnd *rand.Rand) string {
 
 // allWell reports whether all processes are honest members, run, and have their shards.
 func (r *run) allWell() bool {
-	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() || s.fails })
+	return r.enemy == nil && len(r.ghosts) == 0 && !slices.ContainsFunc(r.nodes, func(s *slot) bool { return !s.whole() || s.fails || s.freezeIn > 0 || time.Now().Before(s.until) })
 }
 
 // deleteLog deletes the topics under load. Nothing may be lost, so it needs all nodes, and all honest:
@@ -199,6 +199,17 @@ func (r *run) deleteLog(rnd *rand.Rand) string {
 	if r.command || !r.allWell() {
 		return ""
 	}
+	topics := r.topics()
+	for _, topic := range topics {
+		r.must(r.broker.Fake().DeleteTopic(topic))
+	}
+	r.calm = true
+	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
+	return topics[0]
+}
+
+// topics returns those of the newest log that a node reads. All nodes must run.
+func (r *run) topics() []string {
 	suffix, g := "", 0
 	for _, s := range r.nodes {
 		g = max(g, s.replica().Log().Generation())
@@ -206,9 +217,5 @@ func (r *run) deleteLog(rnd *rand.Rand) string {
 	if g > 0 {
 		suffix = fmt.Sprint(".", g)
 	}
-	r.must(r.broker.Fake().DeleteTopic("sim.log" + suffix))
-	r.must(r.broker.Fake().DeleteTopic("sim.control" + suffix))
-	r.calm = true
-	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
-	return fmt.Sprint("generation ", g)
+	return []string{"sim.log" + suffix, "sim.control" + suffix}
 }

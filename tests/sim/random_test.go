@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/cryptotest"
 	"testing/synctest"
@@ -21,6 +23,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/history"
 )
 
@@ -126,7 +129,7 @@ type run struct {
 	filling []*slot       // no more shards may be lost until these have theirs
 	command bool          // one of the operator is under way
 	calm    bool          // no node may be off
-	filled  bool          // a disk has been full
+	fullAt  time.Time     // when a disk was last seen full
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
 
@@ -153,6 +156,9 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 	if seed%4 == 2 && *flips == 0 { // with n-k disks damaged, no node is left that may lie
 		r.enemy = &enemy{run: r, id: dsv.NodeID(fmt.Sprint("n", 1+r.random(0).IntN(o.quorum.N)))}
 		o.between = r.enemy.between
+	}
+	if *flips == 0 {
+		*flushAt = pick(r.random(5), []int64{8 << 10, 32 << 10, 1 << 40})
 	}
 	r.world = &world{options: o}
 	r.build(t, dir, r.story)
@@ -251,10 +257,20 @@ func (r *run) after(d time.Duration, f func()) {
 	r.when(func() bool { return r.mending || !time.Now().Before(at) }, f)
 }
 
+const followsLog = "it starts again to follow it"
+
+// names reports whether an error tells the operator of this cause, and does not call his store damaged.
+func names(err error, cause syscall.Errno) bool {
+	return cause != 0 && strings.Contains(err.Error(), cause.Error()) && !errors.Is(err, store.ErrCorrupt)
+}
+
 // supervise does for nodes that have ended what dsvnode and systemd do. An honest member may end only
-// to follow another log (I16).
+// to follow another log (I16), or for an error of its machine, which it must name.
 func (r *run) supervise() {
 	for _, s := range slices.Concat(r.nodes, r.ghosts) {
+		if s.full {
+			r.fullAt = time.Now()
+		}
 		n := s.get()
 		if n == nil {
 			continue
@@ -264,11 +280,19 @@ func (r *run) supervise() {
 		default:
 			continue
 		}
-		s.hangs = false // this goroutine is the one that would end that
-		_ = s.take().Close()
+		if s.hangs = false; s.fails { // this goroutine is the one that would end these faults
+			r.kill(true, s)
+		} else {
+			_ = s.take().Close()
+		}
 		switch {
-		case slices.Contains(r.ghosts, s), s.fails:
-		case strings.Contains(n.Err().Error(), "it starts again to follow it"):
+		case slices.Contains(r.ghosts, s), s.fails && names(n.Err(), syscall.EIO):
+		case s.fails && (s.leaving || names(n.Err(), s.refused) || strings.Contains(n.Err().Error(), followsLog)):
+		case names(n.Err(), s.refused):
+			r.say("%s has ended: %v", s.id, n.Err())
+			r.done.add("(node ends for a file that it does not get)")
+			r.startAfter(s, 2*time.Second)
+		case strings.Contains(n.Err().Error(), followsLog):
 			r.done.add("(node takes a state from the log)")
 			r.boot(s, true)
 		case s.leaving:
@@ -305,6 +329,9 @@ func (r *run) close() {
 	r.cancel()
 	r.wg.Wait()
 	r.nodes = append(r.nodes, r.ghosts...)
+	for _, s := range r.nodes {
+		s.off = s.off || r.t.Failed() // its disk may still hang
+	}
 	r.world.close()
 	if r.enemy != nil {
 		r.enemy.relays.Wait()

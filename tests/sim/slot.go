@@ -80,6 +80,8 @@ func (w *world) boot(s *slot, newLog bool) { w.must(w.tryBoot(s, newLog)) }
 func (w *world) tryBoot(s *slot, newLog bool) error {
 	defer s.enter()()
 	s.powerOn(s.data)
+	defer func(f files) { s.until, s.freezeIn = f.until, f.freezeIn }(s.files)
+	s.until, s.freezeIn = time.Time{}, 0 // these hit the store, which opens later
 	host, data := s.host, s.data
 	file := func() (node.Config, error) {
 		cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
@@ -185,7 +187,9 @@ func (w *world) kill(inPlace bool, slots ...*slot) {
 		if lock := filepath.Join("store", "STORE.LOCK"); inPlace { // a store knows its place by this file
 			_ = os.Rename(filepath.Join(s.data, lock), filepath.Join(s.data+".crashed", lock))
 		}
-		w.putBack(s, s.data+".crashed")
+		if w.putBack(s, s.data+".crashed"); !inPlace {
+			s.settle()
+		}
 	}
 }
 

@@ -1,6 +1,10 @@
 package main
 
-import "github.com/dsvault/dsv/tests/overlay"
+import (
+	"fmt"
+
+	"github.com/dsvault/dsv/tests/overlay"
+)
 
 // machines lets each goroutine know its machine, which is that of the goroutine that has started it. A machine has a wall clock of its own.
 // Times also get a monotonic reading, as they do outside of a bubble. So a step of a clock moves no timer and no deadline.
@@ -33,10 +37,32 @@ func Here() *Machine { return &getg().machine }
 		`),
 }
 
-// disks are edits of the product. They let the simulation take part in each sync of a store, and say that a disk is full.
+// files lets the simulation see each call that changes a file or needs a descriptor, and refuse it.
+var files = []overlay.Edit{
+	before("os/file.go", "// Rename renames (moves) oldpath", "var Before = func(call string, flagOrFD int, paths ...string) error { return nil }\n\n"),
+	after("os/file.go", "func OpenFile(name string, flag int, perm FileMode) (*File, error) {\n", ask("open", "flag", "name", "name", "nil,")),
+	after("os/file.go", "func openDir(name string) (*File, error) {\n", ask("open", "0", "name", "name", "nil,")),
+	after("os/file.go", "func Mkdir(name string, perm FileMode) error {\n", ask("mkdir", "0", "name", "name", "")),
+	after("os/file.go", "func Rename(oldpath, newpath string) error {\n", ask("rename", "0", "oldpath", "oldpath, newpath", "")),
+	after("os/file_unix.go", "func Remove(name string) error {\n", ask("remove", "0", "name", "name", "")),
+	before("os/file.go", "\tn, e := f.write(b)\n", ask("write", "f.pfd.Sysfd", "f.name", "", "0,")),
+	before("os/file_posix.go", "\tif e := f.pfd.Fsync(); e != nil {\n", ask("sync", "f.pfd.Sysfd", "f.name", "", "")),
+}
+
+// ask is code that returns the error of os.Before, after some other results.
+func ask(call, number, name, paths, results string) string {
+	return fmt.Sprintf("if e := Before(%[1]q, %s, %s); e != nil { return %s &PathError{Op: %[1]q, Path: %[5]s, Err: e} }\n", call, number, paths, results, name)
+}
+
+// disks are edits of the product. They let the simulation take part in each sync of a store, say that a disk is full,
+// and have Badger write tables, and so merge them, after a few rows.
 var disks = []overlay.Edit{
-	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full = func(*os.File) error { return nil }, func() bool { return false }\n\n"),
+	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
 	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"), // Close leaves Badger running on a full disk, and here no process ends
 	edit("internal/store/store.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
+
+	edit("internal/store/badger.go", "full: opt.memTable - 32<<10}", "full: min(opt.memTable-32<<10, disk.FlushAt*3/4)}\nbadger.FlushAt = disk.FlushAt"),
+	before("third_party/badger/memtable.go", "func (mt *memTable) isFull() bool {\n", "var FlushAt = int64(1 << 40)\n\n"),
+	edit("third_party/badger/memtable.go", "mt.sl.MemSize() >= mt.opt.MemTableSize", "mt.sl.MemSize() >= min(mt.opt.MemTableSize, FlushAt)"),
 }

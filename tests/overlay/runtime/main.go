@@ -80,7 +80,7 @@ func simNext() {
 // hasher is added to package maps of the runtime, and stands in for each use of a map's hash function.
 const hasher = `
 func simHash(typ *abi.MapType, m *Map, key unsafe.Pointer, seed uintptr) uintptr {
-	if typ.Key.Kind() != abi.Pointer {
+	if typ.Key.Kind() != abi.Pointer || typ.Key.Elem().Kind() == abi.Uint8 { // x/sys keeps its many memory maps so, and never walks them
 		return typ.Hasher(key, seed)
 	}
 	if m.used > maxTableCapacity/2 { // a table with one hash cannot be split
@@ -165,7 +165,7 @@ func write(args []string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, speed)
+	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, files, speed)
 	for _, name := range []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"} {
 		file := "internal/runtime/maps/" + name
 		text, err := os.ReadFile(filepath.Join(src, file))
