@@ -2,9 +2,12 @@ package gossip
 
 import (
 	"bytes"
-	"crypto/aes"
-	"crypto/cipher"
 	"crypto/rand"
+	"encoding/binary"
+	"net"
+	"runtime"
+	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,38 +15,138 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
-// forgedAlive is memberlist's alive message for a member at its true address, with the last incarnation number.
-func forgedAlive(id dsv.NodeID, ip []byte, versions string) []byte {
-	str := func(s string) string { return string([]byte{0xa0 + byte(len(s))}) + s }
-	plain := "\x04\x86" + str("Incarnation") + "\xce\xff\xff\xff\xff" + str("Node") + str(string(id)) +
-		str("Addr") + str(string(ip)) + str("Port") + "\xcd\x1f\x0a" +
-		str("Meta") + str("0123456789abcdef") + str("Vsn") + str(versions)
-	block, _ := aes.NewCipher(key.Reveal())
-	gcm, _ := cipher.NewGCM(block)
-	nonce := make([]byte, 12)
-	_, _ = rand.Read(nonce)
-	return gcm.Seal(append([]byte{1}, nonce...), nonce, []byte(plain), nil)
+const (
+	lastNumber   = 1<<32 - 1 // of memberlist's incarnations
+	someMeta     = "0123456789abcdef"
+	trueVersions = "\x01\x05\x02\x00\x00\x00"
+	suspectType  = 3
+	deadType     = 5
+)
+
+// str and number are msgpack.
+func str(s string) string {
+	return "\xda" + string(binary.BigEndian.AppendUint16(nil, uint16(len(s)))) + s
+}
+func number(n uint32) string { return "\xce" + string(binary.BigEndian.AppendUint32(nil, n)) }
+
+// saysAlive is memberlist's alive message for a member at port 7946.
+func saysAlive(id dsv.NodeID, n uint32, ip []byte, meta, versions string) string {
+	return "\x04\x86" + str("Incarnation") + number(n) + str("Node") + str(string(id)) +
+		str("Addr") + str(string(ip)) + str("Port") + number(7946) + str("Meta") + str(meta) + str("Vsn") + str(versions)
+}
+
+// accuses is memberlist's message that a member is suspect or dead.
+func accuses(kind byte, id dsv.NodeID, n uint32, from string) string {
+	return string(kind) + "\x83" + str("Incarnation") + number(n) + str("Node") + str(string(id)) + str("From") + str(from)
+}
+
+// packet seals messages with the gossip key.
+func packet(messages ...string) []byte {
+	plain := []byte{compoundType, byte(len(messages))}
+	for _, m := range messages {
+		plain = binary.BigEndian.AppendUint16(plain, uint16(len(m)))
+	}
+	head := append([]byte{1}, rand.Text()[:12]...)
+	return crypt.GCM(key.Reveal()).Seal(head, head[1:], append(plain, strings.Join(messages, "")...), nil)
+}
+
+// startAll starts the members unsealed, and returns the transport of somebody else.
+func (g *group) startAll() (thief Transport) {
+	for _, id := range g.ids {
+		g.open.Store(id, true)
+		g.start(id)
+	}
+	g.within(30*time.Second, "open", func(_, _ dsv.NodeID, m Member) bool { return m.Status == Alive && !m.Sealed })
+	thief, err := g.net.Transport("10.0.0.99:7946")
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	return thief
+}
+
+// With the gossip key alone: he tells the nodes one by one that all others are dead. Among so many, such words would go round for ever.
+func TestForgedDeathsEndWithTheirSender(t *testing.T) {
+	bubble(t, 15, func(t *testing.T, g *group) {
+		thief := g.startAll()
+		for _, to := range slices.Repeat(g.ids, 3) {
+			for _, about := range g.ids {
+				if about != to {
+					_, _ = thief.WriteTo(packet(accuses(deadType, about, lastNumber, "x")), host(to)+":7946")
+				}
+			}
+			time.Sleep(7 * time.Second)
+		}
+		_ = thief.Shutdown()
+		g.within(5*time.Minute, "all are alive", alive)
+		for range 30 {
+			time.Sleep(10 * time.Second)
+			g.within(0, "all stay alive", alive)
+		}
+	})
+}
+
+// With the gossip key alone: he says that a node is back which has long been off. An empty disk must not count on that one.
+func TestForgedAliveIsNotCurrent(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, g *group) {
+		thief := g.startAll()
+		defer thief.Shutdown()
+		was := *g.live["n2"].ml.LocalNode()
+		g.stop("n2")
+		time.Sleep(time.Hour)
+		_, _ = thief.WriteTo(packet(saysAlive("n2", 99, was.Addr, string(was.Meta), trueVersions)), host("n1")+":7946")
+		time.Sleep(time.Second)
+		if m := g.live["n1"].Member("n2"); m.Status != Alive || m.Current {
+			t.Errorf("n2 is %+v", m)
+		}
+	})
+}
+
+// With the gossip key alone: memberlist keeps each suspicion until its timer ends, even if it is refuted.
+func TestSuspicionsTakeLittleMemory(t *testing.T) {
+	heap := func() int64 {
+		var m runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&m)
+		return int64(m.HeapAlloc)
+	}
+	for name, c := range map[string]struct{ pairs, from int }{"long": {1, 60_000}, "many": {120, 1}} {
+		survives(t, func(g *Gossip, addr string) {
+			g.SetMembers(map[dsv.NodeID]string{"n2": "127.0.0.2:7946"})
+			conn, err := net.Dial("udp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			before, n := heap(), uint32(0)
+			for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(100 * time.Microsecond) {
+				var all []string
+				for range c.pairs {
+					n++
+					all = append(all, saysAlive("n2", n, []byte{127, 0, 0, 2}, someMeta, trueVersions), accuses(suspectType, "n2", n, strings.Repeat("x", c.from)))
+				}
+				_, _ = conn.Write(packet(all...))
+			}
+			if grown := heap() - before; grown > 10<<20 || g.Member("n2").Status == Unknown {
+				t.Errorf("%s: %d MiB in two seconds, and n2 is %s", name, grown>>20, g.Member("n2").Status)
+			} else {
+				t.Logf("%s: %d KiB", name, grown>>10)
+			}
+		})
+	}
 }
 
 // With the gossip key alone: a few packets, once. Twelve minutes later n5 starts anew, as with an empty disk.
 func TestForgedAliveEndsWithItsSender(t *testing.T) {
-	for name, versions := range map[string]string{"other metadata": "\x01\x05\x02\x00\x00\x00", "other versions": "\x05\x05\x05\x07\x07\x07"} {
+	for name, versions := range map[string]string{"other metadata": trueVersions, "other versions": "\x05\x05\x05\x07\x07\x07"} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, func(t *testing.T, g *group) {
-				for _, id := range g.ids {
-					g.open.Store(id, true)
-					g.start(id)
-				}
-				g.within(20*time.Second, "open", func(_, _ dsv.NodeID, m Member) bool { return m.Status == Alive && !m.Sealed })
-				thief, err := g.net.Transport("10.0.0.99:7946")
-				if err != nil {
-					t.Fatal(err)
-				}
+				thief := g.startAll()
 				for _, about := range g.ids[:4] {
 					for _, to := range g.ids {
-						_, _ = thief.WriteTo(forgedAlive(about, g.live[about].ml.LocalNode().Addr, versions), host(to)+":7946")
+						_, _ = thief.WriteTo(packet(saysAlive(about, lastNumber, g.live[about].ml.LocalNode().Addr, someMeta, versions)), host(to)+":7946")
 					}
 				}
 				time.Sleep(time.Second)

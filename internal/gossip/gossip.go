@@ -19,7 +19,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -65,7 +64,6 @@ type Gossip struct {
 	mu      sync.Mutex
 	own     *wire.State
 	members map[dsv.NodeID]*member
-	join    []string // host:port of others, asked until as many are alive
 }
 
 // New makes a Gossip; nothing is opened before Start.
@@ -82,7 +80,7 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	old := g.members
-	g.members, g.join = map[dsv.NodeID]*member{}, nil
+	g.members = map[dsv.NodeID]*member{}
 	for id, addr := range members {
 		if id == g.cfg.Self {
 			continue
@@ -90,7 +88,7 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 		if g.members[id] = old[id]; old[id] == nil {
 			g.members[id] = new(member)
 		}
-		g.join = append(g.join, addr)
+		g.members[id].listed = addr
 	}
 }
 
@@ -161,20 +159,14 @@ func (g *Gossip) repeat(f func(), pause time.Duration) {
 	}
 }
 
-// rejoin asks the addresses to join at if somebody is missing: at the
-// start, and after a cut so long that both sides gave the other up.
+// rejoin asks those who are missing: at the start, and after a cut so long that both sides gave the other up. Where no
+// packet arrives, only this brings States. To ask all would spread a forged death faster than it is forgotten.
 func (g *Gossip) rejoin() {
-	g.mu.Lock()
-	join := g.join
-	g.mu.Unlock()
-	if lists.Count(g.alive(), member.current) >= len(join) { // where no packet arrives, only joining brings States
-		return
-	}
-	for _, addr := range join {
-		if _, err := g.ml.Join([]string{addr}); g.ctx.Err() != nil {
+	for _, m := range g.those(func(m *member) bool { return !m.alive || !m.current() }) {
+		if _, err := g.ml.Join([]string{m.listed}); g.ctx.Err() != nil {
 			return
 		} else if err != nil {
-			g.cfg.Logger.Debug("gossip: join", "addr", addr, "err", err)
+			g.cfg.Logger.Debug("gossip: join", "addr", m.listed, "err", err)
 		}
 	}
 }
@@ -197,7 +189,7 @@ func (g *Gossip) state(to *member) []byte {
 }
 
 func (g *Gossip) tell() {
-	for _, to := range g.alive() {
+	for _, to := range g.those(func(m *member) bool { return m.alive }) {
 		if err := g.ml.SendToAddress(to.addr, g.state(&to)); err != nil && g.ctx.Err() == nil {
 			g.cfg.Logger.Debug("gossip: send", "to", to.addr.Name, "err", err)
 		}
@@ -219,9 +211,8 @@ func (g *Gossip) Leave(limit time.Duration) error {
 // themselves that this node is gone. Memberlist's own goroutines end a little later.
 func (g *Gossip) Close() error {
 	g.stop()
-	err := g.ml.Shutdown()
-	g.wg.Wait()
-	return err
+	defer g.wg.Wait()
+	return g.ml.Shutdown()
 }
 
 // newSeal makes the seal of States.

@@ -39,13 +39,14 @@ type Member struct {
 
 // member is another node.
 type member struct {
-	said  *wire.State // the newest, of the process that is or was alive
-	addr  memberlist.Address
-	alive bool
-	seen  time.Time // zero: never
-	heard time.Time // when said was taken
-	met   []byte    // incarnation of the last process that has named this one
-	last  []byte    // incarnation in the last State that came, even if it was not taken
+	listed string      // its host:port in the configuration
+	said   *wire.State // the newest, of the process that is or was alive
+	addr   memberlist.Address
+	alive  bool
+	seen   time.Time // zero: never
+	heard  time.Time // when said was taken
+	met    []byte    // incarnation of the last process that has named this one
+	last   []byte    // incarnation in the last State that came, even if it was not taken
 }
 
 func (m member) current() bool { return m.met != nil && bytes.Equal(m.met, m.said.GetIncarnation()) }
@@ -58,10 +59,8 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	if m == nil || m.seen.IsZero() {
 		return Member{Status: Unknown}
 	}
-	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Software: m.said.GetSoftware()}
-	out.Current = m.current()
-	patience := time.Duration(2*len(g.members)+1) * probeEvery
-	switch {
+	out := Member{Status: Alive, LastSeen: m.seen, Sealed: m.said.GetSealed() || m.said.GetCounter() == 0, Empty: m.said.GetEmpty(), Current: m.current(), Software: m.said.GetSoftware()}
+	switch patience := time.Duration(2*len(g.members)+1) * probeEvery; {
 	case !m.alive && m.said.GetLeaving():
 		out.Status = Left
 	case !m.alive:
@@ -72,12 +71,12 @@ func (g *Gossip) Member(id dsv.NodeID) Member {
 	return out
 }
 
-// alive are the other nodes that are alive.
-func (g *Gossip) alive() (to []member) {
+// those returns copies of some other nodes.
+func (g *Gossip) those(wanted func(*member) bool) (to []member) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, m := range g.members {
-		if m.alive {
+		if wanted(m) {
 			to = append(to, *m)
 		}
 	}
@@ -125,7 +124,7 @@ func (d *delegate) NotifyJoin(n *memberlist.Node) {
 func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.NotifyJoin(n) }
 
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
-	d.about(n.Name, func(m *member) { m.alive = false })
+	d.about(n.Name, func(m *member) { m.alive, m.met = false, nil })
 }
 
 func (d *delegate) AckPayload() []byte { return nil }

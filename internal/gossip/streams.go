@@ -40,8 +40,7 @@ func (g *Gossip) listen(mc *memberlist.Config) error {
 	if err != nil {
 		return err
 	}
-	t := &transport{NetTransport: n, key: crypt.GCM(mc.SecretKey), streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
-	mc.Transport = t
+	mc.Transport = &transport{NetTransport: n, key: crypt.GCM(mc.SecretKey), streams: make(chan net.Conn), packets: make(chan *memberlist.Packet), closing: make(chan struct{}), closed: make(chan struct{})}
 	return nil
 }
 
@@ -59,6 +58,7 @@ func (t *transport) admit() {
 			if !harmlessPacket(open(t.key, p.Buf, nil)) {
 				continue
 			}
+			time.Sleep(time.Duration(len(p.Buf)) * time.Microsecond) // a megabyte a second: memberlist keeps each suspicion for half a minute
 			select {
 			case t.packets <- p:
 			case <-t.closing:
