@@ -27,3 +27,11 @@ func TestOnlyKeepsTheRuleForOtherText(t *testing.T) {
 		}
 	}
 }
+
+// The dialects node and dotenv put some values of many lines in back-ticks. Their lines are no names, and must not be shown.
+func TestDroppedShowsNothingOfAValue(t *testing.T) {
+	before := "A=`it's \"x\"\nhunter2=s3cr3t\nend`\nB=`by\nhand`\n"
+	if got := Dropped([]byte(before), []byte("A=new\n"), []byte("A=secret(A)\n")); len(got) != 1 || got[0] != "B" {
+		t.Errorf("it names %q", got)
+	}
+}

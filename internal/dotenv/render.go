@@ -67,7 +67,7 @@ func (f *File) lookup(lookup func(Ref) (dsv.Secret, bool)) ([][][]byte, []dsv.Fa
 		for _, r := range f.items[i].refs {
 			v, ok := lookup(r)
 			if !ok {
-				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.ID(), Code: dsv.CodeNotFound, Detail: "has no value"})
+				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.ID(), Code: dsv.CodeNotFound, Detail: "has no value, or json is asked of one that is not UTF-8: take b64 for that"})
 			}
 			out[i] = append(out[i], r.fill(v))
 		}
