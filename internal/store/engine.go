@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -30,6 +31,7 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 	o.DetectConflicts = false                        // one transaction writes at a time
 	o.Compression = options.None                     // shards are random bytes
 	o.EncryptionKey = key
+	o.EncryptionKeyRotationDuration = 100 * 365 * 24 * time.Hour // a torn append to KEYREGISTRY would cost the store, and old keys stay there anyway
 	o.ExternalMagicVersion = formatVersion
 	o.MetricsEnabled = false
 	o.Logger = logger{opt.Logger}

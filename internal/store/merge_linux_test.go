@@ -13,8 +13,13 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 	_ "unsafe" // for go:linkname
+
+	"github.com/dgraph-io/badger/v4"
+
+	"github.com/dsvault/dsv/tests/disk"
 )
 
 // These tests fail with Badger's release: see third_party/badger.patch.
@@ -78,6 +83,74 @@ func TestAMergeCannotMakeItsTable(t *testing.T) {
 	for what, to := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
 		mergeUnder(t, func(string) func() { return limit(t, what, to) })
 	}
+}
+
+func TestAMergeFillsTheDisk(t *testing.T) {
+	t.Setenv("TMPDIR", disk.Small(t, "size=64m"))
+	t.Run("small", func(t *testing.T) { // its directories are on that disk
+		mergeUnder(t, func(dir string) func() {
+			f, err := os.Create(filepath.Join(dir, "filler"))
+			must(t, err)
+			_, err = f.Write(make([]byte, 64<<20))
+			wantErr(t, err, syscall.ENOSPC)
+			return func() { must(t, errors.Join(f.Close(), os.Remove(f.Name()))) }
+		})
+	})
+}
+
+//go:linkname stopMerges github.com/dgraph-io/badger/v4.(*DB).stopCompactions
+func stopMerges(*badger.DB)
+
+//go:linkname startMerges github.com/dgraph-io/badger/v4.(*DB).startCompactions
+func startMerges(*badger.DB)
+
+// Level 0 is full, so writes wait for its merge. That cannot delete one of the files.
+func TestAMergeCannotDeleteATable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		s := openTest(t, dir, Options{memTable: 1 << 20})
+		stopMerges(s.db)
+		var done atomic.Bool
+		go func() {
+			for i := range 500 {
+				if tx, err := s.Begin(t.Context(), ReadWrite); err == nil && tx.Put(fmt.Append(nil, i), make([]byte, 50<<10)) == nil {
+					_ = tx.Commit() // all rows are counted below
+				}
+			}
+			done.Store(true)
+		}()
+		time.Sleep(time.Second)
+		same(t, "writes wait", done.Load(), false)
+		must(t, os.Remove(filepath.Join(dir, "000003.sst")))
+		startMerges(s.db)
+		time.Sleep(20 * time.Second)
+		if !done.Load() {
+			panic("writes still wait, and so would Close")
+		}
+		tx := begin(t, s, ReadOnly)
+		n, err := tx.Count(nil)
+		must(t, errors.Join(err, tx.Abort(), s.Close()))
+		same(t, "rows", n, 500)
+	})
+}
+
+// A write to KEYREGISTRY that is cut short would cost the store, so there is none after the first start.
+func TestKeyRegistryStaysAsItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		var was []byte
+		for range 2 {
+			s := openTest(t, dir, Options{})
+			put(t, s, "k", "v")
+			must(t, s.Close())
+			now, err := os.ReadFile(filepath.Join(dir, "KEYREGISTRY"))
+			if must(t, err); was != nil {
+				same(t, "KEYREGISTRY", now, was)
+			}
+			was = now
+			time.Sleep(10 * 365 * 24 * time.Hour)
+		}
+	})
 }
 
 func TestAMergeCannotReadABlock(t *testing.T) {
