@@ -130,3 +130,35 @@ func TestOtherTopicsForAMoment(t *testing.T) {
 		}
 	})
 }
+
+// Connect sees other topics of the same names, and guard's first look the right ones.
+func TestOtherTopicsAtConnect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, right := memBrokers(t, 1)
+		_, wrong := memBrokers(t, 1)
+		var at atomic.Pointer[memnet.Net]
+		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}
+		w.cfg.Dial = func(ctx context.Context, kind, addr string) (net.Conn, error) {
+			return at.Load().DialFrom("n")(ctx, kind, addr)
+		}
+		for _, network := range []*memnet.Net{wrong, right} {
+			at.Store(network)
+			if err := commitlog.Init(t.Context(), w.cfg); err != nil {
+				t.Fatal(err)
+			}
+		}
+		a, from := w.start(), map[dsv.Partition]commitlog.Cursor{}
+		for _, p := range a.Partitions() {
+			from[p] = commitlog.Cursor{TopicID: a.TopicID(p)}
+		}
+		a.stop()
+		at.Store(wrong)
+		n := w.open()
+		at.Swap(right).Reset("n", brokers)
+		time.Sleep(200 * time.Millisecond)
+		n.read(from)
+		time.Sleep(time.Minute)
+		n.append(0, "a")
+		n.waitCount(0, 1)
+	})
+}

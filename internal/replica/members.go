@@ -195,10 +195,12 @@ func (r *Replica) Lost() bool {
 }
 
 // Leave has this store neither read nor write its log again, also after a restart: the operator builds a new one on its state.
-// A disk that is too full to note that takes no writes either.
-func (r *Replica) Leave() {
-	r.cfg.Log.Leave()
-	_ = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(leftKey(r.cfg.Log.Generation()), nil) })
+// A disk that is too full to note that takes no writes either. A log after that generation stays: another run may have made it meanwhile.
+func (r *Replica) Leave(generation int) {
+	if own := r.cfg.Log.Generation(); own <= generation {
+		r.cfg.Log.Leave()
+		_ = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(leftKey(own), nil) })
+	}
 }
 
 // ErrEnded refuses a record after the end of a closed log: nobody would read it.

@@ -86,7 +86,7 @@ type Source struct {
 	Current      func() bool              // see replica; this, Fresh, Stuck and Leave: nil before the node reads the log
 	Fresh        func(spare bool) bool
 	Stuck        func() error
-	Leave        func()
+	Leave        func(generation int)
 	NextLog      func(generation int) (Report, error) // see Node.NextLog
 	LacksKeepers func() int                           // see Report; nil if the node waits for a log, and need not restart for it
 }
@@ -141,8 +141,8 @@ func Serve(conn *tls.Conn, authorized func(), from *Source, log *slog.Logger) {
 			err = answer(conn, Report{}, err)
 			break
 		}
-		if q.Leave && from.Leave != nil && from.Config().Generation <= q.Generation { // another run may have made a new log meanwhile
-			from.Leave()
+		if q.Leave && from.Leave != nil {
+			from.Leave(q.Generation)
 		}
 		fresh := !q.Fresh || from.Whole != nil && from.Whole() && from.Fresh(false)
 		r, fault := from.Report()

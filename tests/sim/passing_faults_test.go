@@ -81,28 +81,35 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 	}
 }
 
-// Three nodes start while a leader of Kafka answers them that was deposed, and does not know of that for 2 s.
-func TestAStartAtADeposedLeader(t *testing.T) {
-	withPartitions(t, 1, func(w *world) {
-		w.put(0, simPath("K1"), "old")
-		time.Sleep(2 * time.Second)
-		end := w.fork(nil, false)
-		endOldEpochs(w.broker.Fake())
-		w.must(w.broker.Fake().MoveTopicPartition("sim.log", 0, 0)) // the next leader epoch
-		time.Sleep(2 * time.Second)
-		w.put(0, simPath("K1"), "new")
-		time.Sleep(2 * time.Second)
-		w.deposed.Store(new(w.nodes[2:]))
-		for i := 2; i < 5; i++ {
-			w.stopNode(i)
-			w.start(i)
-		}
-		time.Sleep(2 * time.Second)
-		end()
-		w.restartFor(20 * time.Second)
-		w.mustRead(4, "K1", "new")
-		w.put(4, simPath("K1"), "newer")
-	})
+// A leader of Kafka answers three nodes that was deposed, and does not know of that for 2 s.
+func TestADeposedLeader(t *testing.T) {
+	for name, meet := range map[string]func(*world, int){
+		"at their start": func(w *world, i int) { w.stopNode(i); w.start(i) },
+		"while they run": func(w *world, i int) { w.net.Reset(host(i), brokerHost) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPartitions(t, 1, func(w *world) {
+				w.put(0, simPath("K1"), "old")
+				time.Sleep(2 * time.Second)
+				end := w.fork(nil, false)
+				endOldEpochs(w.broker.Fake())
+				w.must(w.broker.Fake().MoveTopicPartition("sim.log", 0, 0)) // the next leader epoch
+				time.Sleep(2 * time.Second)
+				w.put(0, simPath("K1"), "new")
+				time.Sleep(2 * time.Second)
+				w.deposed.Store(new(w.nodes[2:]))
+				for i := 2; i < 5; i++ {
+					w.net.DelayBoth(host(i), deposedHost, time.Millisecond)
+					meet(w, i)
+				}
+				time.Sleep(2 * time.Second)
+				end()
+				w.restartFor(time.Minute)
+				w.mustRead(4, "K1", "new")
+				w.put(4, simPath("K1"), "newer")
+			})
+		})
+	}
 }
 
 // Kafka knows no topic for a while, and then has the same ones again.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/faults"
 )
@@ -153,6 +154,28 @@ func TestALateRequestToLeave(t *testing.T) {
 		if <-done == nil {
 			w.t.Error("both runs have made a log")
 		}
+		w.put(0, simPath("K1"), "new")
+	})
+}
+
+// The same request arrives when n1 has changed to the next log, and has read nothing of it yet.
+func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
+	withTLS(t, func(w *world) {
+		member := w.nodes[0].replica().Config().KeyOf("n1")
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		time.Sleep(10 * time.Second)
+		tool, key := w.openTool(io.Discard)
+		_ = tool.RebuildLog(context.Background(), key, setup.Rebuilding{}) // it waits in vain: nobody restarts the nodes yet
+		w.must(tool.Close())
+		w.net.DelayBoth(host(0), brokerHost, 50*time.Millisecond)
+		go w.restartEnded()
+		for r := w.nodes[0].replica(); r == nil || r.Log().Generation() == 0; r = w.nodes[0].replica() {
+			time.Sleep(10 * time.Millisecond)
+		}
+		late := w.askAsAdmin(0)
+		late.Author, late.Key, late.Member = auth.Operator, key, member
+		_, _ = late.Leave(context.Background(), 0) // the node may have no report yet
+		w.restartFor(time.Minute)
 		w.put(0, simPath("K1"), "new")
 	})
 }
