@@ -34,7 +34,7 @@ func brokerCommand(h hangups) *cobra.Command {
 		Use:   "broker --data-dir DIR",
 		Short: "Run the embedded log broker, for one machine",
 		Long: "Run the embedded broker: one machine's ordered log where there is no Apache Kafka. It fsyncs what it\n" +
-			"acknowledges. It has no replicas: its disk is the log.",
+			"acknowledges, but does not notice when that fails. It has no replicas: its disk is the log.",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if plain {

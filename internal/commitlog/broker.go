@@ -37,8 +37,8 @@ type BrokerConfig struct {
 }
 
 // Broker is an embedded Kafka broker, for one machine and for tests. What it
-// acknowledged it serves again after a kill or a power cut, with the same
-// offsets, append times and topic ids. It forgets producers in a kill, so a
+// acknowledged it serves again after a kill or a power cut, unless a sync has failed: kfake ignores that. It has the same
+// offsets, append times and topic ids then. It forgets producers in a kill, so a
 // record that was under way may then appear twice.
 //
 // Whoever can connect, which with TLS is whoever its tls.Config lets in, can read and write all

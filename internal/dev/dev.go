@@ -187,7 +187,7 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 	}
 	self := cfg.Self()
 	cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = onLoopback(self.API), onLoopback(self.Peer), onLoopback(self.Gossip)
-	w.Logger = c.opt.Logger
+	w.Logger, w.NewLog = c.opt.Logger, true // nothing here starts a node again, so each start must look for a new log
 	n, err := node.New(cfg, w)
 	if err != nil {
 		return err

@@ -2,8 +2,10 @@ package dev_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/dev"
+	"github.com/dsvault/dsv/internal/setup"
 )
 
 // cluster starts five nodes in one process and gives an operator's session on
@@ -148,5 +151,28 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 	}
 	if want := []string{"DSV_ADDR", "DSV_CA", "DSV_CA_PEM", "DSV_TOKEN_FILE", "DSV_TOKEN", "DSV_ADMIN_TOKEN_FILE", "DSV_NAMESPACE"}; !slices.Equal(names, want) {
 		t.Errorf("exports of %q, want %q", names, want)
+	}
+}
+
+// After dsvctl log rebuild the nodes end, and nothing starts them. The next start of the cluster must follow the new log.
+func TestAStartAfterARebuild(t *testing.T) {
+	dir := t.TempDir()
+	c, err1 := dev.Start(t.Context(), dev.Options{Dir: dir})
+	tool, err2 := setup.Open(dir, io.Discard)
+	key, err3 := setup.OperatorKey(setup.Layout{Dir: dir}.OperatorKey(1))
+	if err := errors.Join(err1, err2, err3); err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	go func() { <-c.Node("n1").Failed(); cancel() }()
+	err1 = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true})
+	if err := errors.Join(tool.Close(), c.Close()); err != nil || !errors.Is(ctx.Err(), context.Canceled) {
+		t.Fatal(err, err1)
+	}
+	co, s := session(t, cluster(t, dev.Options{Dir: dir}), "n1")
+	p := path(t, "a", "K")
+	if _, err := co.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
+		t.Error(err)
 	}
 }

@@ -39,7 +39,7 @@ type World struct {
 	Identity *identity.Identity
 	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
 	Memory bool
-	// NewLog says that the Node before this one has ended to follow another log. Serve sets it.
+	// NewLog says that the Node before this one may have ended to follow another log. Serve sets it.
 	NewLog bool
 	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
 	PollKeepers time.Duration
