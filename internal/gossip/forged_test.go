@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"crypto/rand"
 	"encoding/binary"
+	"errors"
+	"log/slog"
 	"net"
-	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -22,8 +22,6 @@ const (
 	lastNumber   = 1<<32 - 1 // of memberlist's incarnations
 	someMeta     = "0123456789abcdef"
 	trueVersions = "\x01\x05\x02\x00\x00\x00"
-	suspectType  = 3
-	deadType     = 5
 )
 
 // str and number are msgpack.
@@ -38,9 +36,9 @@ func saysAlive(id dsv.NodeID, n uint32, ip []byte, meta, versions string) string
 		str("Addr") + str(string(ip)) + str("Port") + number(7946) + str("Meta") + str(meta) + str("Vsn") + str(versions)
 }
 
-// accuses is memberlist's message that a member is suspect or dead.
-func accuses(kind byte, id dsv.NodeID, n uint32, from string) string {
-	return string(kind) + "\x83" + str("Incarnation") + number(n) + str("Node") + str(string(id)) + str("From") + str(from)
+// saysDead is memberlist's message that a member is dead.
+func saysDead(id dsv.NodeID, n uint32) string {
+	return "\x05\x83" + str("Incarnation") + number(n) + str("Node") + str(string(id)) + str("From") + str("x")
 }
 
 // packet seals messages with the gossip key.
@@ -67,23 +65,36 @@ func (g *group) startAll() (thief Transport) {
 	return thief
 }
 
-// With the gossip key alone: he tells the nodes one by one that all others are dead. Among so many, such words would go round for ever.
-func TestForgedDeathsEndWithTheirSender(t *testing.T) {
-	bubble(t, 15, func(t *testing.T, g *group) {
-		thief := g.startAll()
-		for _, to := range slices.Repeat(g.ids, 3) {
-			for _, about := range g.ids {
-				if about != to {
-					_, _ = thief.WriteTo(packet(accuses(deadType, about, lastNumber, "x")), host(to)+":7946")
-				}
-			}
-			time.Sleep(7 * time.Second)
+// With the gossip key alone: he says that n2 is dead, with the highest number that n1 takes. If n2 could not refute that, the word
+// would go round for ever among fifteen members.
+func TestAForgedDeathIsRefuted(t *testing.T) {
+	survives(t, func(n1 *Gossip, addr string) {
+		n2 := New(Config{Self: "n2", Incarnation: dsv.NewIncarnation(), Bind: "127.0.0.1:0", Key: key, LogKey: logKey,
+			Sealed: func() bool { return false }, Logger: slog.New(slog.DiscardHandler)})
+		n1.SetMembers(map[dsv.NodeID]string{"n2": "127.0.0.1:1"})
+		n2.SetMembers(map[dsv.NodeID]string{"n1": addr})
+		conn, err := net.Dial("udp", addr)
+		if err = errors.Join(err, n2.Start(t.Context())); err != nil {
+			t.Fatal(err)
 		}
-		_ = thief.Shutdown()
-		g.within(5*time.Minute, "all are alive", alive)
-		for range 30 {
-			time.Sleep(10 * time.Second)
-			g.within(0, "all stay alive", alive)
+		defer n2.Close()
+		defer conn.Close()
+		becomes := func(want Status, limit time.Duration) bool {
+			for end := time.Now().Add(limit); n1.Member("n2").Status != want && time.Now().Before(end); {
+				time.Sleep(time.Millisecond)
+			}
+			return n1.Member("n2").Status == want
+		}
+		becomes(Alive, 15*time.Second)
+		for _, n := range []string{number(lastNumber), "\xcf\x00\x00\x00\x00\xff\xff\xff\xff", "\xd2\xff\xff\xff\xff", "\xd1\xff\xff", "\xff"} {
+			_, _ = conn.Write(packet(strings.Replace(saysDead("n2", 7), number(7), n, 1)))
+			if becomes(Dead, 200*time.Millisecond) {
+				t.Fatalf("n1 takes the number %q", n)
+			}
+		}
+		_, _ = conn.Write(packet(saysDead("n2", uint32(time.Now().Unix()))))
+		if !becomes(Dead, 5*time.Second) || !becomes(Alive, 25*time.Second) {
+			t.Errorf("n2 stays %s", n1.Member("n2").Status)
 		}
 	})
 }
@@ -102,40 +113,6 @@ func TestForgedAliveIsNotCurrent(t *testing.T) {
 			t.Errorf("n2 is %+v", m)
 		}
 	})
-}
-
-// With the gossip key alone: memberlist keeps each suspicion until its timer ends, even if it is refuted.
-func TestSuspicionsTakeLittleMemory(t *testing.T) {
-	heap := func() int64 {
-		var m runtime.MemStats
-		runtime.GC()
-		runtime.ReadMemStats(&m)
-		return int64(m.HeapAlloc)
-	}
-	for name, c := range map[string]struct{ pairs, from int }{"long": {1, 60_000}, "many": {120, 1}} {
-		survives(t, func(g *Gossip, addr string) {
-			g.SetMembers(map[dsv.NodeID]string{"n2": "127.0.0.2:7946"})
-			conn, err := net.Dial("udp", addr)
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer conn.Close()
-			before, n := heap(), uint32(0)
-			for began := time.Now(); time.Since(began) < 2*time.Second; time.Sleep(100 * time.Microsecond) {
-				var all []string
-				for range c.pairs {
-					n++
-					all = append(all, saysAlive("n2", n, []byte{127, 0, 0, 2}, someMeta, trueVersions), accuses(suspectType, "n2", n, strings.Repeat("x", c.from)))
-				}
-				_, _ = conn.Write(packet(all...))
-			}
-			if grown := heap() - before; grown > 10<<20 || g.Member("n2").Status == Unknown {
-				t.Errorf("%s: %d MiB in two seconds, and n2 is %s", name, grown>>20, g.Member("n2").Status)
-			} else {
-				t.Logf("%s: %d KiB", name, grown>>10)
-			}
-		})
-	}
 }
 
 // With the gossip key alone: a few packets, once. Twelve minutes later n5 starts anew, as with an empty disk.

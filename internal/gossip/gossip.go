@@ -160,7 +160,7 @@ func (g *Gossip) repeat(f func(), pause time.Duration) {
 }
 
 // rejoin asks those who are missing: at the start, and after a cut so long that both sides gave the other up. Where no
-// packet arrives, only this brings States. To ask all would spread a forged death faster than it is forgotten.
+// packet arrives, only this brings States.
 func (g *Gossip) rejoin() {
 	for _, m := range g.those(func(m *member) bool { return !m.alive || !m.current() }) {
 		if _, err := g.ml.Join([]string{m.listed}); g.ctx.Err() != nil {

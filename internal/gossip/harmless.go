@@ -3,6 +3,7 @@ package gossip
 import (
 	"crypto/cipher"
 	"encoding/binary"
+	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
@@ -85,12 +86,14 @@ func values(b []byte, n int) bool {
 			n += int(kind & 0x0f)
 		case kind <= 0xbf: // a short string
 			size += int(kind & 0x1f)
-		case kind >= 0xcc && kind <= 0xd3: // integers
+		case kind == 0xcc, kind == 0xcd, kind == 0xd0, kind == 0xd1: // short integers
 			size += 1 << (kind & 3)
+		case (kind == 0xce || kind == 0xd2) && len(b) >= 5 && int64(binary.BigEndian.Uint32(b[1:])) <= time.Now().Unix():
+			size += 4 // a node refutes its death with a higher number. So there must be one, and this limit rises
 		case (kind == 0xc4 || kind == 0xd9) && len(b) >= 2: // bytes or a string
 			size = 2 + int(b[1])
-		case (kind == 0xc5 || kind == 0xda) && len(b) >= 3:
-			size = 3 + int(binary.BigEndian.Uint16(b[1:]))
+		case (kind == 0xc5 || kind == 0xda) && len(b) >= 3 && b[1] == 0: // no long ones: memberlist keeps each suspicion for half a minute
+			size = 3 + int(b[2])
 		default:
 			return false
 		}

@@ -26,14 +26,16 @@ func TestHarmless(t *testing.T) {
 	}
 	for m, want := range map[string]bool{
 		"\x00\x80": true,
-		"\x0csums\x07\x02\x00\x02\x00\x01\x00\x80\x08":     true,
-		"\x0csums\x07\x02\x00\x02\x00\x02\x00\x80\x09\x80": false,
-		"\x07\x01\x00\x05\x07\x01\x00\x01\x09":             false,
-		"\x00\x81\xa1x\xc9\xff\xff\xff\xff\xff":            false, // a time of 4 GiB
-		"\x00\x81\xa1x\xc5\xff\xff":                        false,
-		"\x07\x09\x00":                                     false,
-		"\x0csums\x09\x80":                                 false,
-		"":                                                 false,
+		"\x0csums\x07\x02\x00\x02\x00\x01\x00\x80\x08":            true,
+		"\x0csums\x07\x02\x00\x02\x00\x02\x00\x80\x09\x80":        false,
+		"\x07\x01\x00\x05\x07\x01\x00\x01\x09":                    false,
+		"\x00\x81\xa1x\xc9\xff\xff\xff\xff\xff":                   false, // a time of 4 GiB
+		"\x00\x81\xa1x\xc5\xff\xff":                               false,
+		"\x03\x81\xa4From\xda\x00\xff" + strings.Repeat("x", 255): true,
+		"\x03\x81\xa4From\xda\x01\x00" + strings.Repeat("x", 256): false, // memberlist would keep it for half a minute
+		"\x07\x09\x00":     false,
+		"\x0csums\x09\x80": false,
+		"":                 false,
 	} {
 		if harmlessPacket([]byte(m)) != want {
 			t.Errorf("the packet %q", m)

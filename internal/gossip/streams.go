@@ -58,7 +58,6 @@ func (t *transport) admit() {
 			if !harmlessPacket(open(t.key, p.Buf, nil)) {
 				continue
 			}
-			time.Sleep(time.Duration(len(p.Buf)) * time.Microsecond) // a megabyte a second: memberlist keeps each suspicion for half a minute
 			select {
 			case t.packets <- p:
 			case <-t.closing:

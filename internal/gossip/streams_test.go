@@ -97,7 +97,7 @@ func TestTheLongestListFits(t *testing.T) {
 		for i := range 254 {
 			id := fmt.Sprintf("%064d", i)
 			members[dsv.NodeID(id)] = "127.0.0.1:1"
-			list = fmt.Appendf(list, "\x86\xa4Name\xd9\x40%s\xa4Addr\xb0%s\xa4Port\xcd\xff\xff\xa4Meta\xb0%016d\xabIncarnation\xce\x7f\xff\xff\xff\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00", id, []byte(net.IPv6loopback), i)
+			list = fmt.Appendf(list, "\x86\xa4Name\xd9\x40%s\xa4Addr\xb0%s\xa4Port\xcd\xff\xff\xa4Meta\xb0%016d\xabIncarnation\xce\x3f\xff\xff\xff\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00", id, []byte(net.IPv6loopback), i)
 		}
 		g.SetMembers(members)
 		nonce, head := make([]byte, 12), binary.BigEndian.AppendUint32([]byte{sealedType}, uint32(1+12+len(list)+16))
