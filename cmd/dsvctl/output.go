@@ -93,7 +93,7 @@ func yamlOf(b []byte) ([]byte, error) {
 
 // oldYAML are strings that readers of YAML 1.1 take for something else, at least by
 // their first letter, and that the library writes without quotes.
-var oldYAML = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off|[^a-z].*)$`)
+var oldYAML = regexp.MustCompile(`(?is)^(y|n|yes|no|on|off|[^a-z].*)$`)
 
 // plain takes JSON's brackets and quotes away, where no YAML needs them.
 func plain(n *yaml.Node) {

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/tls"
 	"encoding/binary"
 	"errors"
@@ -49,7 +50,8 @@ func (b *Broker) stamp() {
 		Keys: []kmsg.Key{kmsg.Produce}, TopLevel: true, Count: -1,
 		When: func(req kmsg.Request) bool {
 			now := time.Now().Add(time.Duration(b.ahead.Load()))
-			for _, topic := range req.(*kmsg.ProduceRequest).Topics {
+			for i, topic := range req.(*kmsg.ProduceRequest).Topics {
+				req.(*kmsg.ProduceRequest).Topics[i].Topic = cmp.Or(topic.Topic, string(topic.TopicID[:])) // kfake panics on two unknown topics without names
 				for _, p := range topic.Partitions {
 					b.stampBatch(p.Records, now)
 				}

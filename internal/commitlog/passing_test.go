@@ -162,3 +162,28 @@ func TestOtherTopicsAtConnect(t *testing.T) {
 		n.waitCount(0, 1)
 	})
 }
+
+// A node appends to the first partition of both topics after they were deleted. kfake would panic on that request.
+func TestTheBrokerBearsRecordsForDeletedTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, network := memBrokers(t, 1)
+		w := &world{t: t, cfg: newConfig(b.Addrs()), broker: b}
+		w.cfg.Dial = network.DialFrom("n")
+		if err := commitlog.Init(t.Context(), w.cfg); err != nil {
+			t.Fatal(err)
+		}
+		a := w.start()
+		a.append(0, "x")
+		a.append(commitlog.Control, "x")
+		if err := errors.Join(b.Fake().DeleteTopic(w.cfg.Cluster+".log"), b.Fake().DeleteTopic(w.cfg.Cluster+".control")); err != nil {
+			t.Fatal(err)
+		}
+		for range 10 {
+			_, _ = a.Append(0, []byte("y"), nil), a.Append(commitlog.Control, []byte("y"), nil)
+			time.Sleep(time.Second)
+		}
+		if a.Gone() == "" {
+			t.Error("the node does not learn that the topics are gone")
+		}
+	})
+}

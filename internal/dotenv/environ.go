@@ -91,7 +91,7 @@ func (f *File) PlainValues() map[string][]byte {
 // Dropped lists the names that have a value in the text before, and none in after or in the template that
 // after is made from. It skips lines that it cannot read, unless both texts have such: then they are no .env files.
 func Dropped(before, after, template []byte) (names []string) {
-	before = regexp.MustCompile("(?m)=`[^`]*`\r?$").ReplaceAll(before, []byte("=x")) // lines within back-ticks are a value, and must not be shown
+	before = regexp.MustCompile(`(?ms)^([^=#\n]*=[ \t]*)(?:('[^']*'|"(?:\\.|[^"\\])*")|(\x60)[^\x60]+(\x60))`).ReplaceAll(before, []byte("$1$2$3$4")) // lines within back-ticks are a value, and must not be shown
 	old, oldFaults := smartGrammar.scan(before)
 	next, faults := smartGrammar.scan(after)
 	if len(oldFaults) > 0 && len(faults) > 0 {

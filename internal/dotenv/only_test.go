@@ -30,8 +30,13 @@ func TestOnlyKeepsTheRuleForOtherText(t *testing.T) {
 
 // The dialects node and dotenv put some values of many lines in back-ticks. Their lines are no names, and must not be shown.
 func TestDroppedShowsNothingOfAValue(t *testing.T) {
-	before := "A=`it's \"x\"\nhunter2=s3cr3t\nend`\nB=`by\nhand`\n"
-	if got := Dropped([]byte(before), []byte("A=new\n"), []byte("A=secret(A)\n")); len(got) != 1 || got[0] != "B" {
-		t.Errorf("it names %q", got)
+	for _, before := range []string{
+		"A=`it's \"x\"\nhunter2=s3cr3t\nend`\nB=`by\nhand`\n",
+		"A = `x\nhunter2=s3cr3t\nend` # note\nB=mine\n",
+		"A='x=`'\nB=mine\nA='`\nx'\n",
+	} {
+		if got := Dropped([]byte(before), []byte("A=new\n"), []byte("A=secret(A)\n")); len(got) != 1 || got[0] != "B" {
+			t.Errorf("in %q it names %q", before, got)
+		}
 	}
 }

@@ -8,11 +8,13 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -141,9 +143,17 @@ func (r *run) addOrRemove(rnd *rand.Rand) string {
 	return fmt.Sprint(old.id, " leaves")
 }
 
+// rebuild runs dsvctl log rebuild. The operator adds --close and --trust when it advises them, but never --newest, which may lose writes.
 func (r *run) rebuild(rnd *rand.Rand, how setup.Rebuilding, ended func()) {
+	honest := lists.Pick(r.nodes, func(s *slot) (string, bool) { return string(s.id), !r.enemy.is(s) })
 	r.operate(rnd, func(ctx context.Context, tool *setup.Runner, key ed25519.PrivateKey) error {
-		return tool.RebuildLog(ctx, key, how)
+		err := tool.RebuildLog(ctx, key, how)
+		how.Close = how.Close || strings.Contains(fmt.Sprint(err), "add --close")
+		if strings.Contains(fmt.Sprint(err), "--trust NODE,NODE") {
+			how.Trust = honest
+			r.done.add("(operator names whom he trusts)")
+		}
+		return err
 	}, ended)
 }
 
