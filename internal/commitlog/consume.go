@@ -241,8 +241,7 @@ func (l *Log) partition(p dsv.Partition, t kgo.FetchTopic, fp kgo.FetchPartition
 		return ""
 	}
 	l.health.doubt()
-	_, epoch, _ := l.cl.PartitionLeader(t.Topic, fp.Partition)
-	return at.fail(fp.Err, epoch, fp.HighWatermark == 0 && fp.LogStartOffset == 0) // both are 0 only if no fetch was answered
+	return at.fail(fp.Err, fp.HighWatermark == 0 && fp.LogStartOffset == 0) // both are 0 only if no fetch was answered
 }
 
 // admit moves on by one record, or tells why it cannot be the next one.
@@ -267,15 +266,15 @@ func (at *reading) admit(r *kgo.Record) string {
 // fail judges an error of a fetch. One that tells of loss stops the partition at once, any other when it persists.
 // A broker that is away, has a bad certificate, refuses this node or lacks the topic (guard judges
 // that) tells nothing of the log: that is mended from outside, and the partition is merely not read.
-func (at *reading) fail(err error, leaderEpoch int32, noFetch bool) string {
+func (at *reading) fail(err error, noFetch bool) string {
 	switch _, lost := errors.AsType[*kgo.ErrDataLoss](err); {
 	case lost:
 		return "records lost: " + err.Error()
 	case errors.Is(err, kgo.ErrMaxDecompress):
 		return fmt.Sprintf("the batch at offset %d is compressed: somebody has changed compression.type of the topic, or no node has written it", at.next)
-	case errors.Is(err, kerr.OffsetOutOfRange) && leaderEpoch >= at.epoch: // an older leader may just be deposed
+	case errors.Is(err, kerr.OffsetOutOfRange): // a deposed leader says so too. But while a node waits to see, others could read and write behind the loss
 		return fmt.Sprintf("records lost: offset %d, where to go on, is not in the log", at.next)
-	case noFetch && !errors.Is(err, kerr.OffsetOutOfRange), errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
+	case noFetch, errors.Is(err, kerr.TopicAuthorizationFailed), errors.Is(err, kerr.UnknownTopicID):
 		return ""
 	case time.Since(at.failed) > failingGap: // the client library hands on no fetch that brings nothing
 		at.failing = time.Now()

@@ -52,10 +52,10 @@ func TestFail(t *testing.T) {
 		} {
 			at := &reading{next: 5}
 			noFetch := c.err == kerr.SaslAuthenticationFailed
-			first := at.fail(c.err, 0, noFetch)
+			first := at.fail(c.err, noFetch)
 			for range c.at / time.Second {
 				time.Sleep(time.Second)
-				first = at.fail(c.err, 0, noFetch)
+				first = at.fail(c.err, noFetch)
 			}
 			if (first != "") != c.stopped {
 				t.Errorf("%v after %v: %q", c.err, c.at, first)
@@ -69,25 +69,12 @@ func TestFailAfterAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, outage := range []error{new(kgo.ErrFirstReadEOF), kerr.TopicAuthorizationFailed} {
 			at := &reading{next: 5}
-			at.fail(errors.New("crc"), 0, false)
+			at.fail(errors.New("crc"), false)
 			time.Sleep(time.Hour)
-			at.fail(outage, 0, false)
-			if why := at.fail(errors.New("crc"), 0, false); why != "" {
+			at.fail(outage, false)
+			if why := at.fail(errors.New("crc"), false); why != "" {
 				t.Errorf("after %T: %s", outage, why)
 			}
-		}
-	})
-}
-
-// A leader of an older epoch may be deposed, so its word that the log is shorter counts only if it lasts. That holds for an empty log too.
-func TestFailAtAnOlderLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		at, began := &reading{next: 5, epoch: 2}, time.Now()
-		for at.fail(kerr.OffsetOutOfRange, 1, true) == "" && time.Since(began) < time.Hour {
-			time.Sleep(time.Second)
-		}
-		if time.Since(began) != maxFailing {
-			t.Errorf("it stops after %v", time.Since(began))
 		}
 	})
 }

@@ -20,7 +20,7 @@ type lab struct {
 	dir   string // for programs
 	limit time.Duration
 
-	unchanged map[string]string // test programs without edits, by package
+	unchanged map[string]string // test programs without edits, by test
 	passes    map[trial]bool    // with the unchanged code
 }
 
@@ -46,15 +46,21 @@ type catch struct {
 	output string
 }
 
+// exact is the random simulation in the build of make sim.
+const exact = "TestExact"
+
 var errSurvived = errors.New("no test failed")
 
 // hunt runs trials until one fails. A fixed schedule is run once.
 func (l *lab) hunt(ctx context.Context, v overlay.Variant) (c catch, err error) {
 	c.trial = trial{"./tests/sim", "TestRandom", v.Seed}
+	if v.Machines {
+		c.test = exact
+	}
 	if v.Fixed != nil {
 		c.trial = trial{pkg: v.Fixed.Pkg, test: v.Fixed.Test}
 	}
-	program, err := l.build(ctx, c.pkg, v.Edits)
+	program, err := l.build(ctx, c.trial, &v)
 	if err != nil {
 		return c, err
 	}
@@ -83,14 +89,14 @@ func (l *lab) control(ctx context.Context, c *catch) (err error) {
 	if l.passes[c.trial] {
 		return nil
 	}
-	if l.unchanged[c.pkg] == "" {
-		if l.unchanged[c.pkg], err = l.build(ctx, c.pkg, nil); err != nil {
+	if l.unchanged[c.test] == "" {
+		if l.unchanged[c.test], err = l.build(ctx, c.trial, nil); err != nil {
 			return err
 		}
 	}
 	limited, cancel := context.WithTimeout(ctx, l.limit)
 	defer cancel()
-	output, what, err := l.run(limited, l.unchanged[c.pkg], c.trial)
+	output, what, err := l.run(limited, l.unchanged[c.test], c.trial)
 	if what != "" {
 		err = errors.New(what)
 	}
@@ -111,13 +117,16 @@ func (l *lab) run(ctx context.Context, program string, t trial) (output, what st
 		}
 	}
 	defer func() {
-		if what == "" || program != l.unchanged[t.pkg] { // else somebody has to read what the nodes said
+		if what == "" || program != l.unchanged[t.test] { // else somebody has to read what the nodes said
 			_ = os.RemoveAll(scratch)
 		}
 	}()
 	args := []string{"-test.v", "-test.run", "^" + t.test + "$"}
 	if t.seed != 0 {
 		args = append(args, "-seed", fmt.Sprint(t.seed), "-seeds", "1", "-length", "60s")
+	}
+	if t.test == exact {
+		args = append(args, "-alone", "-test.cpu=1")
 	}
 	cmd := command(ctx, filepath.Join(l.root, t.pkg), program, args...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+scratch)

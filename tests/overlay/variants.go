@@ -8,6 +8,8 @@ type Variant struct {
 	// Odd ones have 2 of 4 shards, and those of 2, 6, 10 … have a hostile node. Where a variant
 	// needs a rare fault, this is a seed that has it early.
 	Seed uint64
+	// Machines says that it needs the faults of disks and Kafka which only the build of make sim has.
+	Machines bool
 	// Fixed, if it is set, is run in place of the random simulation, which cannot model the fault.
 	Fixed *Schedule
 }
@@ -20,9 +22,8 @@ var Variants = []Variant{
 	// Writes.
 
 	// A holder acknowledges a shard that is not on its disk yet.
-	{Name: "ack-before-sync", Edits: []Edit{
-		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}},
-		Fixed: &Schedule{"./internal/replica", "TestFailedDiskIsNeverAcknowledged", "the simulation's disks keep what was not synced"}},
+	{Name: "ack-before-sync", Seed: 1, Machines: true, Edits: []Edit{
+		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
 		{"internal/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
@@ -100,4 +101,19 @@ var Variants = []Variant{
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
 		{"internal/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
+
+	// Disks and logs.
+
+	// A merge deletes the old tables though it could not make a new one, as in Badger's release.
+	{Name: "merge-ignores-failure", Seed: 1, Machines: true, Edits: []Edit{
+		{"third_party/badger/levels.go", "cd.failed.Store(&err)", ""}}},
+	// MANIFEST names a table that is not synced.
+	{Name: "table-not-synced", Seed: 1, Machines: true, Edits: []Edit{
+		{"third_party/badger/table/table.go", "err = mf.Fd.Sync()", ""}}},
+	// A failed sync of a write-ahead log counts as a good one.
+	{Name: "failed-sync-counts", Seed: 1, Machines: true, Edits: []Edit{
+		{"internal/store/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
+	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
+	{Name: "rebuild-without-leaving", Seed: 1, Machines: true, Edits: []Edit{
+		{"internal/setup/reports.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }

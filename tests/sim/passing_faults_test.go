@@ -2,11 +2,14 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -81,35 +84,58 @@ func TestARebuildBearsAPassingFault(t *testing.T) {
 	}
 }
 
-// A leader of Kafka answers three nodes that was deposed, and does not know of that for 2 s.
-func TestADeposedLeader(t *testing.T) {
-	for name, meet := range map[string]func(*world, int){
-		"at their start": func(w *world, i int) { w.stopNode(i); w.start(i) },
-		"while they run": func(w *world, i int) { w.net.Reset(host(i), brokerHost) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withPartitions(t, 1, func(w *world) {
-				w.put(0, simPath("K1"), "old")
-				time.Sleep(2 * time.Second)
-				end := w.fork(nil, false)
-				endOldEpochs(w.broker.Fake())
-				w.must(w.broker.Fake().MoveTopicPartition("sim.log", 0, 0)) // the next leader epoch
-				time.Sleep(2 * time.Second)
-				w.put(0, simPath("K1"), "new")
-				time.Sleep(2 * time.Second)
-				w.deposed.Store(new(w.nodes[2:]))
-				for i := 2; i < 5; i++ {
-					w.net.DelayBoth(host(i), deposedHost, time.Millisecond)
-					meet(w, i)
+// Three nodes start while a leader of Kafka answers them that was deposed, and does not know of that for 2 s.
+func TestAStartAtADeposedLeader(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		end := w.fork(nil, false)
+		endOldEpochs(w.broker.Fake())
+		w.must(w.broker.Fake().MoveTopicPartition("sim.log", 0, 0)) // the next leader epoch
+		time.Sleep(2 * time.Second)
+		w.put(0, simPath("K1"), "new")
+		time.Sleep(2 * time.Second)
+		w.deposed.Store(new(w.nodes[2:]))
+		for i := 2; i < 5; i++ {
+			w.stopNode(i)
+			w.start(i)
+		}
+		time.Sleep(2 * time.Second)
+		end()
+		w.restartFor(20 * time.Second)
+		w.mustRead(4, "K1", "new")
+		w.put(4, simPath("K1"), "newer")
+	})
+}
+
+// Kafka comes back from a copy with an older leader epoch, which looks like a deposed leader. n5 has seen nothing newer.
+// The others must tell it of the loss at once.
+func TestALossUnderAnOlderEpoch(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		synctest.Wait()
+		w.must(os.CopyFS(w.dir+"/copy", os.DirFS(w.dir+"/broker0")))
+		w.net.CutBoth(host(4), brokerHost)
+		endOldEpochs(w.broker.Fake())
+		w.broker.Fake().ShufflePartitionLeaders()
+		time.Sleep(3 * time.Second)
+		for range 60 { // more than the log grows below
+			w.put(0, simPath("K1"), "new")
+		}
+		time.Sleep(time.Second)
+		w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))
+		w.startBroker()
+		w.healLog()
+		for range 10 {
+			time.Sleep(5 * time.Second)
+			if c, s, ok := w.session(4); ok {
+				if f, err := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) != "new" {
+					w.t.Fatalf("n5 reads %q", f.Value.Reveal())
 				}
-				time.Sleep(2 * time.Second)
-				end()
-				w.restartFor(time.Minute)
-				w.mustRead(4, "K1", "new")
-				w.put(4, simPath("K1"), "newer")
-			})
-		})
-	}
+			}
+		}
+	})
 }
 
 // Kafka knows no topic for a while, and then has the same ones again.

@@ -179,3 +179,50 @@ func TestARequestToLeaveBetweenTwoLogs(t *testing.T) {
 		w.put(0, simPath("K1"), "new")
 	})
 }
+
+// n5 is behind, and uses up its time for the rows that the command compares. It must still be asked to leave the log.
+func TestASlowNodeLeavesTheLog(t *testing.T) {
+	withTLS(t, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(2 * time.Second)
+		w.stopNode(4)
+		w.put(0, simPath("K1"), "new")
+		w.must(w.broker.Fake().DeleteTopic("sim.log"))
+		w.start(4)
+		time.Sleep(20 * time.Second)
+		var dials atomic.Int32 // to n5, once it has told its state
+		dials.Store(-1000)
+		tool, key := w.openTool(&hook{on: "n5  has its state", f: func() { dials.Store(0) }})
+		defer func() { _ = tool.Close() }()
+		dial, done := tool.Dial, make(chan error, 1)
+		tool.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := dial(ctx, network, addr)
+			if err == nil && addr == host(4)+":8400" && dials.Add(1) == 2 {
+				c = &stalling{Conn: c}
+			}
+			return c, err
+		}
+		began := time.Now()
+		go func() { done <- tool.RebuildLog(context.Background(), key, setup.Rebuilding{Newest: true}) }()
+		for len(done) == 0 {
+			w.restartFor(time.Second)
+		}
+		if err := <-done; err != nil || time.Since(began) < 5*time.Minute {
+			w.t.Fatalf("after %v: %v", time.Since(began), err)
+		}
+		w.mustRead(4, "K1", "new")
+	})
+}
+
+// stalling is a connection that brings nothing for over five minutes, after the handshake of TLS.
+type stalling struct {
+	net.Conn
+	reads int
+}
+
+func (c *stalling) Read(b []byte) (int, error) {
+	if c.reads++; c.reads == 3 {
+		time.Sleep(310 * time.Second)
+	}
+	return c.Conn.Read(b)
+}

@@ -1,6 +1,6 @@
 // Command runtime changes Go's runtime for one build, so that a testing/synctest bubble runs the same way
 // each time. It writes the changed files into the directory that it is given, and prints the flag for the go command.
-// No file of Go's installation is changed. The test must run with -cpu 1.
+// Further arguments name wrong variants of the product. No file of Go's installation is changed. The test must run with -cpu 1.
 //
 // One goroutine of a bubble runs at a time. It keeps its turn through system calls, garbage collection and
 // preemption, until it blocks. The next one is drawn from all that can run. All random numbers of the runtime,
@@ -13,6 +13,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -158,8 +159,12 @@ func main() {
 }
 
 func write(args []string) (flag string, err error) {
-	if len(args) != 1 {
-		return "", fmt.Errorf("name one directory for the changed files, not %d", len(args))
+	if len(args) == 0 {
+		return "", errors.New("name a directory for the changed files")
+	}
+	wrong, err := overlay.Choose(args[1:])
+	if err != nil {
+		return "", err
 	}
 	root, err := exec.Command("go", "env", "GOROOT").Output()
 	if err != nil {
@@ -177,6 +182,9 @@ func write(args []string) (flag string, err error) {
 	all = append(all, before("internal/runtime/maps/runtime.go", "// Functions below pushed from runtime.", hasher))
 	for i := range all {
 		all[i].File = filepath.Join(src, all[i].File)
+	}
+	for _, v := range wrong {
+		all = append(all, v.Edits...)
 	}
 	return overlay.Write("", args[0], append(slices.Concat(all, disks), smallTables))
 }
