@@ -73,7 +73,7 @@ set EDITOR='vim -i NONE'.`,
 			if code == exitOK || !terminal(a.stdin) || ctx.Err() != nil {
 				return exitError(code)
 			}
-			if answer, err := a.line(ctx, "Edit again? If not, your changes are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
+			if answer, err := a.line(ctx, "Edit again? If not, the changes that are not stored are gone. [Y/n] "); err != nil || answer != "" && answer[0]|' ' != 'y' {
 				return exitError(code)
 			}
 		}

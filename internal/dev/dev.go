@@ -136,7 +136,10 @@ func (c *Cluster) prepareDir(ctx context.Context) error {
 		return err
 	}
 	online := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Logger: c.opt.Logger}
-	return setup.Run(ctx, online, io.Discard)
+	if err := setup.Run(ctx, online, io.Discard); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+		return err
+	}
+	return nil // the nodes tell that the log is gone, and must run for dsvctl log rebuild
 }
 
 // identity is that of a keeper or the broker: from its folder, or a new one in memory.

@@ -154,23 +154,27 @@ func wantNames(t *testing.T, c *dev.Cluster) {
 	}
 }
 
-// After dsvctl log rebuild the nodes end, and nothing starts them. The next start of the cluster must follow the new log.
+// The broker has lost all. The cluster must start, since dsvctl log rebuild needs the nodes. These end then, and nothing
+// starts them. The next start of the cluster must follow the new log.
 func TestAStartAfterARebuild(t *testing.T) {
-	dir := t.TempDir()
-	c, err1 := dev.Start(t.Context(), dev.Options{Dir: dir})
-	tool, err2 := setup.Open(dir, io.Discard)
-	key, err3 := setup.OperatorKey(setup.Layout{Dir: dir}.OperatorKey(1))
-	if err := errors.Join(err1, err2, err3); err != nil {
+	opt := dev.Options{Dir: t.TempDir()}
+	if err := errors.Join(cluster(t, opt).Close(), os.RemoveAll(opt.Dir+"/broker-data")); err != nil {
+		t.Fatal(err)
+	}
+	c := cluster(t, opt)
+	tool, err1 := setup.Open(opt.Dir, io.Discard)
+	key, err2 := setup.OperatorKey(setup.Layout{Dir: opt.Dir}.OperatorKey(1))
+	if err := errors.Join(err1, err2); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	go func() { <-c.Node("n1").Failed(); cancel() }()
-	err1 = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true})
+	err1 = tool.RebuildLog(ctx, key, setup.Rebuilding{})
 	if err := errors.Join(tool.Close(), c.Close()); err != nil || !errors.Is(ctx.Err(), context.Canceled) {
 		t.Fatal(err, err1)
 	}
-	co, s := session(t, cluster(t, dev.Options{Dir: dir}), "n1")
+	co, s := session(t, cluster(t, opt), "n1")
 	p := path(t, "a", "K")
 	if _, err := co.Write(t.Context(), s, p.NS, dsv.Op{Kind: dsv.OpCreate, Key: p.Key, Value: dsv.SecretOf([]byte("v"))}, coordinator.Meta{}); err != nil {
 		t.Error(err)

@@ -82,7 +82,7 @@ func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
 	})
 	if err != nil {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: err,
-			Detail: fmt.Sprintf("the keepers of %s stay as they are: %v", n.cfg.Node.ID, err)}
+			Detail: fmt.Sprintf("the keepers of %s stay as they are: %v. If that is an error of its disk, its next start may take the new ones: keep both sets running, and run this again", n.cfg.Node.ID, err)}
 	}
 	return nil
 }

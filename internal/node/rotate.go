@@ -99,7 +99,7 @@ func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
 		}
 	}
 	if err := os.RemoveAll(n.retiredDir()); err != nil {
-		n.alarms.set("retired", fmt.Sprintf("the store under the old root key is still there, delete it: %v", err))
+		n.alarms.set("retired", fmt.Sprintf("the store under the old root key is still there (%v): delete it, and restart this node to end this alarm", err))
 		return
 	}
 	n.log.Info("the store has all its shards, and the retired one is deleted")

@@ -20,6 +20,7 @@ type files struct {
 	sizes   map[string]int64 // how long the files were before they got bytes that are not synced
 
 	refusal syscall.Errno // EMFILE: no file opens. ENOSPC: none is made or written
+	oneIn   int           // of so many such calls is refused
 	until   time.Time     // the refusal ends then
 	refused syscall.Errno // the last one that this process got
 
@@ -54,7 +55,7 @@ func before(call string, flagOrFD int, paths ...string) error {
 	makes := err != nil && (call == "mkdir" || call == "open" && flagOrFD&os.O_CREATE != 0)
 	switch {
 	case m.off:
-	case m.refuses(syscall.EMFILE) && call == "open", m.refuses(syscall.ENOSPC) && (makes || call == "write"):
+	case (m.refuses(syscall.EMFILE) && call == "open" || m.refuses(syscall.ENOSPC) && (makes || call == "write")) && rand.N(m.oneIn) == 0:
 		m.refused = m.refusal
 		return m.refusal
 	case m.fails && call == "sync":

@@ -33,7 +33,7 @@ func (r *run) replaceRunning(rnd *rand.Rand) string {
 }
 
 func (r *run) mayReplace(old *slot) bool {
-	return old != nil && old.get() != nil && r.mayLose() && r.enemy == nil && !old.leaving
+	return old != nil && old.get() != nil && r.mayLose() && r.enemy == nil && !old.leaving && !old.fails
 }
 
 // double gives the place of old to a process with an empty directory, and returns that. old goes on for d.

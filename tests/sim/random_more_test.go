@@ -96,19 +96,21 @@ func (r *run) cutPowerAtCall(rnd *rand.Rand) string {
 }
 
 // refuseFiles takes the descriptors or the room away, without a warning, and often from all nodes at once.
+// If only some calls fail, a node gets further, and the fault lasts longer.
 func (r *run) refuseFiles(rnd *rand.Rand) (what string) {
 	if r.calm {
 		return ""
 	}
-	why, d := pick(rnd, []syscall.Errno{syscall.EMFILE, syscall.ENOSPC}), aWhile(rnd)/4
+	why, oneIn := pick(rnd, []syscall.Errno{syscall.EMFILE, syscall.ENOSPC}), pick(rnd, []int{1, 5, 10})
+	d := min(aWhile(rnd)*time.Duration(oneIn)/4, 30*time.Second)
 	for range pick(rnd, []int{1, 1, 2, 20}) {
 		if s := pick(rnd, r.nodes); time.Now().After(s.until) {
-			s.refusal, s.until = why, time.Now().Add(d)
+			s.refusal, s.oneIn, s.until = why, oneIn, time.Now().Add(d)
 			what += string(s.id) + " "
 		}
 	}
 	r.when(func() bool { return !slices.ContainsFunc(r.nodes, func(s *slot) bool { return s.refuses(why) }) }, func() {})
-	return fmt.Sprint(what, "get \"", why, "\" for ", d)
+	return fmt.Sprint(what, "get \"", why, "\" at one call in ", oneIn, " for ", d)
 }
 
 func (r *run) slowDisk(rnd *rand.Rand) string {
