@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
@@ -66,10 +67,7 @@ func before(call string, flagOrFD int, paths ...string) error {
 	case call == "open" && flagOrFD&os.O_TRUNC != 0:
 		m.sizes[path] = 0
 	case call == "write":
-		flags, _ := unix.FcntlInt(uintptr(flagOrFD), unix.F_GETFL, 0)
-		if _, known := m.sizes[path]; !known && flags&unix.O_DSYNC == 0 {
-			m.sizes[path] = old.Size()
-		}
+		m.write(path, flagOrFD, old.Size())
 	case call == "sync":
 		m.durable(path)
 	case call == "remove":
@@ -110,6 +108,17 @@ func (m *machine) mayFreeze() {
 }
 
 func (f *files) isFrozen() bool { return time.Since(f.frozen) < time.Second }
+
+// write notes where the bytes begin that are not synced.
+func (f *files) write(path string, fd int, size int64) {
+	flags, _ := unix.FcntlInt(uintptr(fd), unix.F_GETFL, 0)
+	if flags&unix.O_APPEND == 0 {
+		size, _ = unix.Seek(fd, 0, io.SeekCurrent)
+	}
+	if _, known := f.sizes[path]; !known && flags&unix.O_DSYNC == 0 {
+		f.sizes[path] = size
+	}
+}
 
 // durable notes a sync. As on ext4 and XFS, that of a new file also keeps its name and those of its directories.
 func (f *files) durable(path string) {
