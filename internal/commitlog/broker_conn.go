@@ -51,7 +51,7 @@ func (b *Broker) stamp() {
 		When: func(req kmsg.Request) bool {
 			now := time.Now().Add(time.Duration(b.ahead.Load()))
 			for i, topic := range req.(*kmsg.ProduceRequest).Topics {
-				req.(*kmsg.ProduceRequest).Topics[i].Topic = cmp.Or(topic.Topic, string(topic.TopicID[:])) // kfake panics on two unknown topics without names
+				req.(*kmsg.ProduceRequest).Topics[i].Topic = cmp.Or(topic.Topic, "?"+string(topic.TopicID[:])) // kfake panics on two unknown topics without names
 				for _, p := range topic.Partitions {
 					b.stampBatch(p.Records, now)
 				}

@@ -231,7 +231,7 @@ func (l *Log) guard() {
 			if (anew || lost != "" && time.Since(since) >= goneAfter) && l.health.gone.CompareAndSwap(gone, &lost) {
 				gone = &lost
 			}
-			if gone != nil && (anew || len(suspects) > 0) || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {
+			if gone != nil && anew || l.health.gone.Load() != gone || !sleep.For(l.life, silentAfter) {
 				return
 			}
 		}

@@ -128,15 +128,13 @@ func (c *Cluster) prepareDir(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	offline := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Offline: true, Logger: c.opt.Logger}
-	if err := setup.Run(ctx, offline, io.Discard); err != nil {
+	if err := setup.Run(ctx, setup.Options{Dir: c.opt.Dir, Topology: c.topo, Offline: true, Logger: c.opt.Logger}, io.Discard); err != nil {
 		return err
 	}
 	if err := c.startBroker(); err != nil {
 		return err
 	}
-	online := setup.Options{Dir: c.opt.Dir, Topology: c.topo, Logger: c.opt.Logger}
-	if err := setup.Run(ctx, online, io.Discard); dsv.CodeOf(err) != dsv.CodeLogDiverged {
+	if err := setup.Run(ctx, setup.Options{Dir: c.opt.Dir, Topology: c.topo, Logger: c.opt.Logger}, io.Discard); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 		return err
 	}
 	return nil // the nodes tell that the log is gone, and must run for dsvctl log rebuild

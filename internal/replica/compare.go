@@ -157,6 +157,7 @@ func (r *Replica) compare(p *part, others []*wire.Position, owners, self int) {
 		grace = 0
 	}
 	c.last = others
+	p.ahead.Store(nthLargest(offsets, k))
 	c.toApply.renew(p.head.Offset, nthLargest(offsets, k), maxBehind)
 	if len(offsets) >= k-1 {
 		least := nthLargest(offsets, len(offsets)-k+2)

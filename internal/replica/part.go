@@ -20,6 +20,7 @@ type part struct {
 	replaced          atomic.Bool                 // another store took the place of this one
 	ownersConfirmedAt atomic.Int64                // all changes of owners up to this place are known
 	confirmedE        atomic.Int64                // the clock E of a state that all but k-1 owners have had too
+	ahead             atomic.Int64                // an offset that k other owners have applied
 	marked            atomic.Bool                 // a checkpoint is being made here
 	complete          atomic.Bool                 // applied up to the end that the log had at the start
 	diverged          atomic.Pointer[string]

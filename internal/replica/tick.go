@@ -126,7 +126,7 @@ func (r *Replica) barrierOf(p dsv.Partition) *barrier {
 }
 
 func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
-	before, tick := r.Applied(p), TickRecord()
+	before, tick := max(r.Applied(p), r.part(p).ahead.Load()), TickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
 	offset, _, err := r.send(r.tasks.Ctx, p, tick)
@@ -135,7 +135,7 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		return dsv.Position{}, ErrStopped
 	case err != nil:
 		return dsv.Position{}, LogError(err)
-	case offset <= before: // it is in a topic that was made anew a moment ago
+	case offset <= before: // the topic was made anew a moment ago, or has lost records that others have applied
 		return dsv.Position{}, ErrLogSilent
 	}
 	pos := dsv.Position{Partition: p, Offset: offset}
@@ -162,11 +162,11 @@ func LogError(err error) error {
 	return &e
 }
 
-// SyncClock applies all records of a partition that are in the log, once after the start.
-// A coordinator needs that before its first write: a T0 from an old clock is refused.
+// SyncClock applies all records of a partition that are in the log: once after the start, and while k others are ahead.
+// A coordinator needs that before it writes: a T0 from an old clock is refused, and a write into a log that has lost records is lost.
 func (r *Replica) SyncClock(ctx context.Context, p dsv.Partition) error {
 	pt := r.part(p)
-	if pt.synced.Load() {
+	if pt.synced.Load() && r.Applied(p) >= pt.ahead.Load() {
 		return nil
 	}
 	_, err := r.Barrier(ctx, p)

@@ -49,6 +49,11 @@ func HideTopic(b *commitlog.Broker, topics ...string) (end func()) {
 	return b.Fake().Fault(each...).Remove
 }
 
+// FailDescribeConfigs has the broker tell no settings of topics, until end is called.
+func FailDescribeConfigs(b *commitlog.Broker) (end func()) {
+	return refuse(b, kerr.UnknownServerError, kmsg.DescribeConfigs)
+}
+
 // DenyTopic lets nobody see or read a topic, until end is called.
 func DenyTopic(b *commitlog.Broker, topic string) (end func()) {
 	return b.Fake().Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Metadata, kmsg.Fetch}, Topic: topic, Err: kerr.TopicAuthorizationFailed, Count: -1}).Remove

@@ -2,14 +2,11 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"io"
 	"net"
-	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -105,36 +102,6 @@ func TestAStartAtADeposedLeader(t *testing.T) {
 		w.restartFor(20 * time.Second)
 		w.mustRead(4, "K1", "new")
 		w.put(4, simPath("K1"), "newer")
-	})
-}
-
-// Kafka comes back from a copy with an older leader epoch, which looks like a deposed leader. n5 has seen nothing newer.
-// The others must tell it of the loss at once.
-func TestALossUnderAnOlderEpoch(t *testing.T) {
-	withPartitions(t, 1, func(w *world) {
-		w.put(0, simPath("K1"), "old")
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
-		w.must(os.CopyFS(w.dir+"/copy", os.DirFS(w.dir+"/broker0")))
-		w.net.CutBoth(host(4), brokerHost)
-		endOldEpochs(w.broker.Fake())
-		w.broker.Fake().ShufflePartitionLeaders()
-		time.Sleep(3 * time.Second)
-		for range 60 { // more than the log grows below
-			w.put(0, simPath("K1"), "new")
-		}
-		time.Sleep(time.Second)
-		w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))
-		w.startBroker()
-		w.healLog()
-		for range 10 {
-			time.Sleep(5 * time.Second)
-			if c, s, ok := w.session(4); ok {
-				if f, err := c.Get(context.Background(), s, simPath("K1"), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) != "new" {
-					w.t.Fatalf("n5 reads %q", f.Value.Reveal())
-				}
-			}
-		}
 	})
 }
 

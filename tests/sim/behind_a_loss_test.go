@@ -1,0 +1,101 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/faults"
+)
+
+// Kafka comes back from a copy. n5 has seen nothing newer, and the others cannot tell it of the loss for a while.
+// It must give no old value, and take no write.
+func TestBehindALoss(t *testing.T) {
+	others := func(f func(int)) {
+		for i := range 4 {
+			f(i)
+		}
+	}
+	for name, c := range map[string]struct {
+		olderEpoch bool                      // so the copy looks like a deposed leader
+		fault      func(*world) (end func()) // begins before the nodes reach the copy
+	}{
+		"an older leader epoch": {true, func(*world) func() { return func() {} }},
+		"the others start before Kafka": {true, func(w *world) func() {
+			others(w.stopNode)
+			others(w.start)
+			time.Sleep(25 * time.Second)
+			return func() {}
+		}},
+		"the others reach Kafka later": {false, func(w *world) func() {
+			others(func(i int) { w.net.Delay(brokerHost, host(i), func() time.Duration { return 15 * time.Second }) })
+			return func() { others(func(i int) { w.net.DelayBoth(host(i), brokerHost, time.Millisecond) }) }
+		}},
+		"no settings of topics": {false, func(w *world) func() { return faults.FailDescribeConfigs(w.broker) }},
+		"a hidden topic":        {false, func(w *world) func() { return faults.HideTopic(w.broker, "sim.control") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPartitions(t, 1, func(w *world) {
+				w.loseRecords(c.olderEpoch)
+				end := c.fault(w)
+				w.healLog()
+				for i := range 30 {
+					if time.Sleep(time.Second); i == 15 {
+						end()
+					}
+					w.mustRefuse(4, i%4 == 3)
+				}
+				w.eventually(time.Minute, func() error {
+					if why := w.nodes[4].replica().Diverged(0); why == "" {
+						return errors.New("n5 is not told of the loss")
+					}
+					return nil
+				})
+			})
+		})
+	}
+}
+
+// loseRecords has all but n5 apply new values of K1, and then starts the broker on a copy from before. No node reaches it yet.
+func (w *world) loseRecords(olderEpoch bool) {
+	w.put(4, simPath("K1"), "old")
+	time.Sleep(2 * time.Second)
+	synctest.Wait()
+	w.must(os.CopyFS(w.dir+"/copy", os.DirFS(w.dir+"/broker0")))
+	if w.net.CutBoth(host(4), brokerHost); olderEpoch {
+		endOldEpochs(w.broker.Fake())
+		w.broker.Fake().ShufflePartitionLeaders()
+	}
+	time.Sleep(3 * time.Second)
+	for i := range 150 { // more than the copy grows afterwards
+		w.put(0, simPath("K1"), fmt.Sprint("new", i))
+	}
+	time.Sleep(time.Second)
+	w.cutLog()
+	w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))
+	w.startBroker()
+	for i := range w.nodes { // else the client of a hidden topic spins, and simulated time stands still
+		w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
+	}
+}
+
+// mustRefuse fails if node i gives the old value of K1, or acknowledges a write.
+func (w *world) mustRefuse(i int, write bool) {
+	c, s, ok := w.session(i)
+	if !ok {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 450*time.Millisecond)
+	defer cancel()
+	if f, err := c.Get(ctx, s, simPath("K1"), dsv.ReadOptions{}); err == nil && string(f.Value.Reveal()) == "old" {
+		w.t.Fatal("it reads the old value")
+	}
+	if p := simPath("K2"); write && w.write(i, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("w"))}) == nil {
+		w.t.Fatal("it takes a write")
+	}
+}
