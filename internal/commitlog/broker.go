@@ -94,8 +94,7 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("commitlog: embedded broker: %w", errors.Join(err, b.unlock()))
 	}
-	b.cluster = cluster
-	b.addrs = cluster.ListenAddrs()
+	b.cluster, b.addrs = cluster, cluster.ListenAddrs()
 	b.stamp()
 	if cfg.Room != nil {
 		cluster.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Produce, kmsg.CreateTopics}, Err: kerr.KafkaStorageError, Count: -1,

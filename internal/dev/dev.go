@@ -78,8 +78,7 @@ func Start(ctx context.Context, opt Options) (*Cluster, error) {
 	if err == nil {
 		return c, nil
 	}
-	err = errors.Join(err, c.Close())
-	if errors.Is(err, disk.ErrInUse) {
+	if err = errors.Join(err, c.Close()); errors.Is(err, disk.ErrInUse) {
 		return nil, &RunningError{Exports: c.Exports()}
 	}
 	return nil, err

@@ -204,9 +204,10 @@ func (r *Replica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, e
 }
 
 // send appends a record and waits for its offset. If it was sent, it may be in the log in spite of an error.
+// If it lands where k other owners have applied records already, the log has lost those, and the partition stops.
 func (r *Replica) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
 	var at int64
-	done := make(chan error, 1)
+	applied, ahead, done := r.Applied(p), r.part(p).ahead.Load(), make(chan error, 1)
 	err = r.Append(p, rec, func(offset int64, err error) {
 		at = offset
 		done <- err
@@ -216,6 +217,10 @@ func (r *Replica) send(ctx context.Context, p dsv.Partition, rec *metapb.Record)
 	}
 	select {
 	case err := <-done:
+		if err == nil && applied < at && at <= ahead && at/dsv.LogPlaces == ahead/dsv.LogPlaces {
+			r.part(p).diverged.CompareAndSwap(nil, &lostElsewhere)
+			return at, true, r.Usable(p)
+		}
 		return at, true, err
 	case <-ctx.Done():
 		return 0, true, ctx.Err()

@@ -74,8 +74,6 @@ func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, e
 		return dsv.Position{}, err
 	}
 	b := r.barrierOf(p)
-	watch := time.NewTicker(silenceCheck)
-	defer watch.Stop()
 	for {
 		select {
 		case <-b.done:
@@ -84,7 +82,7 @@ func (r *Replica) Barrier(ctx context.Context, p dsv.Partition) (dsv.Position, e
 			return dsv.Position{}, ErrLogSilent
 		case <-r.life.Done():
 			return dsv.Position{}, ErrStopped
-		case <-watch.C:
+		case <-time.After(silenceCheck):
 			if err := r.Stuck(); err != nil {
 				return dsv.Position{}, err
 			}
@@ -126,7 +124,7 @@ func (r *Replica) barrierOf(p dsv.Partition) *barrier {
 }
 
 func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
-	before, tick := max(r.Applied(p), r.part(p).ahead.Load()), TickRecord()
+	before, tick := r.Applied(p), TickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
 	offset, _, err := r.send(r.tasks.Ctx, p, tick)
@@ -135,7 +133,7 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		return dsv.Position{}, ErrStopped
 	case err != nil:
 		return dsv.Position{}, LogError(err)
-	case offset <= before: // the topic was made anew a moment ago, or has lost records that others have applied
+	case offset <= before: // it is in a topic that was made anew a moment ago
 		return dsv.Position{}, ErrLogSilent
 	}
 	pos := dsv.Position{Partition: p, Offset: offset}

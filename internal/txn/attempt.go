@@ -61,8 +61,7 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 			giveUp(a.req.Sent.Done)
 		}
 	}()
-	watch := time.NewTicker(silenceCheck)
-	defer watch.Stop()
+	watch := time.Tick(silenceCheck)
 	for {
 		select {
 		case m := <-a.acks:
@@ -84,7 +83,7 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 			case e.Void == meta.VoidAcks: // a store was replaced meanwhile; others may have acknowledged
 				a.waiting = false
 			}
-		case <-watch.C:
+		case <-watch:
 			if !a.handed && a.r.rep.Log().Silent(a.tx.Partition) {
 				return a.giveUp(replica.ErrLogSilent)
 			}

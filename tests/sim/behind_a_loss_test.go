@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/faults"
 )
 
@@ -41,7 +42,12 @@ func TestBehindALoss(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			withPartitions(t, 1, func(w *world) {
-				w.loseRecords(c.olderEpoch)
+				w.loseRecords(c.olderEpoch, func() {
+					w.put(0, simPath("K1"), "new") // a few barriers of n5 would pass that place
+					for i := range 50 {
+						w.put(0, simPath("K3"), fmt.Sprint(i))
+					}
+				})
 				end := c.fault(w)
 				w.healLog()
 				for i := range 30 {
@@ -61,8 +67,30 @@ func TestBehindALoss(t *testing.T) {
 	}
 }
 
-// loseRecords has all but n5 apply new values of K1, and then starts the broker on a copy from before. No node reaches it yet.
-func (w *world) loseRecords(olderEpoch bool) {
+// n5 starts behind lost settings. It must not say that a token is revoked which the others still take.
+func TestARevocationBehindALoss(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		issue := func() string {
+			s, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"read"}})
+			w.must(err)
+			w.administer(s)
+			return s.GetId()
+		}
+		stolen := issue()
+		w.loseRecords(false, func() { w.stopNode(4); issue(); issue() })
+		w.net.HealBoth(host(4), brokerHost)
+		w.start(4)
+		w.ready(4)
+		out, err := w.nodes[4].get().Coordinator().PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
+		if err == nil && len(out.Missing) == 0 {
+			t.Error("it says that all nodes have the revocation")
+		}
+		w.healLog()
+	})
+}
+
+// loseRecords has all but n5 apply some records, and then starts the broker on a copy from before. No node reaches it yet.
+func (w *world) loseRecords(olderEpoch bool, lost func()) {
 	w.put(4, simPath("K1"), "old")
 	time.Sleep(2 * time.Second)
 	synctest.Wait()
@@ -72,9 +100,7 @@ func (w *world) loseRecords(olderEpoch bool) {
 		w.broker.Fake().ShufflePartitionLeaders()
 	}
 	time.Sleep(3 * time.Second)
-	for i := range 150 { // more than the copy grows afterwards
-		w.put(0, simPath("K1"), fmt.Sprint("new", i))
-	}
+	lost()
 	time.Sleep(time.Second)
 	w.cutLog()
 	w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))

@@ -200,6 +200,13 @@ func (w *world) ready(i int) {
 // administer signs a setting as the administrator and sends it through the first node.
 func (w *world) administer(s *metapb.Setting) {
 	w.t.Helper()
+	c, _, _ := w.session(0)
+	_, err := c.PutSetting(context.Background(), w.signed(s))
+	w.must(err)
+}
+
+// signed returns a setting as the administrator sends it.
+func (w *world) signed(s *metapb.Setting) dsv.Setting {
 	text, err := os.ReadFile(w.lay.AdminToken())
 	w.must(err)
 	admin, err := auth.ParseToken(bytes.TrimSpace(text))
@@ -207,9 +214,7 @@ func (w *world) administer(s *metapb.Setting) {
 	t, err := setup.LoadTopology(w.lay.Topology())
 	w.must(err)
 	admin.Sign(t.Cluster.ID, s)
-	c, _, _ := w.session(0)
-	_, err = c.PutSetting(context.Background(), auth.ToSend(s))
-	w.must(err)
+	return auth.ToSend(s)
 }
 
 // cutLog takes the log away from all nodes, healLog gives it back.
