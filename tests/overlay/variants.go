@@ -22,7 +22,7 @@ var Variants = []Variant{
 	// Writes.
 
 	// A holder acknowledges a shard that is not on its disk yet.
-	{Name: "ack-before-sync", Seed: 1, Machines: true, Edits: []Edit{
+	{Name: "ack-before-sync", Seed: 17, Machines: true, Edits: []Edit{
 		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{

@@ -1,9 +1,11 @@
 package sim
 
 import (
+	"bytes"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -172,8 +174,13 @@ func (r *run) hideTopicsAWhile(rnd *rand.Rand) string {
 		return fmt.Sprint("for ", d)
 	}
 	d += 6 * time.Second
-	r.after(d, faults.HideTopic(r.broker, r.topics()...))
+	show := sync.OnceFunc(faults.HideTopic(r.broker, r.topics()...))
+	if r.after(d, show); rnd.IntN(3) > 0 { // the worst time
+		from := r.story.b.Len()
+		r.when(func() bool { return r.mending || bytes.Contains(r.story.b.Bytes()[from:], []byte("has its state ready")) }, show)
+	}
 	r.calm = true
 	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })
-	return fmt.Sprint("for ", d, ", and the operator makes the log anew")
+	r.done.add("(rebuild of hidden topics)")
+	return fmt.Sprint("for at most ", d, ", and the operator makes the log anew")
 }
