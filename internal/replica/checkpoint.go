@@ -242,7 +242,7 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 func (r *Replica) appendWait(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
 	for end := time.Now().Add(markAgain); ; {
 		_, _, err := r.send(ctx, p, rec)
-		if err == nil || time.Now().After(end) || !sleep.For(ctx, time.Second) {
+		if err == nil || r.Diverged(p) != "" || time.Now().After(end) || !sleep.For(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
 		}
 	}

@@ -299,7 +299,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		}
 	}
 	if err == nil {
-		err = r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: offset})
+		err = r.WaitApplied(ctx, dsv.Position{Partition: commitlog.Control, Offset: max(offset, r.control.ahead.Load())}) // a log that has lost what others have applied proves nothing
 	}
 	revoked, made, unread := r.revoked(s.GetId())
 	if err = cmp.Or(err, unread); err != nil {

@@ -41,7 +41,7 @@ func (r *Replica) settleLoop(ctx context.Context) {
 			}
 			if r.needsTick(p) {
 				p.lastTick = time.Now()
-				_ = r.Append(p.id, TickRecord(), nil)
+				r.barrierOf(p.id) // a plain TICK could fill the place of a lost record unseen
 			}
 		}
 	}

@@ -79,11 +79,31 @@ func TestARevocationBehindALoss(t *testing.T) {
 		stolen := issue()
 		w.loseRecords(false, func() { w.stopNode(4); issue(); issue() })
 		w.net.HealBoth(host(4), brokerHost)
-		w.start(4)
-		w.ready(4)
-		out, err := w.nodes[4].get().Coordinator().PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
-		if err == nil && len(out.Missing) == 0 {
-			t.Error("it says that all nodes have the revocation")
+		for try := range 2 { // the second finds the first one's record
+			w.start(4)
+			w.ready(4)
+			out, err := w.nodes[4].get().Coordinator().PutSetting(context.Background(), w.signed(auth.Revocation(stolen)))
+			if w.stopNode(4); err == nil && len(out.Missing) == 0 {
+				t.Error("it says that all nodes have the revocation, at try", try+1)
+			}
+		}
+		w.healLog()
+	})
+}
+
+// n5 has staged the lost write, and so appends TICKs by itself. They must not hide the loss from a later read.
+func TestOwnTicksBehindALoss(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.loseRecords(false, func() {
+			for _, key := range []string{"K1", "K3", "K4", "K5"} {
+				w.put(0, simPath(key), "new")
+			}
+		})
+		w.net.HealBoth(host(4), brokerHost)
+		time.Sleep(30 * time.Second)
+		for range 20 {
+			w.mustRefuse(4, false)
+			time.Sleep(200 * time.Millisecond)
 		}
 		w.healLog()
 	})

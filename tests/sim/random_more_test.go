@@ -177,7 +177,9 @@ func (r *run) hideTopicsAWhile(rnd *rand.Rand) string {
 	show := sync.OnceFunc(faults.HideTopic(r.broker, r.topics()...))
 	if r.after(d, show); rnd.IntN(3) > 0 { // the worst time
 		from := r.story.b.Len()
-		r.when(func() bool { return r.mending || bytes.Contains(r.story.b.Bytes()[from:], []byte("has its state ready")) }, show)
+		r.when(func() bool {
+			return r.mending || bytes.Contains(r.story.b.Bytes()[from:], []byte("has its state ready"))
+		}, show)
 	}
 	r.calm = true
 	r.rebuild(rnd, setup.Rebuilding{}, func() { r.calm = false })

@@ -59,7 +59,7 @@ func ask(call, number, name, paths, results string) string {
 var disks = []overlay.Edit{
 	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
-	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"),                                                                                // Close leaves Badger running on a full disk, and here no process ends
+	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"),                                                                                      // Close leaves Badger running on a full disk, and here no process ends
 	after("third_party/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"), // so does a start that fails
 	edit("internal/store/store.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
 
