@@ -54,16 +54,6 @@ func (m *machine) powerOn(data string) {
 	}
 }
 
-// takeTime is the wait for a sync.
-func (m *machine) takeTime() {
-	if m.slowest > 0 {
-		time.Sleep(rand.N(m.slowest))
-	}
-	for (m.hangs || m.isFrozen()) && !m.off {
-		time.Sleep(100 * time.Millisecond)
-	}
-}
-
 // written returns where the entries of a write-ahead log end, which is not before from. They are encrypted, and zeros follow them.
 func written(f *os.File, from int64) int64 {
 	for page := make([]byte, 4096); ; from += int64(len(page)) - 64 {
