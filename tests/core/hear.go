@@ -49,10 +49,13 @@ func (n *Node) Tell(said ...*wire.Info) {
 }
 
 // keepHearing is Hear for one process, until it ends. It begins once a transaction stays staged, which expires only on the
-// word of others. It leaves out who would stop a partition: tests decide themselves when nodes hear of that. It sends no requests, since tests count them.
+// word of others. It leaves out who could stop a partition, also by being ahead: tests decide themselves when nodes hear of that. It sends no requests, since tests count them.
 func (n *Node) keepHearing() (end func()) {
 	rep, peers, stop := n.Rep, n.Peers, make(chan struct{})
 	n.running.Store(rep)
+	stops := func(at *wire.Position) bool {
+		return at.GetLost() || rep.Differs(at) || at.GetOffset() > rep.Applied(dsv.Partition(at.GetPartition()))
+	}
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		for staged := 0; ; {
@@ -67,7 +70,7 @@ func (n *Node) keepHearing() (end func()) {
 			said := map[dsv.NodeID]*wire.Info{}
 			for _, o := range n.c.Nodes {
 				if other := o.running.Load(); staged >= 5 && o != n && other != nil && peers.Reachable(o.ID) {
-					if at := other.Positions(); !slices.ContainsFunc(at, func(at *wire.Position) bool { return at.GetLost() || rep.Differs(at) }) {
+					if at := other.Positions(); !slices.ContainsFunc(at, stops) {
 						said[o.ID] = &wire.Info{Positions: at}
 					}
 				}

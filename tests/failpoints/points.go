@@ -38,7 +38,7 @@ const hangUp = "if conn, _, err := c.w.(http.Hijacker).Hijack(); err == nil { _ 
 var coordinator = []point{
 	{"before-stage", gateway, written, "txn/attempt.go", "a.stageAll()", "if !HIT { @ }"},
 	{"amid-stage", gateway, written, "txn/attempt.go", "a.stage(h, rank, func(ack ", "if rank == 3 && HIT { break }; @"},
-	{"after-stage", gateway, written, "txn/attempt.go", "watch := time.NewTicker(", "if HIT { return a.giveUp(a.noQuorum(true)) }; @"},
+	{"after-stage", gateway, written, "txn/attempt.go", "watch := time.Tick(", "if HIT { return a.giveUp(a.noQuorum(true)) }; @"},
 	{"before-acks", gateway, written, "txn/attempt.go", "a.onAck(m)", "if !HIT { @ }"},
 	{"after-acks", gateway, written, "txn/attempt.go", "if !a.answers && !a.r.rep.Log().Good() {", "if HIT { return a.noQuorum(true) }; @"},
 	{"before-commit", gateway, written, "txn/attempt.go", "commit := &metapb.Commit{", "if HIT { a.handed, a.waiting = true, true; return nil }; @"},

@@ -261,7 +261,8 @@ const followsLog = "it starts again to follow it"
 
 // names reports whether an error tells the operator of this cause, and does not call his store damaged.
 func names(err error, cause syscall.Errno) bool {
-	return cause != 0 && strings.Contains(err.Error(), cause.Error()) && !errors.Is(err, store.ErrCorrupt)
+	said := strings.ReplaceAll(err.Error(), "look at the limit of open files", syscall.EMFILE.Error())
+	return cause != 0 && strings.Contains(said, cause.Error()) && !errors.Is(err, store.ErrCorrupt)
 }
 
 // supervise does for nodes that have ended what dsvnode and systemd do. An honest member may end only

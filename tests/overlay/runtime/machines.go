@@ -61,6 +61,8 @@ var disks = []overlay.Edit{
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
 	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"),                                                                                      // Close leaves Badger running on a full disk, and here no process ends
 	after("third_party/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"), // so does a start that fails
+	edit("third_party/badger/db.go", "if err != nil {\n\t\t\topt.Errorf(\"Received err", "if manifestFile != nil {\nopt.Errorf(\"Received err"),
+	after("third_party/badger/util.go", "\tfileInfos, err := os.ReadDir(dir)\n", "for ; err != nil; fileInfos, err = os.ReadDir(dir) { time.Sleep(time.Second) }\n"), // it would end the process
 	edit("internal/store/store.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
 
 	edit("internal/store/badger.go", "full: opt.memTable - 32<<10}", "full: min(opt.memTable-32<<10, disk.FlushAt*3/4)}\nbadger.FlushAt = disk.FlushAt"),
