@@ -255,3 +255,28 @@ func TestABadgerThatRunsOnKeepsItsKey(t *testing.T) {
 	same(t, "its key", s.db.Opts().EncryptionKey, testKey().Reveal())
 	must(t, s.db.Close())
 }
+
+// Linux reads ahead into large pages of its cache, and a sync writes the whole of each that a memory map has touched.
+// File systems without such pages pass this test anyway.
+func TestASyncWritesLittle(t *testing.T) {
+	s := openTest(t, t.TempDir(), Options{})
+	defer func() { must(t, s.Close()) }()
+	for i := range 40 { // the pages grow along the log
+		put(t, s, fmt.Sprint("large", i), strings.Repeat("x", 128<<10))
+	}
+	written := func() int64 {
+		var usage syscall.Rusage
+		must(t, syscall.Getrusage(syscall.RUSAGE_SELF, &usage))
+		return usage.Oublock * 512
+	}
+	const commits = 100
+	before := written()
+	for i := range commits {
+		put(t, s, fmt.Sprint("small", i), strings.Repeat("x", 500))
+	}
+	each := (written() - before) / commits
+	t.Logf("a commit of 500 bytes writes %d", each)
+	if most := 4 * os.Getpagesize(); each > int64(most) {
+		t.Errorf("want at most %d", most)
+	}
+}
