@@ -9,7 +9,10 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/auth"
 )
 
 // A node in foreign hands does not choose which files an export writes.
@@ -76,4 +79,26 @@ func nodeThatDoes(t *testing.T, answer http.HandlerFunc) func(string) string {
 	t.Cleanup(node.Close)
 	env := map[string]string{"DSV_ADDR": node.URL, "DSV_CA_PEM": string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: node.Certificate().Raw}))}
 	return func(name string) string { return env[name] }
+}
+
+// A node in foreign hands says that a token is revoked, and drops the revocation.
+func TestARevocationGoesToAllNodes(t *testing.T) {
+	admin := filepath.Join(t.TempDir(), "admin.token")
+	if err := os.WriteFile(admin, auth.NewToken().Text().Reveal(), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var got atomic.Int32
+	liar := nodeThatSays(t, `{}`)
+	honest := nodeThatSays(t, `{}`, func(r *http.Request) {
+		if r.Method == http.MethodPost {
+			got.Add(1)
+		}
+	})
+	revoke := "token revoke 0123456789abcdef --admin-token-file " + admin + " --addr " + liar("DSV_ADDR") + ",127.0.0.1:1"
+	if said, code := command(t, liar, revoke+","+honest("DSV_ADDR")); code != 0 || got.Load() != 1 {
+		t.Errorf("the honest node got %d revocations; exit code %d: %s", got.Load(), code, said)
+	}
+	if said, code := command(t, liar, revoke); code != exitDegraded || !strings.Contains(said, "no second node confirms") {
+		t.Errorf("only the liar answers: %s", said)
+	}
 }

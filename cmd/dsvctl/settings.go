@@ -54,6 +54,7 @@ func (a *addrs) UnmarshalYAML(n *yaml.Node) error {
 type settings struct {
 	options
 	node  dsv.NodeID // that must answer at Addr; "" for any
+	once  bool       // no address is asked twice
 	token dsv.Secret
 	caPEM string // one of CA and caPEM at most
 }
@@ -157,7 +158,7 @@ func (a *app) client() (*client.Client, error) {
 		}
 		s.token = token
 	}
-	cfg := client.Config{Endpoints: s.Addr, Node: s.node, Token: s.token, CAFile: s.CA, CAPEM: []byte(s.caPEM), Timeout: s.Timeout, UserAgent: "dsvctl/" + version()}
+	cfg := client.Config{Endpoints: s.Addr, Node: s.node, Token: s.token, CAFile: s.CA, CAPEM: []byte(s.caPEM), Timeout: s.Timeout, Once: s.once, UserAgent: "dsvctl/" + version()}
 	if terminal(a.stderr) {
 		var told sync.Once
 		cfg.Waiting = func(err error) { told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) }) }

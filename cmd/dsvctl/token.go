@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -204,7 +206,7 @@ func tokenList(a *app) *cobra.Command {
 
 func tokenRevoke(a *app) *cobra.Command {
 	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
-		Long: "Revoke a token. A write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
+		Long: "Revoke a token. That goes to each address of --addr, so that one node cannot keep it back.\nThe exit code is 6 if only one of several confirms it.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, c *client.Client, list []string) error {
 			id := list[0]
@@ -215,9 +217,36 @@ func tokenRevoke(a *app) *cobra.Command {
 			if err := a.administer(cmd.Context(), c, s); err != nil {
 				return err
 			}
-			if s.GetAuthor() == id {
+			doubt := a.confirm(cmd.Context(), s)
+			if s.GetAuthor() == id { // the others refuse its signature now
 				a.note("that was the administrator's token that signed this. If there is no other, a key of the operator makes one: dsvctl token create --verb admin --prefix / --name NAME --admin-token-file operator-1.key")
+			} else if doubt != nil {
+				a.note("one node says that the token is revoked, but no second node confirms it. Run this again, or with the --addr of one node that you trust. The others said:\n%v", doubt)
+				return exitError(exitDegraded)
 			}
 			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})
+}
+
+// confirm sends a signed revocation to each address, since a node in foreign hands can say yes and drop it.
+// It returns their errors, unless two have taken it or there is only one.
+func (a *app) confirm(ctx context.Context, s *auth.Setting) error {
+	addrs := slices.Compact(slices.Sorted(slices.Values(a.set.Addr)))
+	if len(addrs) < 2 {
+		return nil
+	}
+	errs := make([]error, len(addrs))
+	lists.AtOnce(addrs, func(i int, addr string) {
+		one := *a
+		one.set.Addr, one.set.once = []string{addr}, true
+		c, err := one.client()
+		if err == nil {
+			_, err = c.PutSetting(ctx, auth.ToSend(s))
+		}
+		errs[i] = err
+	})
+	if lists.Count(errs, func(err error) bool { return err == nil }) >= 2 {
+		return nil
+	}
+	return errors.Join(errs...)
 }
