@@ -83,12 +83,13 @@ func (r *Replica) stage(ctx context.Context, q StageRequest) (durable bool, err 
 	r.awaitRecords(ctx, p, func() bool {
 		return q.Tx.T0 > r.EstimateE(p.id)+meta.MaxSkew || q.Msg.GetEpoch() > r.ConfigOf(p.id).Epoch || r.lacksVersion(q)
 	})
-	if q.Msg.GetEpoch() != r.ConfigOf(p.id).Epoch {
+	conf := r.ConfigOf(p.id)
+	if q.Msg.GetEpoch() != conf.Epoch {
 		return false, ErrEpoch
 	} else if r.lacksVersion(q) {
 		return false, ErrUnknownVersion
 	}
-	st, rows, err := r.stageRows(q, rank)
+	st, rows, err := r.stageRows(q, rank, conf.Level)
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +134,7 @@ const opBytes = 300
 
 // stageRows returns the rows to store: one for each shard, encrypted, and one for the
 // transaction.
-func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, error) {
+func (r *Replica) stageRows(q StageRequest, rank int, level uint32) (*staged, []store.Row, error) {
 	ops := q.Msg.GetOps()
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
@@ -141,6 +142,9 @@ func (r *Replica) stageRows(q StageRequest, rank int) (*staged, []store.Row, err
 	st := &staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes, SinceUs: time.Now().UnixMicro()}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
+		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= 3 { // it could be kept, and take later versions
+			return nil, nil, dsv.Invalid("known_version", "is missing")
+		}
 		st.Ops = append(st.Ops, &wire.StagedOp{Key: q.Keys[i].String(), Kind: uint32(o.GetKind())})
 		if !meta.HasShards(o.GetKind()) {
 			continue

@@ -3,6 +3,8 @@ package core
 import (
 	"context"
 	"crypto/rand"
+	"slices"
+	"testing/synctest"
 
 	"google.golang.org/protobuf/proto"
 
@@ -25,6 +27,9 @@ type Op struct {
 	Versions  []uint64
 	Version   uint64        // KEEP
 	Asked     metapb.OpKind // KEEP
+	Unbounded bool          // DESTROY: it names no last version, as before level 3
+
+	known *uint64
 }
 
 // Hand is a transaction whose steps a test does itself, in any order.
@@ -81,10 +86,14 @@ func (c *Cluster) begin(from dsv.NodeID, ns string, t0 int64, ops ...Op) *Hand {
 	n, err := dsv.ParseNamespace(ns)
 	c.Must(err)
 	h := &Hand{c: c, from: from, NS: n, Preimage: make([]byte, 32), Caller: "hand",
-		ops: ops, sealed: make([]shard.Sealed, len(ops)), acks: map[int]*metapb.Ack{}}
+		ops: slices.Clone(ops), sealed: make([]shard.Sealed, len(ops)), acks: map[int]*metapb.Ack{}}
 	_, _ = rand.Read(h.Preimage)
 	h.Tx = dsv.TxIDOf(meta.PartitionOf(n, c.opt.Partitions), t0, from, h.Preimage)
 	for i, o := range ops {
+		if o.Kind == metapb.OpKind_DESTROY && !o.Unbounded {
+			synctest.Wait() // until the writes before it are applied
+			h.ops[i].known = new(c.running().Rep.LastVersion(Path(ns, o.Key)))
+		}
 		if !meta.HasShards(o.Kind) {
 			continue
 		}
@@ -114,7 +123,7 @@ func (h *Hand) Prepare() *meta.Prepare {
 	p := &metapb.Prepare{Txid: h.Tx.Bytes(), Coordinator: string(h.from), Namespace: h.NS.String(), Caller: h.Caller, IdempotencyKey: h.Idem, Epoch: h.c.conf.Epoch}
 	for i, o := range h.ops {
 		op := &metapb.Op{Key: o.Key, Kind: o.Kind, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
-		op.KeptVersion, op.Asked = o.Version, o.Asked
+		op.KeptVersion, op.Asked, op.KnownVersion = o.Version, o.Asked, o.known
 		if s := h.sealed[i]; s.Shards != nil {
 			op.PaddedSize = uint32(s.PaddedSize)
 			for j := range s.Digests {
