@@ -157,7 +157,7 @@ func (r *Replica) compare(p *part, others []*wire.Position, owners, self int) {
 		grace = 0
 	}
 	c.last = others
-	p.ahead.Store(nthLargest(offsets, k))
+	p.ahead.Store(max(p.ahead.Load(), nthLargest(offsets, k)))
 	c.toApply.renew(p.head.Offset, nthLargest(offsets, k), maxBehind)
 	if len(offsets) >= k-1 {
 		least := nthLargest(offsets, len(offsets)-k+2)
@@ -176,10 +176,18 @@ func (r *Replica) compare(p *part, others []*wire.Position, owners, self int) {
 		c.toSweep = p.head
 	}
 	p.mu.Unlock()
-	// If k nodes have lost records, nobody can write there, and this node does not read the newest state.
-	if lost >= k && p.diverged.CompareAndSwap(nil, &lostElsewhere) || wrong && p.diverged.CompareAndSwap(nil, &outvoted) {
+	if lost >= k { // nobody can write there, and this node does not read the newest state
+		r.stop(p, &lostElsewhere)
+	} else if wrong {
+		r.stop(p, &outvoted)
+	}
+}
+
+// stop stops a partition because of what other nodes have, unless it has stopped already.
+func (r *Replica) stop(p *part, why *string) {
+	if p.diverged.CompareAndSwap(nil, why) {
 		r.leaveEnded()
-		r.cfg.Logger.Error("a partition of the log stops", "partition", p.id, "why", r.Diverged(p.id))
+		r.cfg.Logger.Error("a partition of the log stops", "partition", p.id, "why", *why)
 	}
 }
 

@@ -218,7 +218,7 @@ func (r *Replica) send(ctx context.Context, p dsv.Partition, rec *metapb.Record)
 	select {
 	case err := <-done:
 		if err == nil && applied < at && at <= ahead && at/dsv.LogPlaces == ahead/dsv.LogPlaces {
-			r.part(p).diverged.CompareAndSwap(nil, &lostElsewhere)
+			r.stop(r.part(p), &lostElsewhere)
 			return at, true, r.Usable(p)
 		}
 		return at, true, err

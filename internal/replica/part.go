@@ -20,7 +20,7 @@ type part struct {
 	replaced          atomic.Bool                 // another store took the place of this one
 	ownersConfirmedAt atomic.Int64                // all changes of owners up to this place are known
 	confirmedE        atomic.Int64                // the clock E of a state that all but k-1 owners have had too
-	ahead             atomic.Int64                // an offset that k other owners have applied
+	ahead             atomic.Int64                // the highest offset that k other owners have applied
 	marked            atomic.Bool                 // a checkpoint is being made here
 	complete          atomic.Bool                 // applied up to the end that the log had at the start
 	diverged          atomic.Pointer[string]
@@ -32,11 +32,10 @@ type part struct {
 	barMu   sync.Mutex
 	barrier *barrier // the newest
 
-	index    *stagedIndex
-	lastTick time.Time // when settleLoop appended a TICK
-	moved    int64     // see CheckpointRow
-	movedAt  time.Time // when trimLoop saw that first
-	begin    int64     // of the log, as trimLoop saw it last
+	index   *stagedIndex
+	moved   int64     // see CheckpointRow
+	movedAt time.Time // when trimLoop saw that first
+	begin   int64     // of the log, as trimLoop saw it last
 
 	mu       sync.Mutex
 	head     meta.Head

@@ -21,6 +21,8 @@ const (
 	// quietFor is how long a partition has no record before a TICK moves its clock. One
 	// record moves it by no more than that.
 	quietFor = time.Duration(meta.MaxStep) * time.Microsecond
+	// barrierLife is how long a barrier waits for its TICK to be read. Kafka may have lost it, and the next one must get its turn.
+	barrierLife = 30 * time.Second
 )
 
 // settleLoop removes the shards of destroyed versions that a record has left, and staged
@@ -39,8 +41,7 @@ func (r *Replica) settleLoop(ctx context.Context) {
 			if err := r.sweep(ctx, p); err != nil && ctx.Err() == nil {
 				r.cfg.Logger.Warn("expired staged shards could not be removed; this node tries again", "partition", p.id, "err", err)
 			}
-			if r.needsTick(p) {
-				p.lastTick = time.Now()
+			if r.needsTick(p) || r.standsBehind(p) {
 				r.barrierOf(p.id) // a plain TICK could fill the place of a lost record unseen
 			}
 		}
@@ -50,7 +51,13 @@ func (r *Replica) settleLoop(ctx context.Context) {
 // needsTick reports whether this node should append a TICK now. It says so one time in
 // three, so that not all nodes append one at once.
 func (r *Replica) needsTick(p *part) bool {
-	return !p.index.empty() && min(r.Idle(p.id), time.Since(p.lastTick)) >= quietFor && !r.cfg.Log.Blocked(p.id) && rand.IntN(3) == 0
+	return !p.index.empty() && r.Idle(p.id) >= quietFor && !r.cfg.Log.Blocked(p.id) && rand.IntN(3) == 0
+}
+
+// standsBehind reports whether the log gives this node no records, although k others have applied more of it.
+// A barrier shows whether it has lost them.
+func (r *Replica) standsBehind(p *part) bool {
+	return p.complete.Load() && r.Applied(p.id) < p.ahead.Load() && r.Idle(p.id) >= settleEvery && r.LeftBehind() == nil
 }
 
 // TickRecord returns a new TICK, a record that changes nothing but the clock of its partition.
@@ -124,6 +131,9 @@ func (r *Replica) barrierOf(p dsv.Partition) *barrier {
 }
 
 func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
+	if err := r.Usable(p); err != nil { // the one before may have found a loss, and more TICKs would hide that from other nodes
+		return dsv.Position{}, err
+	}
 	before, tick := r.Applied(p), TickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
@@ -137,8 +147,13 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 		return dsv.Position{}, ErrLogSilent
 	}
 	pos := dsv.Position{Partition: p, Offset: offset}
-	if err := r.WaitApplied(context.Background(), pos); err != nil || r.part(p).barNonce.Load() == 0 || r.Ended(p) {
-		return pos, err
+	ctx, cancel := context.WithTimeout(context.Background(), barrierLife)
+	defer cancel()
+	if err := r.WaitApplied(ctx, pos); err != nil {
+		return pos, LogError(err)
+	}
+	if r.part(p).barNonce.Load() == 0 || r.Ended(p) {
+		return pos, nil
 	}
 	r.cfg.Logger.Error("Kafka has told a place for a record of this node, and has another record there", "partition", p)
 	return dsv.Position{}, ErrLogSilent

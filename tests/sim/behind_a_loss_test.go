@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/tests/faults"
@@ -112,9 +114,7 @@ func TestOwnTicksBehindALoss(t *testing.T) {
 // loseRecords has all but n5 apply some records, and then starts the broker on a copy from before. No node reaches it yet.
 func (w *world) loseRecords(olderEpoch bool, lost func()) {
 	w.put(4, simPath("K1"), "old")
-	time.Sleep(2 * time.Second)
-	synctest.Wait()
-	w.must(os.CopyFS(w.dir+"/copy", os.DirFS(w.dir+"/broker0")))
+	putBack := w.copyBroker()
 	if w.net.CutBoth(host(4), brokerHost); olderEpoch {
 		endOldEpochs(w.broker.Fake())
 		w.broker.Fake().ShufflePartitionLeaders()
@@ -123,8 +123,7 @@ func (w *world) loseRecords(olderEpoch bool, lost func()) {
 	lost()
 	time.Sleep(time.Second)
 	w.cutLog()
-	w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))
-	w.startBroker()
+	putBack()
 	for i := range w.nodes { // else the client of a hidden topic spins, and simulated time stands still
 		w.net.DelayBoth(host(i), brokerHost, 20*time.Millisecond)
 	}
@@ -143,5 +142,96 @@ func (w *world) mustRefuse(i int, write bool) {
 	}
 	if p := simPath("K2"); write && w.write(i, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("w"))}) == nil {
 		w.t.Fatal("it takes a write")
+	}
+}
+
+// n5 hears that k owners are ahead of it, and they cannot reach Kafka yet. It must give no old value.
+func TestALossIsFoundWithoutARequest(t *testing.T) {
+	for name, then := range map[string]func(*world){
+		"two of them stop": func(w *world) { w.stopNode(0); w.stopNode(1) },
+		"it restarts": func(w *world) { // each start forgets the stop, and its barrier fills a lost place
+			for range 3 {
+				w.mustRefuse(4, false)
+				w.stopNode(4)
+				w.startBehind()
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withPartitions(t, 1, func(w *world) {
+				w.loseRecords(false, func() {
+					w.stopNode(4)
+					w.put(0, simPath("K1"), "new")
+					for i := range 20 {
+						w.put(0, simPath("K3"), fmt.Sprint(i))
+					}
+				})
+				w.startBehind()
+				then(w)
+				time.Sleep(3 * time.Second)
+				w.mustRefuse(4, false)
+				w.healLog()
+			})
+		})
+	}
+}
+
+// startBehind starts n5 as the only node that reaches Kafka, and gives it time to hear of the others.
+func (w *world) startBehind() {
+	w.net.HealBoth(host(4), brokerHost)
+	w.start(4)
+	w.ready(4)
+	time.Sleep(5 * time.Second)
+}
+
+// The first barrier of n5 finds the loss. The one that waits behind it would fill the last lost place, and the others would not notice.
+func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.loseRecords(false, func() { w.stopNode(4); w.put(0, simPath("K1"), "new") })
+		w.net.HealBoth(host(4), brokerHost)
+		w.start(4)
+		w.ready(4)
+		for range 30 {
+			time.Sleep(10 * time.Millisecond)
+			go w.nodes[4].replica().Barrier(context.Background(), 0)
+		}
+		time.Sleep(5 * time.Second)
+		w.healLog()
+		if time.Sleep(30 * time.Second); !w.nodes[0].replica().Damaged(0) {
+			t.Error("n1 goes on with a log that lacks its COMMIT")
+		}
+	})
+}
+
+// Kafka acknowledges a barrier, and loses it before anybody has read it. Later barriers must not wait for it for ever.
+func TestALostBarrierBlocksNoWrite(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		putBack := w.copyBroker()
+		kafka := w.broker.Fake()
+		kafka.ControlKey(int16(kmsg.Fetch), func(kmsg.Request) (kmsg.Response, error, bool) {
+			kafka.KeepControl()
+			return nil, errors.New("no fetch"), true
+		})
+		time.Sleep(time.Second)
+		p := simPath("K2")
+		op := dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("w"))}
+		if w.write(4, p.NS, op) == nil {
+			t.Fatal("n5 has read its barrier")
+		}
+		putBack()
+		time.Sleep(time.Minute)
+		w.must(w.write(4, p.NS, op))
+	})
+}
+
+// copyBroker copies the broker's disk. putBack starts the broker anew on that copy.
+func (w *world) copyBroker() (putBack func()) {
+	time.Sleep(2 * time.Second)
+	synctest.Wait()
+	w.must(os.CopyFS(w.dir+"/copy", os.DirFS(w.dir+"/broker0")))
+	return func() {
+		w.must(errors.Join(w.broker.Close(), os.RemoveAll(w.dir+"/broker0"), os.Rename(w.dir+"/copy", w.dir+"/broker0")))
+		w.startBroker()
 	}
 }
