@@ -79,7 +79,7 @@ func (f *File) beside(lookup func(Ref) (dsv.Secret, bool)) (faults []dsv.Fault) 
 			v, _ := lookup(r)
 			plain := fitsText.Match(v.Reveal())
 			fits := plain && !r.Encoded || r.Encoded && f.fitsURL(v.Reveal(), read.value, at[n])
-			if !fits && len(it.parts) > 1 && (r.filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
+			if !fits && !it.oneRef() && (r.filter == "" || !f.fitsFiltered(r, read.value, at, it.refs, at[n])) {
 				misfits[i] = r.misfit(it.name, v.Reveal(), f.fitsURL(v.Reveal(), read.value, at[n]))
 			}
 			if !plain {

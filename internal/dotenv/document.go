@@ -133,7 +133,7 @@ func (f *File) reference(it *item, value []byte) (quotes string, exact bool) {
 	for _, q := range [...]string{own, "", `"`, `'`} {
 		line := apply(was, []edit{{span{it.outer.from - it.all.from, it.outer.to - it.all.from}, []byte(q + "secret(X)" + q)}})
 		probe, faults := f.meter.Parse(line)
-		if faults != nil || len(probe.items) != 1 || len(probe.items[0].parts) != 1 {
+		if faults != nil || len(probe.items) != 1 || !probe.items[0].oneRef() {
 			continue
 		}
 		probe.crlf = f.crlf

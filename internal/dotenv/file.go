@@ -29,17 +29,10 @@ type File struct {
 	misfits []dsv.Fault // set by WithVariables
 }
 
-// item is one statement, its value cut into literal parts and references.
+// item is one statement with the references in its value.
 type item struct {
 	statement
-	parts []part
-	refs  []Ref // of a literal: one, without a part
-}
-
-// part is a piece of a value: a reference, or literal text.
-type part struct {
-	raw span
-	ref int // index in refs, -1 for literal text
+	refs []Ref // in the order of the text; a literal has one
 }
 
 // Assignment is one line of a file that names something.
@@ -139,9 +132,8 @@ func (f *File) item(st statement) (*item, []dsv.Fault) {
 		faults[i].Name = st.name
 	}
 	it.refs = found
-	it.cut()
-	if len(faults) == 0 && slices.ContainsFunc(it.parts, func(p part) bool {
-		return p.ref < 0 && (inside.Match(p.raw.of(f.text)) || len(it.parts) == 1 && misspelt.Match(p.raw.of(f.text)))
+	if len(faults) == 0 && slices.ContainsFunc(it.texts(f), func(text []byte) bool {
+		return inside.Match(text) || it.plain() && misspelt.Match(text)
 	}) {
 		faults = append(faults, invalid(line, st.name, "has what is no reference: write secret(NAME), urlencode(NAME) or enc(NAME), in small letters"))
 	}
@@ -161,20 +153,21 @@ var (
 	inside   = regexp.MustCompile(`(^|[^\w\s])(?i:secrets?|url_?encode)\([\w./:@-]+( *\|[^)]*)?\)`)
 )
 
-// cut makes the parts of the value from its references.
-func (it *item) cut() {
-	at := it.value.from
-	for n, r := range it.refs {
-		if r.at.from > at {
-			it.parts = append(it.parts, part{span{at, r.at.from}, -1})
-		}
-		it.parts = append(it.parts, part{r.at, n})
+// texts returns what is written before each reference, and after the last one. A literal has no such text.
+func (it *item) texts(f *File) [][]byte {
+	if it.literal {
+		return nil
+	}
+	out, at := make([][]byte, 0, len(it.refs)+1), it.value.from
+	for _, r := range it.refs {
+		out = append(out, f.text[at:r.at.from])
 		at = r.at.to
 	}
-	if at < it.value.to {
-		it.parts = append(it.parts, part{span{at, it.value.to}, -1})
-	}
+	return append(out, f.text[at:it.value.to])
 }
+
+// oneRef reports a value that is one reference and nothing else. A literal is none.
+func (it *item) oneRef() bool { return len(it.refs) == 1 && it.refs[0].at == it.value }
 
 // fill returns the value with the references replaced, its active parts, and
 // where the references came to stand.
@@ -182,20 +175,19 @@ func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	var value []byte
 	var candidates []int
 	var filled []span
-	for _, p := range it.parts {
-		if p.ref >= 0 {
-			from := len(value)
-			f.meter.pass(with(p.ref), "")
-			value = append(value, with(p.ref)...)
-			filled = append(filled, span{from, len(value)})
-			continue
-		}
-		f.meter.pass(p.raw.of(f.text), "$`")
-		lit, places := smartGrammar.decode(p.raw.of(f.text), it.quote)
+	for n, text := range it.texts(f) {
+		f.meter.pass(text, "$`")
+		lit, places := smartGrammar.decode(text, it.quote)
 		for _, c := range places {
 			candidates = append(candidates, len(value)+c)
 		}
 		value = append(value, lit...)
+		if n < len(it.refs) {
+			v := with(n)
+			f.meter.pass(v, "")
+			filled = append(filled, span{len(value), len(value) + len(v)})
+			value = append(value, v...)
+		}
 	}
 	return reading{value, expansions(value, candidates)}, filled
 }
@@ -243,7 +235,7 @@ func (f *File) References() []Ref {
 func (f *File) Assignments() []Assignment {
 	return lists.Map(f.items, func(it *item) Assignment {
 		return Assignment{Name: it.name, Line: it.line, Alone: it.alone, Plain: it.plain(),
-			Own: len(it.refs) == 1 && len(it.parts) <= 1 && it.refs[0].Key.String() == it.name}
+			Own: (it.literal || it.oneRef()) && it.refs[0].Key.String() == it.name}
 	})
 }
 

@@ -209,19 +209,18 @@ func (d *dialect) inPlace(f *File, it *item, values [][]byte, want reading) ([]b
 	}
 	out := make([]byte, 0, 2*len(want.value)+it.outer.to-it.outer.from)
 	out = append(out, f.text[it.outer.from:it.value.from]...)
-	for _, p := range it.parts {
-		if p.ref < 0 {
-			out = append(out, p.raw.of(f.text)...)
-			continue
-		}
-		if it.quote == 0 && !d.bare(values[p.ref], it.export) {
+	texts := it.texts(f)
+	for n, value := range values {
+		out = append(out, texts[n]...)
+		if it.quote == 0 && !d.bare(value, it.export) {
 			return nil, false
 		}
 		var ok bool
-		if out, ok = d.append(out, values[p.ref], how, nil, f.crlf); !ok {
+		if out, ok = d.append(out, value, how, nil, f.crlf); !ok {
 			return nil, false
 		}
 	}
+	out = append(out, texts[len(values)]...)
 	return append(out, f.text[it.value.to:it.outer.to]...), true
 }
 
@@ -282,7 +281,6 @@ func unlike(text []byte, readers ...*dialect) []dsv.Fault {
 			continue
 		}
 		it := &item{statement: st}
-		it.cut()
 		var who []string
 		want := it.filledIn(f, nil)
 		again := slices.ContainsFunc(want.active, func(a span) bool {

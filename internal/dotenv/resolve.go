@@ -121,7 +121,7 @@ func (f *File) Names() []byte {
 func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names []string) {
 	var edits []edit
 	for _, it := range f.items {
-		if len(it.parts) != 1 || len(it.refs) != 1 || it.refs[0].String() != "secret("+it.name+")" || len(f.names[it.name]) > 1 {
+		if !it.oneRef() || it.refs[0].String() != "secret("+it.name+")" || len(f.names[it.name]) > 1 {
 			continue
 		}
 		v, _ := lookup(it.refs[0])

@@ -54,8 +54,6 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 		}
 		if len(found) > 0 {
 			it.refs = slices.SortedFunc(slices.Values(append(found, it.refs...)), func(a, b Ref) int { return a.at.from - b.at.from })
-			it.parts = nil
-			it.cut()
 			values[i] = nil
 			for _, r := range it.refs {
 				value, _ := all(r)
@@ -64,7 +62,7 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 		}
 		v.above[it.name] = append([]byte{}, it.filledIn(f, values[i]).value...)
 		delete(v.refs, it.name)
-		if len(it.refs) == 1 && len(it.parts) == 1 && it.refs[0].Kind == Secret {
+		if it.oneRef() && it.refs[0].Kind == Secret {
 			v.refs[it.name] = it.refs[0]
 		}
 	}
