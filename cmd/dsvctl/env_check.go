@@ -41,8 +41,8 @@ func envCheck(a *app) *cobra.Command {
 
 // tellBeside names the lines that work only with some values of their secrets.
 func (a *app) tellBeside(f *dotenv.File) {
-	full, all := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
-	_, faults := full.Variables(all)
+	full := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
+	_, faults := full.Variables()
 	for _, fault := range faults {
 		a.note("WARNING: not checked, since no value is read: line %d: %s works only while its secrets have nothing but letters, digits and . _ -. "+
 			"For a password in a URL write urlencode(NAME). dsvctl run --env-file FILE -- true checks the values", fault.Line, fault.Name)

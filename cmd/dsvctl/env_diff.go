@@ -86,13 +86,13 @@ func (a *app) valuesOf(ctx context.Context, c *client.Client, e *envFile, mayMis
 		return nil, nil, err
 	}
 	absent := rand.Text() // stands for a secret that did not exist
-	file, lookup := e.file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+	file := e.file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
 		if v, ok := e.lookup(r); ok {
 			return v, true
 		}
 		return dsv.SecretOf([]byte(absent)), true
 	}, func(string) (string, bool) { return "", false })
-	variables, faults := file.Variables(lookup)
+	variables, faults := file.Variables()
 	if len(faults) > 0 {
 		return nil, nil, e.refuse(faults)
 	}

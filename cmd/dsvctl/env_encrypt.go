@@ -167,13 +167,13 @@ func (e *envFile) unfit(template []byte, every bool) []dsv.Fault {
 	if len(faults) > 0 || was == nil {
 		return faults
 	}
-	full, all := file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
+	full := file.WithVariables(func(r dotenv.Ref) (dsv.Secret, bool) {
 		if v, ok := e.lookup(r); ok && !r.HasDefault {
 			return v, true
 		}
 		return dsv.SecretOf([]byte("x")), true
 	}, func(string) (string, bool) { return "", false })
-	_, faults = full.Variables(all)
+	_, faults = full.Variables()
 	for i, f := range faults {
 		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
 		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines

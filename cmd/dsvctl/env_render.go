@@ -113,7 +113,7 @@ func (a *app) render(cmd *cobra.Command, c *client.Client, e *envFile, s *storin
 			return err
 		}
 	}
-	full, _ := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
+	full := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
 		if a.getenv(name) != "" && !bytes.Contains(rendered, []byte("${"+name)) && !bytes.Contains(rendered, []byte("$"+name)) {
 			a.note("WARNING: %s is set in the environment, which render does not read: its default was written. Set it in a line of %s, or use dsvctl run", name, e.name)
 		}

@@ -221,14 +221,14 @@ func (a *app) environment(ctx context.Context, c *client.Client, e *envFile, all
 	if _, err := a.resolve(ctx, c, e, dotenv.Plan{}, dsv.EnvRequest{Answer: dsv.AnswerValues}); err != nil {
 		return nil, err
 	}
-	file, lookup := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
+	file := e.file.WithVariables(e.lookup, func(name string) (string, bool) {
 		value, ok := os.LookupEnv(name)
 		return value, ok && !strings.HasPrefix(name, "DSV_")
 	})
 	if e.only != nil {
 		file = file.Only(e.only)
 	}
-	variables, faults := file.Variables(lookup)
+	variables, faults := file.Variables()
 	if faults = append(faults, file.Unfilled()...); len(faults) > 0 {
 		return nil, e.refuse(faults)
 	}

@@ -10,8 +10,8 @@ func faultsWith(t *testing.T, text, value string) string {
 	t.Helper()
 	f := parse(t, []byte(text+"\n"))
 	given := lookup(secrets("S", value, "X", "x"))
-	full, all := f.WithVariables(given, func(string) (string, bool) { return "", false })
-	_, run := full.Variables(all)
+	full := f.WithVariables(given, func(string) (string, bool) { return "", false })
+	_, run := full.Variables()
 	_, render := Render(f, given, Dialect{})
 	var passed, written string
 	for _, f := range run {

@@ -14,9 +14,9 @@ import (
 
 // document writes all assignments as a json, yaml or k8s document, or as a script. Names alone
 // are left out, the last of several assignments counts.
-func (to Dialect) document(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
+func (to Dialect) document(f *File) ([]byte, []dsv.Fault) {
 	d := to.of()
-	all := f.filled(values)
+	all := f.filled()
 	defer wipe(all)
 	var faults []dsv.Fault
 	for _, e := range all {

@@ -16,15 +16,13 @@ type Variable struct {
 }
 
 // Variables returns the environment that f describes, in its order; of several
-// assignments of a name the last counts, and names alone are left out. lookup is as
-// for Render. What no environment can hold is a fault.
-func (f *File) Variables(lookup func(Ref) (dsv.Secret, bool)) ([]Variable, []dsv.Fault) {
-	values, faults := f.lookup(lookup)
-	if faults = append(faults, f.misfits...); len(faults) > 0 {
-		return nil, faults
+// assignments of a name the last counts, and names alone are left out. f comes from
+// WithVariables. What no environment can hold is a fault.
+func (f *File) Variables() (out []Variable, faults []dsv.Fault) {
+	if len(f.faults) > 0 {
+		return nil, slices.Clone(f.faults)
 	}
-	var out []Variable
-	for _, e := range f.filled(values) {
+	for _, e := range f.filled() {
 		if bytes.IndexByte(e.value, 0) >= 0 {
 			faults = append(faults, dsv.Fault{Line: e.line, Name: e.name, Code: dsv.CodeUnprocessable, Detail: "has a NUL byte, which no environment can hold: write the value to a file"})
 		}
@@ -49,14 +47,14 @@ func (f *File) Glued() []dsv.Fault {
 
 // filled lists the assignments with the references replaced by values. Of several
 // with one name the last counts, in the place of the first.
-func (f *File) filled(values [][][]byte) []entry {
+func (f *File) filled() []entry {
 	var all []entry
 	places := make(map[string]int)
-	for i, it := range f.items {
+	for _, it := range f.items {
 		if it.alone {
 			continue
 		}
-		e := entry{name: it.name, line: it.line, reading: it.filledIn(f, values[i])}
+		e := entry{name: it.name, line: it.line, reading: it.filledIn(f, it.values())}
 		if at, twice := places[it.name]; twice {
 			clear(all[at].value)
 			all[at] = e

@@ -26,7 +26,7 @@ type File struct {
 	crlf  bool               // lines end with CR LF
 	meter Meter
 
-	misfits []dsv.Fault // set by WithVariables
+	faults []dsv.Fault // set by WithVariables: secrets that are missing, or do not fit beside other text
 }
 
 // item is one statement with the references in its value.
@@ -191,6 +191,9 @@ func (it *item) fill(f *File, with func(n int) []byte) (reading, []span) {
 	}
 	return reading{value, expansions(value, candidates)}, filled
 }
+
+// values lists what stands in the place of each reference, after WithVariables.
+func (it *item) values() [][]byte { return lists.Map(it.refs, Ref.fill) }
 
 // own is the value without its references.
 func (it *item) own(f *File) reading {

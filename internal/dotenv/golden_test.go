@@ -58,11 +58,11 @@ func render(t testing.TB, f *File, values map[string]dsv.Secret, dialect string)
 
 // quoted is Render without a judgement of secrets that stand beside other text.
 func quoted(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
-	full, all := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
-	if _, faults := full.lookup(all); len(faults) > 0 {
+	full := f.WithVariables(lookup, func(string) (string, bool) { return "", false })
+	if faults := f.withValues(lookup).faults; len(faults) > 0 {
 		return nil, faults
 	}
-	return write(f, full, all, to)
+	return write(full, to)
 }
 
 func lookup(values map[string]dsv.Secret) func(Ref) (dsv.Secret, bool) {

@@ -126,8 +126,8 @@ func TestComposedLines(t *testing.T) {
 			meant := l.read(t, reference.ReplaceAllString(line, marker))
 			for _, s := range secrets {
 				f, given := parse(t, text), lookup(map[string]dsv.Secret{"S": dsv.SecretOf([]byte(s))})
-				full, all := f.WithVariables(given, func(string) (string, bool) { return "", false })
-				got, faults := full.Variables(all)
+				full := f.WithVariables(given, func(string) (string, bool) { return "", false })
+				got, faults := full.Variables()
 				if len(faults) > 0 {
 					continue
 				}

@@ -19,10 +19,10 @@ func TestOnlyKeepsTheRuleForOtherText(t *testing.T) {
 	} {
 		f, _ := Parse([]byte(c.text))
 		only := []string{"URL"}
-		f, lookup := f.Only(f.Needs(only)).WithVariables(func(r Ref) (dsv.Secret, bool) {
+		f = f.Only(f.Needs(only)).WithVariables(func(r Ref) (dsv.Secret, bool) {
 			return dsv.SecretOf([]byte(map[string]string{"V": c.value, "K": "key"}[r.Key.String()])), true
 		}, func(string) (string, bool) { return "", false })
-		if _, faults := f.Only(only).Variables(lookup); len(faults) > 0 != c.refused {
+		if _, faults := f.Only(only).Variables(); len(faults) > 0 != c.refused {
 			t.Errorf("%q with %q: %v", c.text, c.value, faults)
 		}
 	}

@@ -20,8 +20,6 @@ const (
 	Secret  Kind = iota + 1 // secret(...): the value of a secret that exists
 	Enc                     // enc(NAME): stores a new secret
 	Literal                 // enc("literal"): stores the literal under the line's own name
-
-	varRef // ${NAME}: see WithVariables
 )
 
 // Ref is one reference. NS is zero for the request's own namespace, always so
@@ -39,7 +37,7 @@ type Ref struct {
 	filter       string     // "b64", "json" or "": applied before Encoded
 	ownNS, ownAt bool       // In has set NS, At
 	at           span       // in the text
-	value        dsv.Secret // of a variable, which has no Key
+	value        dsv.Secret // set by WithVariables; a variable that is no secret has neither Kind nor Key
 }
 
 // ID is the canonical form of what is named: "ns:KEY@3", without the parts that
@@ -76,12 +74,12 @@ func (r Ref) String() string {
 	return "enc(" + r.ID() + ")"
 }
 
-// fill is what stands in the place of r if v is its secret.
-func (r Ref) fill(v dsv.Secret) []byte {
+// fill is what stands in the place of r.
+func (r Ref) fill() []byte {
 	if r.Encoded {
-		return []byte(strings.ReplaceAll(url.QueryEscape(string(v.Reveal())), "+", "%20"))
+		return []byte(strings.ReplaceAll(url.QueryEscape(string(r.value.Reveal())), "+", "%20"))
 	}
-	return v.Reveal()
+	return r.value.Reveal()
 }
 
 const encodes = "urlencode("

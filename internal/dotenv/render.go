@@ -26,7 +26,7 @@ import (
 // is deterministic, but for the end mark of a value for GitHub that has the usual one in it. The values are only read; the caller wipes them and the
 // output.
 func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
-	full, all := f.WithVariables(func(r Ref) (dsv.Secret, bool) {
+	full := f.WithVariables(func(r Ref) (dsv.Secret, bool) {
 		v, ok := lookup(r)
 		f.meter.pass(v.Reveal(), "")
 		return v, ok
@@ -34,58 +34,41 @@ func Render(f *File, lookup func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, [
 	if faults := full.Unfilled(); to.of().fills == "" && len(faults) > 0 {
 		return nil, faults
 	}
-	_, faults := full.lookup(all)
-	if faults = append(faults, full.misfits...); len(faults) > 0 {
-		return nil, faults
+	if len(full.faults) > 0 {
+		return nil, full.faults
 	}
-	return write(f, full, all, to)
+	return write(full, to)
 }
 
-// write writes f, of which full has the variables filled in.
-func write(f, full *File, all func(Ref) (dsv.Secret, bool), to Dialect) ([]byte, []dsv.Fault) {
+// write writes what WithVariables has returned. It takes the variables that the reader fills in out of f again.
+func write(f *File, to Dialect) ([]byte, []dsv.Fault) {
+	d := to.of()
+	variable := func(r Ref) bool { return f.text[r.at.from] == '$' }
 	ours := func(r Ref) bool { // a variable that the reader does not fill in, or wrongly: dotenvx looks into its value again
-		value, _ := all(r)
-		return r.at.of(f.text)[0] == '$' && (!to.of().fillsIn(r.at.of(f.text)) || to.of() == dotenvx && bytes.ContainsRune(value.Reveal(), '$'))
+		return variable(r) && (!d.fillsIn(r.at.of(f.text)) || d == dotenvx && bytes.ContainsRune(r.value.Reveal(), '$'))
 	}
-	for i := range full.items {
-		if !slices.ContainsFunc(full.items[i].refs, ours) {
-			full.items[i] = f.items[i] // the reader fills it in
+	for _, it := range f.items {
+		if !slices.ContainsFunc(it.refs, ours) {
+			it.refs = slices.DeleteFunc(it.refs, variable)
 		}
 	}
-	values, _ := full.lookup(all)
-	if to.of().read == nil {
-		return to.document(full, values)
+	if d.read == nil {
+		return to.document(f)
 	}
-	return to.of().render(full, values)
+	return d.render(f)
 }
 
-// lookup returns the values of the references of each item.
-func (f *File) lookup(lookup func(Ref) (dsv.Secret, bool)) ([][][]byte, []dsv.Fault) {
-	var faults []dsv.Fault
-	out := make([][][]byte, len(f.items))
-	for i := range f.items {
-		for _, r := range f.items[i].refs {
-			v, ok := lookup(r)
-			if !ok {
-				faults = append(faults, dsv.Fault{Line: r.Line, Name: r.ID(), Code: dsv.CodeNotFound, Detail: "has no value, or json is asked of one that is not UTF-8: take b64 for that"})
-			}
-			out[i] = append(out[i], r.fill(v))
-		}
-	}
-	return out, byLine(faults)
-}
-
-func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
+func (d *dialect) render(f *File) ([]byte, []dsv.Fault) {
 	var edits []edit
 	var faults []dsv.Fault
-	for i, it := range f.items {
+	for _, it := range f.items {
 		if it.alone && !d.alone && !(d == sh && it.export) {
 			faults = append(faults, cannotWrite(it.line, it.name, d, "it has a name and no value: remove the line"))
 		}
 		if it.alone || d == smart && len(it.refs) == 0 {
 			continue
 		}
-		e, fault := d.renderItem(f, it, values[i])
+		e, fault := d.renderItem(f, it, it.values())
 		if fault != nil {
 			faults = append(faults, *fault)
 			continue
@@ -99,7 +82,7 @@ func (d *dialect) render(f *File, values [][][]byte) ([]byte, []dsv.Fault) {
 	for _, e := range edits {
 		clear(e.with)
 	}
-	if faults := d.verify(f, values, out); len(faults) > 0 {
+	if faults := d.verify(f, out); len(faults) > 0 {
 		clear(out)
 		return nil, faults
 	}
@@ -327,7 +310,7 @@ func (d *dialect) activeAt(r reading) []int {
 }
 
 // verify reads the whole output again.
-func (d *dialect) verify(f *File, values [][][]byte, out []byte) []dsv.Fault {
+func (d *dialect) verify(f *File, out []byte) []dsv.Fault {
 	f.meter.pass(out, "$")
 	got, faults := d.read(out)
 	defer wipe(got)
@@ -345,7 +328,7 @@ func (d *dialect) verify(f *File, values [][][]byte, out []byte) []dsv.Fault {
 		if it.alone || d == smart && len(it.refs) == 0 {
 			continue
 		}
-		want := it.filledIn(f, values[i])
+		want := it.filledIn(f, it.values())
 		same := d.same(got[i], it, want)
 		clear(want.value)
 		if !same {

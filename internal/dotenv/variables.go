@@ -17,28 +17,18 @@ var written = regexp.MustCompile(`\\?\$(?:\{([A-Za-z_]\w*)(?:(:?[-=?+])([^{}]*))
 // environment holds, less than what values that double from line to line would take.
 const maxFilled = 4 << 20
 
-// WithVariables is f with a reference in the place of each variable that programs fill in,
-// like "${APP_NAME}", and lookup for it: all that holds for secrets in a value
+// WithVariables is f with the values of lookup, and with a reference in the place of each variable that
+// programs fill in, like "${APP_NAME}": all that holds for secrets in a value
 // holds for them. Their values come from the lines above, or from getenv if f does not assign them. A value stays
 // as it is written if one of its variables is not set, or if its $ may be part of a password.
-func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) (*File, func(Ref) (dsv.Secret, bool)) {
-	values, faults := f.lookup(lookup)
-	if len(faults) > 0 {
-		return f, lookup
+func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(string) (string, bool)) *File {
+	out := f.withValues(lookup)
+	if len(out.faults) > 0 {
+		return out
 	}
 	v := variables{f, getenv, map[string][]byte{}, map[string]Ref{}, map[string]int{}, maxFilled}
-	all := func(r Ref) (dsv.Secret, bool) {
-		if r.Kind == varRef {
-			return r.value, true
-		}
-		return lookup(r)
-	}
-	out := *f
-	out.items = nil
 	assigned := map[string]bool{}
-	for i := range f.items {
-		it := new(*f.items[i]) // a copy, since f must not change
-		out.items = append(out.items, it)
+	for _, it := range out.items {
 		v.seen[it.name]++
 		if it.alone { // inherited
 			if value, ok := getenv(it.name); ok && !assigned[it.name] {
@@ -52,22 +42,32 @@ func (f *File) WithVariables(lookup func(Ref) (dsv.Secret, bool), getenv func(st
 			v.above[it.name] = nil
 			continue
 		}
-		if len(found) > 0 {
-			it.refs = slices.SortedFunc(slices.Values(append(found, it.refs...)), func(a, b Ref) int { return a.at.from - b.at.from })
-			values[i] = nil
-			for _, r := range it.refs {
-				value, _ := all(r)
-				values[i] = append(values[i], r.fill(value))
-			}
-		}
-		v.above[it.name] = append([]byte{}, it.filledIn(f, values[i]).value...)
+		it.refs = append(it.refs, found...)
+		slices.SortFunc(it.refs, func(a, b Ref) int { return a.at.from - b.at.from })
+		v.above[it.name] = append([]byte{}, it.filledIn(f, it.values()).value...)
 		delete(v.refs, it.name)
 		if it.oneRef() && it.refs[0].Kind == Secret {
 			v.refs[it.name] = it.refs[0]
 		}
 	}
-	out.misfits = f.beside(lookup)
-	return &out, all
+	out.faults = f.beside(lookup)
+	return out
+}
+
+// withValues returns a copy of f in which each reference has its value.
+func (f *File) withValues(lookup func(Ref) (dsv.Secret, bool)) *File {
+	out := *f
+	out.items = lists.Map(f.items, func(it *item) *item { return &item{it.statement, slices.Clone(it.refs)} })
+	for _, it := range out.items {
+		for n, r := range it.refs {
+			v, ok := lookup(r)
+			if !ok {
+				out.faults = append(out.faults, dsv.Fault{Line: r.Line, Name: r.ID(), Code: dsv.CodeNotFound, Detail: "has no value, or json is asked of one that is not UTF-8: take b64 for that"})
+			}
+			it.refs[n].value = v
+		}
+	}
+	return &out
 }
 
 // Needs lists names and the variables that their values are made of.
@@ -139,7 +139,7 @@ func (v *variables) find(it *item) (found []Ref, ok bool) {
 			return nil, false
 		}
 		if ref.Kind == 0 {
-			ref = Ref{Kind: varRef, value: dsv.SecretOf(bytes.Clone(value))}
+			ref.value = dsv.SecretOf(bytes.Clone(value))
 		}
 		ref.Line, ref.at = it.line, at
 		found = append(found, ref)

@@ -40,9 +40,9 @@ func TestVariablesInValues(t *testing.T) {
 		{"W=$N\r\nV=${W}2\r", "12"},
 	} {
 		f := parse(t, []byte("N=1\nE=\nA=a b\nS=secret(S)\n"+c.text+"\n"))
-		full, all := f.WithVariables(lookup(secrets("S", secret)), func(name string) (string, bool) { return "out", name == "INHERITED" })
-		full.misfits = nil
-		got, faults := full.Variables(all)
+		full := f.WithVariables(lookup(secrets("S", secret)), func(name string) (string, bool) { return "out", name == "INHERITED" })
+		full.faults = nil
+		got, faults := full.Variables()
 		if last := got[len(got)-1]; len(faults) > 0 || string(last.Value.Reveal()) != c.want {
 			t.Errorf("%q: %q %v", c.text, last.Value.Reveal(), faults)
 		}
@@ -66,8 +66,8 @@ func TestVariablesAreBounded(t *testing.T) {
 		}
 		text += "A" + strings.Repeat("x", i+1) + "=${" + from + "}${" + from + "}\n"
 	}
-	full, all := parse(t, []byte(text)).WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
-	got, _ := full.Variables(all)
+	full := parse(t, []byte(text)).WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
+	got, _ := full.Variables()
 	sum := 0
 	for _, v := range got {
 		sum += len(v.Value.Reveal())
@@ -87,7 +87,7 @@ func TestVariablesForPython(t *testing.T) {
 	if text, faults := Render(f, lookup(nil), python); string(text) != "N=1\nE=\nV=a-1\nW=a-${N}\nX=$HOME/x\nY=x\n" {
 		t.Errorf("%s %v", text, faults)
 	}
-	full, _ := f.WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
+	full := f.WithVariables(lookup(nil), func(string) (string, bool) { return "", false })
 	if names := namesOf(full.TwoWays(python)); !slices.Equal(names, []string{"X"}) {
 		t.Errorf("told are %v", names)
 	}
@@ -128,7 +128,7 @@ func namesOf(faults []dsv.Fault) (out []string) {
 // What the writer of a file may have meant in another way than the reader gets it.
 func TestLinesToTell(t *testing.T) {
 	f := parse(t, []byte("N=1\nPASSWORD=pa$N\nQ='pa$N'\nH=$2b$10$N\nW=x${N}\nC=$(date)\nS='x${N}'\nT=${N}-$NO\nD=\"C:\\temp\"\nF=a#b\nO=${N:+x}\nE=\"${N}\\t\"\nG=x y;z\nX=secret(S)&& export X\n"))
-	full, _ := f.WithVariables(lookup(secrets("S", "x")), func(string) (string, bool) { return "", false })
+	full := f.WithVariables(lookup(secrets("S", "x")), func(string) (string, bool) { return "", false })
 	for d, want := range map[*dialect]string{
 		dialects[12]: "PASSWORD C S T D F O E X", // json, and run
 		docker:       "PASSWORD C S T D O E X", next: "PASSWORD C S T D F O E X", sh: "PASSWORD C T D E X", python: "PASSWORD C S T O E X", node: "PASSWORD C T D F O E X",
