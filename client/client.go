@@ -49,7 +49,6 @@ type Client struct {
 	endpoints []string
 	current   atomic.Uint32 // index of the endpoint that answered last
 	auth      []string
-	http      *http.Client
 	trust     trust
 }
 
@@ -92,7 +91,6 @@ func New(cfg Config) (*Client, error) {
 		return nil, faultsOf(faults)
 	}
 	c.trust.file, c.trust.node, c.trust.now = cfg.CAFile, cfg.Node, transport(roots, cfg.Node)
-	c.http = &http.Client{Transport: &c.trust, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return c, nil
 }
 
@@ -131,7 +129,7 @@ func isNode(node dsv.NodeID) func(tls.ConnectionState) error {
 	}
 }
 
-// trust is a transport that reads the file of authorities again. So a program that runs for long
+// trust makes the transport, and reads the file of authorities again. So a program that runs for long
 // takes a new authority, and drops one whose key was stolen.
 type trust struct {
 	file string // "" if the authorities never change
@@ -159,10 +157,6 @@ func (t *trust) transport() *http.Transport {
 		t.text, t.now = text, transport(roots, t.node)
 	}
 	return t.now
-}
-
-func (t *trust) RoundTrip(req *http.Request) (*http.Response, error) {
-	return t.transport().RoundTrip(req)
 }
 
 // endpoint is s as "https://host:port", or what is wrong with it.

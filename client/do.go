@@ -92,7 +92,8 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 		}
 	}
 	req.Header = q.header
-	resp, err := c.http.Do(req)
+	sender := http.Client{Transport: c.trust.transport(), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := sender.Do(req)
 	if err != nil {
 		return nil, unreachable(q, endpoint, sent, err)
 	}
