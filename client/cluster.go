@@ -62,7 +62,7 @@ func (c *Client) ListTokens(ctx context.Context) ([]dsv.Token, error) {
 // ReshareKeepers has the root key of one node split anew for other keepers or another threshold.
 // After an error the old keepers are in force.
 func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signer) error {
-	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4), once: true}
+	q := &call{op: "keepers reshare", method: http.MethodPut, url: "/v1/keepers", header: make(http.Header, 4)}
 	q.json(k)
 	return c.command(ctx, q, sign)
 }
@@ -70,5 +70,5 @@ func (c *Client) ReshareKeepers(ctx context.Context, k dsv.KeeperSet, sign Signe
 // RotateRootKey has one node start again with a new root key and an empty store. It returns when
 // the node has begun with that. It is KindConflict if the cluster cannot do without the node now.
 func (c *Client) RotateRootKey(ctx context.Context, sign Signer) error {
-	return c.command(ctx, &call{op: "keys rotate", method: http.MethodPost, url: "/v1/keys/rotate", header: make(http.Header, 4), once: true}, sign)
+	return c.command(ctx, &call{op: "keys rotate", method: http.MethodPost, url: "/v1/keys/rotate", header: make(http.Header, 4)}, sign)
 }

@@ -34,13 +34,12 @@ type call struct {
 	header http.Header
 	body   []byte
 	read   bool // it changes nothing
-	keyed  bool // it has an idempotency key
 	once   bool // what is asked for is how things are now: each address is asked once at most
 }
 
 // again reports that trying anew is harmless even where the first try may have had
 // its effect.
-func (q *call) again() bool { return q.read || q.keyed }
+func (q *call) again() bool { return q.read || q.header["Idempotency-Key"] != nil }
 
 // reading is a call that changes nothing and can always be tried anew.
 func reading(op, method, name, url string) *call {

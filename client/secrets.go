@@ -94,7 +94,6 @@ func (c *Client) meta(q *call, o *WriteOptions) {
 	}
 	if key != "" {
 		q.header["Idempotency-Key"] = []string{key}
-		q.keyed = true
 	}
 	if !o.RequestedAt.IsZero() {
 		q.header["Dsv-Requested-At"] = []string{dsv.Time{Time: o.RequestedAt}.String()}
