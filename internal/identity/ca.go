@@ -136,8 +136,8 @@ func (ca *CA) Save(dir string) error {
 // LoadCA reads what Save wrote and checks that the parts fit.
 func LoadCA(dir string) (*CA, error) {
 	certPath, keyPath := filepath.Join(dir, CACertFile), filepath.Join(dir, CAKeyFile)
-	certs, err1 := readCerts("CA certificate", certPath)
-	keys, err2 := readKeys(keyPath)
+	certs, err1 := readCerts(readFile, "CA certificate", certPath)
+	keys, err2 := readKeys(readFile, keyPath)
 	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}

@@ -176,15 +176,14 @@ func readFile(what, path string, private bool) ([]byte, error) {
 	return b, nil
 }
 
-func readCerts(what, path string) ([]*x509.Certificate, error) {
-	text, err := readFile(what, path, false)
+// reader returns the content of a file, as readFile does. The caller may wipe it.
+type reader func(what, path string, private bool) ([]byte, error)
+
+func readCerts(read reader, what, path string) (certs []*x509.Certificate, err error) {
+	text, err := read(what, path, false)
 	if err != nil {
 		return nil, err
 	}
-	return parseCerts(what, path, text)
-}
-
-func parseCerts(what, path string, text []byte) (certs []*x509.Certificate, err error) {
 	block, rest := pem.Decode(text)
 	for ; block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != "CERTIFICATE" {
@@ -205,17 +204,13 @@ func parseCerts(what, path string, text []byte) (certs []*x509.Certificate, err 
 	return certs, nil
 }
 
-func readKeys(path string) ([]crypto.Signer, error) {
-	b, err := readFile("private key", path, true)
+// readKeys reads all private keys of a file: there are two for a moment, see WriteFiles.
+func readKeys(read reader, path string) (keys []crypto.Signer, err error) {
+	text, err := read("private key", path, true)
 	if err != nil {
 		return nil, err
 	}
-	defer clear(b)
-	return parseKeys(path, b)
-}
-
-// parseKeys reads all private keys of a file: there are two for a moment, see WriteFiles.
-func parseKeys(path string, text []byte) (keys []crypto.Signer, err error) {
+	defer clear(text)
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		defer clear(block.Bytes)
 		var key any

@@ -65,14 +65,9 @@ func load(read func() (ID, *material, error)) (*Identity, error) {
 // FromPEM is Load of the content of the three files. Such an identity does not
 // change.
 func FromPEM(ca, cert, key []byte) (*Identity, error) {
-	f := Files{CA: "given", Cert: "given", Key: "given"}
-	cas, err1 := parseCerts("CA certificate", f.CA, ca)
-	certs, err2 := parseCerts("certificate", f.Cert, cert)
-	keys, err3 := parseKeys(f.Key, key)
-	if err := errors.Join(err1, err2, err3); err != nil {
-		return nil, err
-	}
-	id, m, err := build(f, cas, certs, keys)
+	given := map[string][]byte{"CA certificate": ca, "certificate": cert, "private key": key}
+	read := func(what, _ string, _ bool) ([]byte, error) { return slices.Clone(given[what]), nil }
+	id, m, err := Files{CA: "given", Cert: "given", Key: "given"}.readWith(read)
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +80,12 @@ func newIdentity(id ID, read func() (ID, *material, error), m *material) *Identi
 	return &Identity{id: id, source: s}
 }
 
-func (f Files) read() (ID, *material, error) {
-	cas, err1 := readCerts("CA certificate", f.CA)
-	certs, err2 := readCerts("certificate", f.Cert)
-	keys, err3 := readKeys(f.Key)
+func (f Files) read() (ID, *material, error) { return f.readWith(readFile) }
+
+func (f Files) readWith(read reader) (ID, *material, error) {
+	cas, err1 := readCerts(read, "CA certificate", f.CA)
+	certs, err2 := readCerts(read, "certificate", f.Cert)
+	keys, err3 := readKeys(read, f.Key)
 	if err := errors.Join(err1, err2, err3); err != nil {
 		return ID{}, nil, err
 	}
@@ -99,13 +96,13 @@ func (f Files) read() (ID, *material, error) {
 func (f Files) readForeign() (id ID, m *material, err error) {
 	var cas []*x509.Certificate
 	if f.CA != "" {
-		cas, err = readCerts("CA certificate", f.CA)
+		cas, err = readCerts(readFile, "CA certificate", f.CA)
 	}
 	if f.Cert == "" || err != nil {
 		return id, newMaterial(cas, nil, nil), err
 	}
-	certs, err1 := readCerts("certificate", f.Cert)
-	keys, err2 := readKeys(f.Key)
+	certs, err1 := readCerts(readFile, "certificate", f.Cert)
+	keys, err2 := readKeys(readFile, f.Key)
 	if err := errors.Join(err1, err2); err != nil {
 		return id, nil, err
 	}

@@ -164,7 +164,7 @@ func endOf(c *x509.Certificate) End {
 
 // ReadEnds tells when the certificates in a file end, in their order there.
 func ReadEnds(path string) ([]End, error) {
-	certs, err := readCerts("certificate", path)
+	certs, err := readCerts(readFile, "certificate", path)
 	return lists.Map(certs, endOf), err
 }
 

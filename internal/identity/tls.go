@@ -109,7 +109,7 @@ func (i *Identity) HTTPServerTLS() *tls.Config {
 // checked against the certificates in caFile.
 // No client certificate is shown.
 func HTTPClientTLS(caFile string) (*tls.Config, error) {
-	certs, err := readCerts("CA certificate", caFile)
+	certs, err := readCerts(readFile, "CA certificate", caFile)
 	if err != nil {
 		return nil, err
 	}
