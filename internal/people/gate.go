@@ -44,11 +44,10 @@ type Gate struct {
 	Keepers *keeper.Client
 	Log     *slog.Logger
 
-	mu      sync.Mutex
-	waiting bool
-	known   *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
-	given   map[string][]byte // shares by their digest: secret
-	talks   crowd.Crowd
+	mu    sync.Mutex
+	known *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
+	given map[string][]byte // shares by their digest: secret; nil unless the node waits for them
+	talks crowd.Crowd
 }
 
 // Wait begins to take shares; known is the check of the root key, nil if the node does
@@ -56,7 +55,7 @@ type Gate struct {
 func (g *Gate) Wait(known *keeper.Check) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.waiting, g.known, g.given = true, known, map[string][]byte{}
+	g.known, g.given = known, map[string][]byte{}
 }
 
 // Done ends it: the node has its root key, or gives up.
@@ -70,7 +69,7 @@ func (g *Gate) done() {
 	for _, share := range g.given {
 		clear(share)
 	}
-	g.waiting, g.given = false, nil
+	g.given = nil
 }
 
 // Serve has one conversation with a person, who may be anybody, and closes conn.
@@ -90,7 +89,7 @@ func (g *Gate) answer(person, share []byte) Answer {
 	list, err := readShares(g.File)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	a := Answer{Cluster: g.Cluster, Sealed: g.waiting}
+	a := Answer{Cluster: g.Cluster, Sealed: g.given != nil}
 	if g.known != nil {
 		list = slices.DeleteFunc(list, func(s Share) bool { return !bytes.Equal(s.Check, g.known.Value[:]) })
 	}
@@ -105,14 +104,14 @@ func (g *Gate) answer(person, share []byte) Answer {
 	default:
 		a.Problem = "this key is not among those of the people who can open this node"
 	}
-	if a.Share == nil || !g.waiting {
+	if a.Share == nil || !a.Sealed {
 		return a
 	}
 	if share[shareSize-1] != 0 { // no share lies at 0
 		g.take(&a, list, share)
 	}
 	a.Given = g.given[string(a.Share.Digest)] != nil
-	if g.waiting {
+	if a.Sealed {
 		a.Missing = max(a.Share.Need-len(g.of(list)), 0)
 	}
 	return a
