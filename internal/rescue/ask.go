@@ -206,11 +206,7 @@ func decode(b []byte, v any) error {
 }
 
 func writeJSON(w io.Writer, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return writeFrame(w, b)
+	return writeFrame(w, crypt.Must(json.Marshal(v))) // plain fields always encode
 }
 
 // clean makes the texts of a node fit for the operator's terminal: each is one line without control characters.
