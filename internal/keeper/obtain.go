@@ -146,28 +146,25 @@ func (o *obtain) bootstrap(ctx context.Context, views []view) *split {
 // ask sends one request to every keeper and fills views. It stops early when
 // a threshold fits.
 func (o *obtain) ask(parent context.Context, views []view, request func(*link, context.Context) (answer, error)) (found *split) {
-	type reply struct {
-		i int
-		view
-	}
 	ctx, cancel := context.WithCancel(parent)
 	defer cancel()
-	replies := make(chan reply)
+	replies, answered := make([]view, len(o.links)), make(chan int)
 	for i, l := range o.links {
 		go func() {
 			a, err := request(l, ctx)
 			end := context.Cause(parent)
-			replies <- reply{i, view{answer: a, err: err, asked: end == nil || end == errTooSlow}}
+			replies[i] = view{answer: a, err: err, asked: end == nil || end == errTooSlow}
+			answered <- i
 		}()
 	}
 	have, need := 0, 0
 	for range o.links {
-		r := <-replies
+		i := <-answered
 		if found != nil {
-			clear(r.body)
+			clear(replies[i].body)
 			continue
 		}
-		views[r.i] = r.view
+		views[i] = replies[i]
 		if found, have, need = o.judge(views); found != nil {
 			cancel()
 		}
