@@ -59,6 +59,7 @@ func (p *part) setHead(h meta.Head) {
 	defer p.mu.Unlock()
 	if p.at.IsZero() {
 		p.first, p.digests = h.Offset, map[int64][32]byte{}
+		p.ahead.Store(-1)
 	}
 	p.head, p.at = h, time.Now()
 	p.recent[uint64(h.Offset)%digestEvery] = digestAt{h.Offset, h.Digest}
