@@ -63,7 +63,7 @@ func newClient(cfg Config, hooks ...kgo.Hook) (*kgo.Client, error) {
 		kgo.WithDecompressor(unpackNothing{}),
 		kgo.FetchIsolationLevel(kgo.ReadUncommitted()),
 		kgo.KeepControlRecords(),
-		kgo.DisableFetchSessions(), // with them, a node could stop to read one partition for good, without an error
+		kgo.DisableFetchSessions(), // the embedded broker spoils them at a restart: a node would stop to read partitions, without an error
 	}
 	if cfg.Login.User != "" {
 		opts = append(opts, kgo.SASL(cfg.Login.mechanism()))

@@ -187,3 +187,36 @@ func TestTheBrokerBearsRecordsForDeletedTopics(t *testing.T) {
 		}
 	})
 }
+
+// kfake keeps fetch sessions over a restart, but forgets their topic ids. A reader that was between two fetches
+// would go on with its session, and drop all records of the other partitions, without an error.
+func TestARestartBetweenTwoFetches(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		bc := commitlog.BrokerConfig{DataDir: t.TempDir(), NetListen: network.Listen}
+		w := embedded(t, bc)
+		w.cfg.Dial = network.DialFrom("n")
+		if err := commitlog.Init(t.Context(), w.cfg); err != nil {
+			t.Fatal(err)
+		}
+		n := w.start()
+		time.Sleep(time.Second)
+		n.cancel()
+		<-n.done
+		n.append(0, "a") // it is fetched, and waits for Poll
+		time.Sleep(time.Second)
+		bc.Listen = w.broker.Addrs()[0]
+		_ = w.broker.Close()
+		embedded(t, bc)
+		network.DelayBoth("n", brokers, 20*time.Millisecond) // else such a reader spins, and simulated time stands still
+		time.Sleep(5 * time.Second)
+		n.append(commitlog.Control, "b")
+		for limit := ctx(t); len(n.get(commitlog.Control)) == 0; {
+			b, err := n.Poll(limit)
+			if err != nil {
+				t.Fatalf("the control topic is not read: %v", err)
+			}
+			n.take(b)
+		}
+	})
+}
