@@ -25,7 +25,7 @@ func (c Config) Add(id dsv.NodeID, key []byte) Config {
 // that member inherits everything. Otherwise the members with the fewest partitions do.
 func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID]int, err error) {
 	if !slices.Contains(c.Members, old) {
-		return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s is no member of the cluster", old))
+		return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is no member of the cluster", old))
 	}
 	next, heirs = c, map[dsv.NodeID]int{}
 	if next.Next = cloneTable(c.Next); c.Next == nil {
@@ -42,20 +42,20 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 	for p, owners := range next.Owners {
 		rank := slices.Index(owners, old)
 		if i := slices.Index(next.Next[p], old); rank < 0 && i >= 0 && only != "" {
-			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s (with --stolen if it was), then replace %[2]s", old, owners[i]))
+			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s has not taken the place of %s yet: run dsvctl member remove %[1]s (with --stolen if it was), then replace %[2]s", old, owners[i]))
 		}
 		if rank < 0 {
 			continue
 		}
 		if heir := next.Next[p][rank]; only != "" && heir != old && heir != only {
-			return c, nil, dsv.Invalid("ID", fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", heir, old))
+			return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("%s is to take the place of %s already: go on with that, or run dsvctl member remove %[1]s first", heir, old))
 		}
 		if next.Next[p][rank] == old {
 			free := slices.DeleteFunc(slices.Clone(next.Members), func(m dsv.NodeID) bool {
 				return next.Rank(dsv.Partition(p), m) >= 0 || only != "" && m != only
 			})
 			if len(free) == 0 {
-				return c, nil, dsv.Invalid("ID", fmt.Sprintf("nobody can take the place of %s: each secret has %d shards, every one at another member. Use dsvctl member replace, or add a member first", old, c.Q.N))
+				return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("nobody can take the place of %s: each secret has %d shards, every one at another member. Use dsvctl member replace, or add a member first", old, c.Q.N))
 			}
 			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int { return cmp.Or(load[a]-load[b], cmp.Compare(a, b)) })
 			next.Next[p][rank] = heir

@@ -269,7 +269,7 @@ func (r *Replica) Readable() error {
 	case stopped == len(r.parts):
 		return r.Sound()
 	case conf > 0:
-		return fmt.Errorf("reading the log: %d of %d partitions have no configuration yet; if this does not change, run dsvctl init, or dsvctl log rebuild if the cluster has lived", conf, len(r.parts))
+		return fmt.Errorf("reading the log: %d of %d partitions have no configuration yet; if this does not change, run dsvctl log rebuild if the cluster has lived or is being restored, else dsvctl init", conf, len(r.parts))
 	case r.Book().Revision() == 0: // if all are revoked, a key of the operator must be able to make one
 		return errors.New("reading the settings from the log: no token is known yet")
 	}

@@ -194,7 +194,7 @@ func (r *Runner) checkNodes(ctx context.Context, nodes []*reported, generation i
 		case err != nil:
 			faults[i] = fmt.Sprintf("\n  %s: %v", n.ID, err)
 		case slices.ContainsFunc(has.Brokers, func(b string) bool { return !slices.Contains(r.t.Log.Brokers, b) }):
-			faults[i] = fmt.Sprintf("\n  %s: its %s names %q, and the new log is made at %s. Write those into log.brokers there, and restart nothing",
+			faults[i] = fmt.Sprintf("\n  %s: its %s names %q, and the new log is made at %s. Write those into log.brokers there, and restart nothing. But if another copy of this directory has moved the log, use that copy instead",
 				n.ID, configFile, strings.Join(has.Brokers, ","), strings.Join(r.t.Log.Brokers, ","))
 		case has.Topics != "" && has.Topics != r.t.topics():
 			faults[i] = fmt.Sprintf("\n  %s would look for topics that begin with %q, and the new ones begin with %q. Write the same topic_prefix into %s and into its %s, and restart nothing", n.ID, has.Topics, r.t.topics(), topologyFile, configFile)

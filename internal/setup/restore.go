@@ -103,7 +103,7 @@ func (r *Runner) sameShape(path string, h rescue.Header) error {
 		return dsv.Invalid("BACKUP", path+" is of no node of its cluster")
 	}
 	if was.Cluster != t.Cluster.Name || !slices.Equal(was.Members, t.members()) || was.Q != t.Quorum || was.Partitions != t.Log.Partitions {
-		return dsv.Invalid("BACKUP", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same", path,
+		return dsv.Invalid("BACKUP", fmt.Sprintf("%s is of cluster %s with the nodes %v, n %d, k %d, w %d and %d partitions: the topology must name the same, and so must the other backups. Those from before and after a dsvctl member cannot be mixed", path,
 			was.Cluster, was.Members, was.Q.N, was.Q.K, was.Q.W, was.Partitions))
 	}
 	return nil
