@@ -99,26 +99,20 @@ func (r *quorumRead) awaitDecisions(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, decisionWait)
 	defer cancel()
 	for t := range r.staged {
-		if !r.c.awaitDecision(ctx, t) {
+		if !r.awaitDecision(ctx, t) {
 			return false
 		}
 	}
 	return true
 }
 
-func (c *Coordinator) awaitDecision(ctx context.Context, t dsv.TxID) bool {
-	events, stop := c.rep.Follow(t)
-	defer stop()
-	if s, err := c.lookupTx(t); err != nil || s.State != meta.TxNone {
-		return err == nil
-	}
+func (r *quorumRead) awaitDecision(ctx context.Context, t dsv.TxID) bool {
 	for {
-		select {
-		case e, ok := <-events:
-			if !ok || e.Decided != nil {
-				return ok
-			}
-		case <-ctx.Done():
+		next := dsv.Position{Partition: r.partition, Offset: r.c.rep.Applied(r.partition) + 1}
+		if s, err := r.c.lookupTx(t); err != nil || s.State != meta.TxNone {
+			return err == nil
+		}
+		if ctx.Err() != nil || r.c.rep.WaitApplied(ctx, next) != nil {
 			return false
 		}
 	}

@@ -118,7 +118,7 @@ func New(cfg Config) (*Replica, error) {
 		member: ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
 		latch:  newLatches(),
-		wait:   &waiters{tx: map[dsv.TxID][]chan Event{}},
+		wait:   &waiters{tx: map[dsv.TxID]chan Event{}},
 
 		tasks:         NewTasks(),
 		ownersChanged: make(chan struct{}, 1),

@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"hash/maphash"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,16 +22,16 @@ type Event struct {
 	Position dsv.Position
 }
 
-// waiters passes events to the coordinators that follow a transaction.
+// waiters passes events to the coordinator of each transaction.
 type waiters struct {
 	mu sync.Mutex
-	tx map[dsv.TxID][]chan Event // nil once the replica has stopped
+	tx map[dsv.TxID]chan Event // nil once the replica has stopped
 }
 
 // eventBuffer has room for all events of one transaction: void COMMITs and the decision.
 const eventBuffer = 8
 
-// Follow returns the events of one transaction from now on, until stop is called. The
+// Follow returns the events of one transaction from now on, until stop is called. Only its coordinator may call it. The
 // channel is closed when the replica stops. If its buffer is full, events are dropped, but
 // never the decision.
 func (r *Replica) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
@@ -44,28 +43,21 @@ func (r *Replica) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 		close(c)
 		return c, func() {}
 	}
-	w.tx[t] = append(w.tx[t], c)
-	return c, func() { w.drop(t, c) }
-}
-
-func (w *waiters) drop(t dsv.TxID, c chan Event) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if rest := slices.DeleteFunc(w.tx[t], func(other chan Event) bool { return other == c }); len(rest) > 0 {
-		w.tx[t] = rest
-		return
+	w.tx[t] = c
+	return c, func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.tx, t)
 	}
-	delete(w.tx, t)
 }
 
 func (w *waiters) publish(events []Event) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range events {
-		for _, c := range w.tx[e.Tx] {
-			if room := cap(c) - len(c); room > 1 || room == 1 && e.Decided != nil { // the last place is kept for the decision
-				c <- e
-			}
+		c := w.tx[e.Tx]                                                         // nil has no room
+		if room := cap(c) - len(c); room > 1 || room == 1 && e.Decided != nil { // the last place is kept for the decision
+			c <- e
 		}
 	}
 }
@@ -73,10 +65,8 @@ func (w *waiters) publish(events []Event) {
 func (w *waiters) closeAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, list := range w.tx {
-		for _, c := range list {
-			close(c)
-		}
+	for _, c := range w.tx {
+		close(c)
 	}
 	w.tx = nil
 }
