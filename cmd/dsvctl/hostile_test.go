@@ -1,17 +1,22 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
+	"encoding/json"
 	"encoding/pem"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 )
 
@@ -81,24 +86,57 @@ func nodeThatDoes(t *testing.T, answer http.HandlerFunc) func(string) string {
 	return func(name string) string { return env[name] }
 }
 
-// A node in foreign hands says that a token is revoked, and drops the revocation.
-func TestARevocationGoesToAllNodes(t *testing.T) {
-	admin := filepath.Join(t.TempDir(), "admin.token")
-	if err := os.WriteFile(admin, auth.NewToken().Text().Reveal(), 0o600); err != nil {
+// A node in foreign hands drops a revocation, whatever it answers. Nor can it hide who has missed one.
+func TestARevocationNeedsTwoNodes(t *testing.T) {
+	token, file := auth.NewToken(), filepath.Join(t.TempDir(), "admin.token")
+	if err := os.WriteFile(file, token.AdminText().Reveal(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	var got atomic.Int32
-	liar := nodeThatSays(t, `{}`)
-	honest := nodeThatSays(t, `{}`, func(r *http.Request) {
-		if r.Method == http.MethodPost {
-			got.Add(1)
+	want := auth.Revocation("0123456789abcdef")
+	token.Sign("true", want)
+	var got atomic.Bool
+	env := nodeThatSays(t, `{"cluster":"true","missing":["n5"]}`, func(r *http.Request) {
+		var s dsv.Setting
+		if json.NewDecoder(r.Body).Decode(&s) == nil && bytes.Equal(s.Signature, want.GetSignature()) {
+			got.Store(true)
 		}
 	})
-	revoke := "token revoke 0123456789abcdef --admin-token-file " + admin + " --addr " + liar("DSV_ADDR") + ",127.0.0.1:1"
-	if said, code := command(t, liar, revoke+","+honest("DSV_ADDR")); code != 0 || got.Load() != 1 {
-		t.Errorf("the honest node got %d revocations; exit code %d: %s", got.Load(), code, said)
+	refuses := func(status int, code dsv.Code) string {
+		return nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
+			if w.Header().Set("DSV-Code", "ok"); r.Method == http.MethodPost {
+				w.Header().Set("DSV-Code", string(code))
+				w.Header().Set("Content-Type", "application/problem+json")
+				w.WriteHeader(status)
+			}
+			fmt.Fprintf(w, `{"status":%d,"code":%q}`, status, code)
+		})("DSV_ADDR")
 	}
-	if said, code := command(t, liar, revoke); code != exitDegraded || !strings.Contains(said, "no second node confirms") {
-		t.Errorf("only the liar answers: %s", said)
+	honest, off, yes := env("DSV_ADDR"), "127.0.0.1:1", nodeThatSays(t, `{"cluster":"false"}`)("DSV_ADDR")
+	unknown, denied := refuses(404, dsv.CodeNotFound), refuses(403, dsv.CodeDenied)
+	for name, c := range map[string]struct {
+		addrs []string
+		self  bool
+		code  int
+	}{
+		"a false yes":           {addrs: []string{yes, off, honest}},
+		"a false 404":           {addrs: []string{unknown, honest, honest}},
+		"a false 403":           {addrs: []string{denied, honest, honest}},
+		"one address":           {addrs: []string{honest}},
+		"a yes alone":           {addrs: []string{yes, off}, code: exitDegraded},
+		"a 404 alone":           {addrs: []string{unknown, off}, code: exitDegraded},
+		"a yes for no right":    {addrs: []string{yes, denied}, code: exitDegraded},
+		"no such token":         {addrs: []string{unknown, unknown}, code: exitNotFound},
+		"no right":              {addrs: []string{off, denied, off}, code: exitDenied},
+		"it has revoked itself": {addrs: []string{yes, denied}, self: true},
+	} {
+		id := want.GetId()
+		if c.self {
+			id = token.ID
+		}
+		got.Store(false)
+		said, code := command(t, env, "token revoke "+id+" --admin-token-file "+file+" --addr "+strings.Join(c.addrs, ","))
+		if code != c.code || slices.Contains(c.addrs, honest) && !(got.Load() && strings.Contains(said, "[n5]")) {
+			t.Errorf("%s: exit code %d, an honest node has it: %v\n%s", name, code, got.Load(), said)
+		}
 	}
 }

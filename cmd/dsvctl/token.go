@@ -15,7 +15,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -57,7 +56,7 @@ func tokenCreate(a *app) *cobra.Command {
 		defer t.Secret.Wipe()
 		s, err := auth.Issue(t, r)
 		if err == nil {
-			err = a.administer(cmd.Context(), c, s)
+			err = a.withSigner(func(sign signer) error { return a.administer(cmd.Context(), c, s, sign) })
 		}
 		if err != nil {
 			return err
@@ -124,30 +123,27 @@ func (a *app) asAdmin(use func(auth.Token) error) error {
 	return use(t)
 }
 
-// sign signs a setting with the administrator's token, or with a key of the operator: that is for
-// a cluster whose administrators have lost their tokens.
-func (a *app) sign(scope string, s *auth.Setting) error {
+// signer signs a setting for a scope.
+type signer func(scope string, s *auth.Setting)
+
+// withSigner lends use the administrator's token, or a key of the operator: that is for
+// a cluster whose administrators have lost their tokens. It reads the file once, which may be a pipe.
+func (a *app) withSigner(use func(signer) error) error {
 	if key, err := setup.OperatorKey(a.adminPath()); err == nil {
-		auth.SignAs(auth.Operator, key, scope, s)
-		clear(key)
-		return nil
+		defer clear(key)
+		return use(func(scope string, s *auth.Setting) { auth.SignAs(auth.Operator, key, scope, s) })
 	}
-	return a.asAdmin(func(admin auth.Token) error {
-		admin.Sign(scope, s)
-		return nil
-	})
+	return a.asAdmin(func(admin auth.Token) error { return use(admin.Sign) })
 }
 
 // administer signs a setting and sends it. It signs once more if the cluster's CONFIG has changed meanwhile.
-func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting) error {
+func (a *app) administer(ctx context.Context, c *client.Client, s *auth.Setting, sign signer) error {
 	scope, err := c.SettingScope(ctx)
 	if err != nil {
 		return err
 	}
 	for again := true; ; again = false {
-		if err := a.sign(auth.Scope(s, scope), s); err != nil {
-			return err
-		}
+		sign(auth.Scope(s, scope), s)
 		done, err := c.PutSetting(ctx, auth.ToSend(s))
 		if len(done.Missing) > 0 {
 			a.note("these nodes have not applied it, and go by the old tokens until they do, also by one that is revoked; dsvctl status says why: %v", done.Missing)
@@ -206,47 +202,51 @@ func tokenList(a *app) *cobra.Command {
 
 func tokenRevoke(a *app) *cobra.Command {
 	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
-		Long: "Revoke a token. That goes to each address of --addr, so that one node cannot keep it back.\nThe exit code is 6 if only one of several confirms it.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
+		Long: "Revoke a token. If --addr names several nodes, two must confirm it, so that one cannot keep it back.\nThe exit code is 6 if only one does.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
-		func(cmd *cobra.Command, c *client.Client, list []string) error {
+		func(cmd *cobra.Command, _ *client.Client, list []string) error {
 			id := list[0]
 			if !auth.IsID(id) {
 				return usage("revoke takes a token's id, not its name: dsvctl token list shows them")
 			}
 			s := auth.Revocation(id)
-			if err := a.administer(cmd.Context(), c, s); err != nil {
+			if err := a.withSigner(func(sign signer) error { return a.revoke(cmd.Context(), s, sign) }); err != nil {
 				return err
 			}
-			doubt := a.confirm(cmd.Context(), s)
-			if s.GetAuthor() == id { // the others refuse its signature now
+			if s.GetAuthor() == id {
 				a.note("that was the administrator's token that signed this. If there is no other, a key of the operator makes one: dsvctl token create --verb admin --prefix / --name NAME --admin-token-file operator-1.key")
-			} else if doubt != nil {
-				a.note("one node says that the token is revoked, but no second node confirms it. Run this again, or with the --addr of one node that you trust. The others said:\n%v", doubt)
-				return exitError(exitDegraded)
 			}
 			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})
 }
 
-// confirm sends a signed revocation to each address, since a node in foreign hands can say yes and drop it.
-// It returns their errors, unless two have taken it or there is only one.
-func (a *app) confirm(ctx context.Context, s *auth.Setting) error {
-	addrs := slices.Compact(slices.Sorted(slices.Values(a.set.Addr)))
-	if len(addrs) < 2 {
-		return nil
-	}
-	errs := make([]error, len(addrs))
-	lists.AtOnce(addrs, func(i int, addr string) {
-		one := *a
-		one.set.Addr, one.set.once = []string{addr}, true
-		c, err := one.client()
+// revoke sends a revocation to one address after the other, until two say that the token is revoked, or two
+// that there is none: a node in foreign hands can say either, and drop it. A single address is believed.
+func (a *app) revoke(ctx context.Context, s *auth.Setting, sign signer) (failed error) {
+	addrs, revoked, unknown := a.set.Addr, 0, 0
+	for _, addr := range addrs {
+		a.set.Addr, a.set.once = []string{addr}, len(addrs) > 1
+		c, err := a.client()
 		if err == nil {
-			_, err = c.PutSetting(ctx, auth.ToSend(s))
+			err = a.administer(ctx, c, s, sign)
 		}
-		errs[i] = err
-	})
-	if lists.Count(errs, func(err error) bool { return err == nil }) >= 2 {
-		return nil
+		switch kind := dsv.KindOf(err); {
+		case kind == dsv.KindDenied && s.GetAuthor() == s.GetId() && revoked > 0: // it has revoked itself, and so signs no more
+			return nil
+		case err == nil:
+			revoked++
+		case kind == dsv.KindNotFound:
+			unknown++
+		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
+			failed = err
+		}
+		if max(revoked, unknown) == min(2, len(addrs)) {
+			return err
+		}
 	}
-	return errors.Join(errs...)
+	if revoked+unknown == 0 {
+		return failed
+	}
+	a.note("one node says that the token does not count, but no second node confirms that: %v\nRun this again, or with the --addr of one node that you trust.", cmp.Or(failed, errors.New("their answers differ")))
+	return exitError(exitDegraded)
 }
