@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -18,6 +19,7 @@ const MemberlistLinger = 15 * time.Second
 type transport struct {
 	*listener
 	streams chan net.Conn
+	opens   func() time.Time // see awaitOpen
 }
 
 // Transport carries a memberlist at addr, "ip:port": streams are connections as
@@ -29,6 +31,7 @@ func (n *Net) Transport(addr string) (memberlist.Transport, error) {
 		return nil, err
 	}
 	t := &transport{listener: l.(*listener), streams: make(chan net.Conn, 64)}
+	t.opens = sync.OnceValue(func() time.Time { return time.Now().Add(time.Microsecond) })
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -54,8 +57,12 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	return net.ParseIP(host), p, err
 }
 
-func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
-func (t *transport) StreamCh() <-chan net.Conn           { return t.streams }
+// awaitOpen holds all input back until memberlist.Create has returned, as the real transport does: simulated time
+// moves only then. A word about the node that came before its own would make it panic when it leaves.
+func (t *transport) awaitOpen() { time.Sleep(time.Until(t.opens())) }
+
+func (t *transport) PacketCh() <-chan *memberlist.Packet { t.awaitOpen(); return t.packets }
+func (t *transport) StreamCh() <-chan net.Conn           { t.awaitOpen(); return t.streams }
 func (t *transport) Shutdown() error                     { return t.Close() }
 
 func (t *transport) WriteTo(b []byte, to string) (time.Time, error) {
