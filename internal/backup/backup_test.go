@@ -257,3 +257,12 @@ func TestWholeAfterNewShares(t *testing.T) {
 		s.gives(file, s.stream("n1", "abc", piece))
 	})
 }
+
+// The backup would lie on this machine, while the operator believes that it is in a bucket.
+func TestAMistypedBucketIsNoDirectory(t *testing.T) {
+	for _, path := range []string{"s3:/bucket/x", "S3:bucket", "gs://bucket"} {
+		if _, err := placeOf(path); dsv.KindOf(err) != dsv.KindInvalid {
+			t.Errorf("%s: %v", path, err)
+		}
+	}
+}

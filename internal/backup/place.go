@@ -30,7 +30,7 @@ type place interface {
 
 func placeOf(path string) (place, error) {
 	rest, ok := strings.CutPrefix(path, "s3://")
-	if !ok && strings.Contains(path, "://") {
+	if !ok && (strings.Contains(path, "://") || strings.HasPrefix(strings.ToLower(path), "s3:")) {
 		return nil, dsv.Invalid(path, "is neither a path nor s3://BUCKET/…")
 	} else if !ok {
 		return directory{}, nil
