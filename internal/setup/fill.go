@@ -162,10 +162,7 @@ func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, k
 	}); err != nil {
 		return fmt.Errorf("the settings that %s sends: %w", from.ID, err)
 	}
-	old, err := toRevoke(old, keep)
-	if err != nil {
-		return err
-	}
+	old = slices.DeleteFunc(old, func(id string) bool { return slices.Contains(keep, id) })
 	if err := appendConfigs(ctx, l.Log, control, l.configs...); err != nil { // they bring key into force
 		return err
 	}

@@ -132,6 +132,9 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
+	if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil { // before topics are used up
+		return err
+	}
 	if l.Log == nil {
 		if err := l.begin(ctx, cfg, key); err != nil {
 			return err
@@ -156,9 +159,6 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	// The nodes may have taken the state of a first log that was lost before they had read it.
 	if restored = restored || r.restoring; restored { // they have new keys, and no token counts that was revoked since the backup
 		next.MemberKeys, next.Salt = memberKeys, cfg.Incarnation[:] // no earlier run has signed this CONFIG: ahead of the revocations, it would void them
-		if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil {
-			return err
-		}
 		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes. The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
 		if err := l.revokeOld(ctx, from[len(from)-1][0], how.Keep, key); err != nil {
 			return err

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
@@ -165,35 +167,37 @@ func (r *Runner) memberKey(id dsv.NodeID) []byte {
 	return bytes.Clone(public(seed))
 }
 
-// toRevoke returns the tokens of a backup that the operator does not keep. Nothing undoes a
-// revocation, so a mistyped id is an error.
-func toRevoke(old, keep []string) ([]string, error) {
-	for i, id := range keep {
-		if !slices.Contains(old, id) { // it is not shown: it may be a whole token
-			return nil, dsv.Invalid("--keep-token", fmt.Sprintf("number %d is no id of a token in the backups: run this again with some of %v", i+1, old))
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(old), func(id string) bool { return slices.Contains(keep, id) }), nil
+// describeToken returns a line by which an operator knows the token in a row. The row may be forged.
+func describeToken(id string, row []byte) string {
+	t := new(metapb.Token)
+	_ = proto.Unmarshal(row, t) // replica.JudgeState refuses a damaged one
+	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, t.GetName(), strings.Join(t.GetVerbs(), ","), strings.Join(t.GetPrefixes(), ","))
 }
 
-// vouched refuses to keep a token unless k backups have it just as the one whose settings are taken.
+// vouched refuses to keep a token unless k backups have it just as the one whose settings are taken. Nothing undoes a
+// revocation, so a mistyped id is an error.
 func (r *Runner) vouched(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
 	if len(keep) == 0 {
 		return nil
 	}
-	rows := map[dsv.NodeID]map[string]string{}
+	rows, others := map[dsv.NodeID]map[string]string{}, []string{}
 	for _, n := range nodes {
 		rows[n.ID] = map[string]string{}
 		if err := n.state(ctx, commitlog.Control, func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
 				if id, ok := replica.TokenOfRow(row); ok && slices.Contains(keep, id) {
 					rows[n.ID][id] = string(row.GetValue())
+				} else if ok && n == taken {
+					others = append(others, describeToken(id, row.GetValue()))
 				}
 			}
 			return nil
 		}); err != nil {
 			return fmt.Errorf("the tokens of %s: %w", n.ID, err)
 		}
+	}
+	if i := slices.IndexFunc(keep, func(id string) bool { return rows[taken.ID][id] == "" }); i >= 0 { // it is not shown: it may be a whole token
+		return dsv.Invalid("--keep-token", fmt.Sprintf("number %d is no id of a token in the backups, so no log was made. These would be revoked:%s", i+1, strings.Join(others, "")))
 	}
 	return sameTokens(rows, taken.ID, r.t.Quorum.K)
 }
