@@ -202,7 +202,7 @@ func tokenList(a *app) *cobra.Command {
 
 func tokenRevoke(a *app) *cobra.Command {
 	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
-		Long: "Revoke a token. If --addr names several nodes, two must confirm it, so that one cannot keep it back.\nThe exit code is 6 if only one does.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
+		Long: "Revoke a token. If --addr names several nodes, two must confirm it, so that one cannot keep it back.\nName each node once, and no balancer. The exit code is 6 if only one confirms it.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
 			id := list[0]
