@@ -94,49 +94,63 @@ func TestARevocationNeedsTwoNodes(t *testing.T) {
 	}
 	want := auth.Revocation("0123456789abcdef")
 	token.Sign("true", want)
-	var got atomic.Bool
-	env := nodeThatSays(t, `{"cluster":"true","missing":["n5"]}`, func(r *http.Request) {
-		var s dsv.Setting
-		if json.NewDecoder(r.Body).Decode(&s) == nil && bytes.Equal(s.Signature, want.GetSignature()) {
-			got.Store(true)
-		}
-	})
-	refuses := func(status int, code dsv.Code) string {
-		return nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
-			if w.Header().Set("DSV-Code", "ok"); r.Method == http.MethodPost {
-				w.Header().Set("DSV-Code", string(code))
-				w.Header().Set("Content-Type", "application/problem+json")
-				w.WriteHeader(status)
-			}
-			fmt.Fprintf(w, `{"status":%d,"code":%q}`, status, code)
-		})("DSV_ADDR")
-	}
-	honest, off, yes := env("DSV_ADDR"), "127.0.0.1:1", nodeThatSays(t, `{"cluster":"false"}`)("DSV_ADDR")
-	unknown, denied := refuses(404, dsv.CodeNotFound), refuses(403, dsv.CodeDenied)
-	for name, c := range map[string]struct {
-		addrs []string
+	for _, c := range []struct {
+		nodes string // in the order in which they are asked
 		self  bool
 		code  int
 	}{
-		"a false yes":           {addrs: []string{yes, off, honest}},
-		"a false 404":           {addrs: []string{unknown, honest, honest}},
-		"a false 403":           {addrs: []string{denied, honest, honest}},
-		"one address":           {addrs: []string{honest}},
-		"a yes alone":           {addrs: []string{yes, off}, code: exitDegraded},
-		"a 404 alone":           {addrs: []string{unknown, off}, code: exitDegraded},
-		"a yes for no right":    {addrs: []string{yes, denied}, code: exitDegraded},
-		"no such token":         {addrs: []string{unknown, unknown}, code: exitNotFound},
-		"no right":              {addrs: []string{off, denied, off}, code: exitDenied},
-		"it has revoked itself": {addrs: []string{yes, denied}, self: true},
+		{nodes: "yes honest"},
+		{nodes: "404 honest honest"},
+		{nodes: "403 honest honest"},
+		{nodes: "late late"},
+		{nodes: "yes", code: exitDegraded},
+		{nodes: "404", code: exitDegraded},
+		{nodes: "yes 403", code: exitDegraded},
+		{nodes: "yes 403", self: true, code: exitDegraded},
+		{nodes: "404 404", code: exitNotFound},
+		{nodes: "403", code: exitDenied},
 	} {
+		var got atomic.Bool
+		var env func(string) string
+		var addrs []string
+		kinds := strings.Fields(c.nodes)
+		for range kinds {
+			var asked atomic.Bool
+			env = nodeThatDoes(t, func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("DSV-Code", "ok")
+				switch kind := kinds[slices.Index(addrs, "https://"+r.Host)]; {
+				case kind == "late" && !asked.Swap(true):
+					refuse(w, 503, dsv.CodeLogUnavailable)
+				case kind == "honest":
+					var s dsv.Setting
+					got.Store(json.NewDecoder(r.Body).Decode(&s) == nil && bytes.Equal(s.Signature, want.GetSignature()))
+					io.WriteString(w, `{"cluster":"true","missing":["n5"]}`)
+				case kind == "404":
+					refuse(w, 404, dsv.CodeNotFound)
+				case kind == "403":
+					refuse(w, 403, dsv.CodeDenied)
+				default:
+					io.WriteString(w, `{"cluster":"false"}`)
+				}
+			})
+			addrs = append(addrs, env("DSV_ADDR"))
+		}
+		slices.Sort(addrs)
 		id := want.GetId()
 		if c.self {
 			id = token.ID
 		}
-		got.Store(false)
-		said, code := command(t, env, "token revoke "+id+" --admin-token-file "+file+" --addr "+strings.Join(c.addrs, ","))
-		if code != c.code || slices.Contains(c.addrs, honest) && !(got.Load() && strings.Contains(said, "[n5]")) {
-			t.Errorf("%s: exit code %d, an honest node has it: %v\n%s", name, code, got.Load(), said)
+		// One more node is off, and the first is named twice.
+		said, code := command(t, env, "token revoke "+id+" --admin-token-file "+file+" --addr 127.0.0.1:1,"+addrs[0]+","+strings.Join(addrs, ","))
+		if code != c.code || slices.Contains(kinds, "honest") && !(got.Load() && strings.Contains(said, "[n5]")) {
+			t.Errorf("%+v: exit code %d, an honest node has it: %v\n%s", c, code, got.Load(), said)
 		}
 	}
+}
+
+func refuse(w http.ResponseWriter, status int, code dsv.Code) {
+	w.Header().Set("DSV-Code", string(code))
+	w.Header().Set("Content-Type", "application/problem+json")
+	w.WriteHeader(status)
+	fmt.Fprintf(w, `{"status":%d,"code":%q}`, status, code)
 }

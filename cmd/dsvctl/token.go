@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 func tokenCreate(a *app) *cobra.Command {
@@ -92,7 +94,12 @@ func tokenCreate(a *app) *cobra.Command {
 // signed is remote for a command that an administrator's signature is enough for. It reads and sends no other
 // token: that one may be gone, or be the administrator's by mistake.
 func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
-	cmd.PreRun = func(*cobra.Command, []string) { a.set.TokenFile, a.set.token = "", dsv.Secret{} }
+	cmd.PreRun = func(*cobra.Command, []string) {
+		a.set.TokenFile, a.set.token = "", dsv.Secret{}
+		if text, _ := os.ReadFile(a.set.CA); len(text) > 0 { // it may be a pipe, and revoke makes several clients
+			a.set.CA, a.set.caPEM = "", string(text)
+		}
+	}
 	a.adminFlag(cmd)
 	return a.remote(cmd, run)
 }
@@ -223,24 +230,25 @@ func tokenRevoke(a *app) *cobra.Command {
 // revoke sends a revocation to one address after the other, until two say that the token is revoked, or two
 // that there is none: a node in foreign hands can say either, and drop it. A single address is believed.
 func (a *app) revoke(ctx context.Context, s *auth.Setting, sign signer) (failed error) {
-	addrs, revoked, unknown := a.set.Addr, 0, 0
-	for _, addr := range addrs {
-		a.set.Addr, a.set.once = []string{addr}, len(addrs) > 1
+	todo, revoked, unknown := slices.Compact(slices.Sorted(slices.Values(a.set.Addr))), 0, 0
+	need, end := min(2, len(todo)), time.Now().Add(cmp.Or(a.set.Timeout, client.DefaultTimeout))
+	for ; len(todo) > 0; todo = todo[1:] {
+		a.set.Addr, a.set.once = todo[:1], need > 1
 		c, err := a.client()
 		if err == nil {
 			err = a.administer(ctx, c, s, sign)
 		}
 		switch kind := dsv.KindOf(err); {
-		case kind == dsv.KindDenied && s.GetAuthor() == s.GetId() && revoked > 0: // it has revoked itself, and so signs no more
-			return nil
 		case err == nil:
 			revoked++
 		case kind == dsv.KindNotFound:
 			unknown++
+		case need > 1 && kind == dsv.KindUnavailable && dsv.CodeOf(err) != client.CodeUnreachable && time.Now().Before(end) && sleep.For(ctx, 200*time.Millisecond):
+			todo = append(todo, todo[0]) // it is asked again after the others
 		case failed == nil || dsv.CodeOf(err) != client.CodeUnreachable: // an answer says more
 			failed = err
 		}
-		if max(revoked, unknown) == min(2, len(addrs)) {
+		if max(revoked, unknown) == need {
 			return err
 		}
 	}

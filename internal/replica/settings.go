@@ -284,7 +284,8 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		if err == nil {
 			_, err = judgeSetting(tx, conf, s, time.Now().UnixMicro())
 		}
-		if dsv.KindOf(err) == dsv.KindNotFound && len(s.GetValue()) == 0 { // revoked already, but the book may not know it yet
+		itself := dsv.KindOf(err) == dsv.KindDenied && s.GetAuthor() == s.GetId() && !absent(tx, RemovedTokens.key(s.GetId())) // no key is left to judge it by
+		if (dsv.KindOf(err) == dsv.KindNotFound || itself) && len(s.GetValue()) == 0 { // revoked already, but the book may not know it yet
 			offset, _, err = readSettings(tx)
 		}
 		return err
