@@ -124,7 +124,7 @@ func (a *app) asAdmin(use func(auth.Token) error) error {
 	defer text.Wipe()
 	t, err := auth.ParseToken(text.Reveal())
 	if err != nil {
-		return usage(path + " does not hold a token")
+		return usage(path + " does not hold a token. Where a key of the operator may sign, it must be in a plain file of mode 0600")
 	}
 	defer t.Secret.Wipe()
 	return use(t)
@@ -134,7 +134,7 @@ func (a *app) asAdmin(use func(auth.Token) error) error {
 type signer func(scope string, s *auth.Setting)
 
 // withSigner lends use the administrator's token, or a key of the operator: that is for
-// a cluster whose administrators have lost their tokens. It reads the file once, which may be a pipe.
+// a cluster whose administrators have lost their tokens. It reads a token once, since its file may be a pipe.
 func (a *app) withSigner(use func(signer) error) error {
 	if key, err := setup.OperatorKey(a.adminPath()); err == nil {
 		defer clear(key)

@@ -135,7 +135,7 @@ func (w *logWork) do(ctx context.Context) error {
 			return err
 		}
 		if _ = l.Close(); found.config.Generation != cfg.Generation {
-			return gone("its newest topics are empty")
+			return gone("its newest control topic is empty or lacks its first records")
 		}
 		w.say("log   it was made anew, so its records are not checked here: dsvctl status tells whether it is sound")
 		return nil

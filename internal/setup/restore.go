@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/hex"
@@ -171,7 +172,7 @@ func (r *Runner) memberKey(id dsv.NodeID) []byte {
 func describeToken(id string, row []byte) string {
 	t := new(metapb.Token)
 	_ = proto.Unmarshal(row, t) // replica.JudgeState refuses a damaged one
-	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, t.GetName(), strings.Join(t.GetVerbs(), ","), strings.Join(t.GetPrefixes(), ","))
+	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, t.GetName(), strings.Join(t.GetVerbs(), ","), cmp.Or(strings.Join(t.GetPrefixes(), ","), "(all)"))
 }
 
 // vouched refuses to keep a token unless k backups have it just as the one whose settings are taken. Nothing undoes a
