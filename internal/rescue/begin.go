@@ -32,43 +32,10 @@ const Ahead = 100
 // gives up all other incomplete generations for good: the tool that began them has stopped, or
 // finds out at its end (see Newer). So there are never two new logs, each with nodes that follow
 // it. now is the newest CONFIG, and key is an operator's key in it. The number of the new log is above used.
-func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used int) (*commitlog.Log, int, error) {
-	later, err := commitlog.Generations(ctx, cfg)
-	if err != nil {
+func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used int) (_ *commitlog.Log, _ int, err error) {
+	next := cfg
+	if next.Generation, err = giveUpOthers(ctx, cfg, now, key, used, 0); err != nil {
 		return nil, 0, err
-	}
-	next, unused := cfg, 0
-	for _, g := range later {
-		next.Generation = g
-		c, err := readControl(ctx, next, now)
-		if lacksTopic(err) {
-			continue
-		}
-		if err != nil && !errors.Is(err, errForeign) {
-			return nil, 0, err
-		}
-		l, err := commitlog.Open(ctx, next)
-		if err != nil {
-			return nil, 0, err
-		}
-		spans, err := l.Spans(ctx, l.Partitions()[:cfg.Partitions]...) // not the control topic, into which others may write
-		empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
-		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= max(cfg.Generation, used)+Ahead {
-			unused = g // Kafka's administrator has made its topics for us
-		} else if err == nil {
-			err = mark(ctx, l, next, key)
-		}
-		_ = l.Close()
-		if err != nil {
-			return nil, 0, err
-		}
-	}
-	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
-		return nil, 0, cmp.Or(err, ErrOther)
-	}
-	next.Generation = cmp.Or(unused, max(cfg.Generation, used)+1)
-	for unused == 0 && slices.Contains(later, next.Generation) {
-		next.Generation++
 	}
 	making, cancel := context.WithTimeout(ctx, time.Minute) // it would wait for brokers that are off
 	defer cancel()
@@ -84,6 +51,8 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 			err = failed
 		} else if c.begun(now.Operators, cfg.ClusterID) > 1 {
 			err = ErrOther
+		} else { // another tool may have taken another number meanwhile. Each marks its own log before it looks, so one sees the other
+			_, err = giveUpOthers(ctx, cfg, now, key, used, next.Generation)
 		}
 	}
 	if err != nil {
@@ -91,6 +60,49 @@ func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed255
 		return nil, 0, err
 	}
 	return l, next.Generation, nil
+}
+
+// giveUpOthers marks the generations after cfg.Generation, but for own and those that nobody has begun. It returns
+// a number above used for a new one, or ErrOther if one of them is complete.
+func giveUpOthers(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used, own int) (int, error) {
+	later, err := commitlog.Generations(ctx, cfg)
+	if err != nil {
+		return 0, err
+	}
+	next, unused := cfg, 0
+	for _, g := range later {
+		next.Generation = g
+		c, err := readControl(ctx, next, now)
+		if g == own || lacksTopic(err) {
+			continue
+		}
+		if err != nil && !errors.Is(err, errForeign) {
+			return 0, err
+		}
+		l, err := commitlog.Open(ctx, next)
+		if err != nil {
+			return 0, err
+		}
+		spans, err := l.Spans(ctx, l.Partitions()[:cfg.Partitions]...) // not the control topic, into which others may write
+		empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
+		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= max(cfg.Generation, used)+Ahead {
+			unused = g // Kafka's administrator has made its topics for us
+		} else if err == nil {
+			err = mark(ctx, l, next, key)
+		}
+		_ = l.Close()
+		if err != nil {
+			return 0, err
+		}
+	}
+	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
+		return 0, cmp.Or(err, ErrOther)
+	}
+	next.Generation = cmp.Or(unused, max(cfg.Generation, used)+1)
+	for unused == 0 && slices.Contains(later, next.Generation) {
+		next.Generation++
+	}
+	return next.Generation, nil
 }
 
 // markType is the type of the settings with which tools begin a log, or give up that of another tool. Nodes
