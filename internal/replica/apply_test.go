@@ -165,13 +165,9 @@ func TestWaitersEnd(t *testing.T) {
 				t.Errorf("%v is of kind %d: it must be a 503", err, k)
 			}
 		}
-		if _, ok := <-events; ok {
+		<-rep.Stopped() // which coordinators wait for beside their events
+		if len(events) > 0 {
 			t.Error("an event of a stopped replica")
-		}
-		if events, _ := rep.Follow(dsv.TxID{}); events != nil {
-			if _, ok := <-events; ok {
-				t.Error("an event of a stopped replica")
-			}
 		}
 	})
 }

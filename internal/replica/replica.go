@@ -227,7 +227,6 @@ func (r *Replica) Start(from map[dsv.Partition]commitlog.Cursor, ask Ask) error 
 // Close ends all work. The caller closes the log and the store afterwards.
 func (r *Replica) Close() {
 	r.end()
-	r.wait.closeAll()
 	r.tasks.Close()
 }
 
@@ -242,7 +241,6 @@ func (r *Replica) fail(err error) {
 	if r.Err() == nil {
 		r.setFailed(err)
 		r.cfg.Logger.Error("this node stops applying the log", "err", err)
-		r.wait.closeAll()
 	}
 }
 

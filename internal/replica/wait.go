@@ -25,24 +25,19 @@ type Event struct {
 // waiters passes events to the coordinator of each transaction.
 type waiters struct {
 	mu sync.Mutex
-	tx map[dsv.TxID]chan Event // nil once the replica has stopped
+	tx map[dsv.TxID]chan Event
 }
 
 // eventBuffer has room for all events of one transaction: void COMMITs and the decision.
 const eventBuffer = 8
 
-// Follow returns the events of one transaction from now on, until stop is called. Only its coordinator may call it. The
-// channel is closed when the replica stops. If its buffer is full, events are dropped, but
-// never the decision.
+// Follow returns the events of one transaction from now on, until stop is called. Only its coordinator may call it.
+// If the channel's buffer is full, events are dropped, but never the decision.
 func (r *Replica) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
 	c := make(chan Event, eventBuffer)
 	w := r.wait
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.tx == nil {
-		close(c)
-		return c, func() {}
-	}
 	w.tx[t] = c
 	return c, func() {
 		w.mu.Lock()
@@ -62,14 +57,8 @@ func (w *waiters) publish(events []Event) {
 	}
 }
 
-func (w *waiters) closeAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range w.tx {
-		close(c)
-	}
-	w.tx = nil
-}
+// Stopped is closed when the replica has failed or is closed.
+func (r *Replica) Stopped() <-chan struct{} { return r.life.Done() }
 
 // ErrStopped is returned when the replica stops while a caller waits.
 var ErrStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "this node has stopped"}

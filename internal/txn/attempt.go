@@ -71,10 +71,10 @@ func (a *attempt) run(ctx context.Context) (Result, error) {
 				return a.giveUp(replica.LogError(err))
 			}
 			a.answers = err == nil
-		case e, ok := <-events:
+		case <-a.r.rep.Stopped():
+			return a.giveUp(errStopped)
+		case e := <-events:
 			switch {
-			case !ok:
-				return a.giveUp(errStopped)
 			case e.Decided != nil:
 				return a.settle(e)
 			case e.Digest != a.prepare.Digest: // somebody uses the txid with another PREPARE; ours can still commit

@@ -57,7 +57,7 @@ func (a *attempt) giveUp(cause error) (Result, error) {
 // by now.
 func (a *attempt) deadline(events <-chan replica.Event) (Result, error) {
 	for len(events) > 0 {
-		if e, ok := <-events; ok && e.Decided != nil {
+		if e := <-events; e.Decided != nil {
 			return a.settle(e)
 		}
 	}
