@@ -85,14 +85,13 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	if lists.Count(said, func(i *wire.Info) bool { return slices.ContainsFunc(i.GetPositions(), inLaterLog) }) >= r.cfg.Quorum.K {
 		r.oldLog.Store(true)
 	}
-	revisions := lists.Map(said, (*wire.Info).GetSettings)
-	slices.Sort(revisions)
+	revisions := lists.Map(said, func(i *wire.Info) int64 { return int64(i.GetSettings()) })
 	b := behind{readOn: lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() }), since: time.Now()}
 	toldBy := func(n int) uint64 {
-		if len(revisions) < n || revisions[len(revisions)-n] <= uint64(r.cfg.Log.First()) { // what an earlier log had beyond this one was given up
-			return 0
+		if revision := nthLargest(revisions, n); revision > r.cfg.Log.First() { // what an earlier log had beyond this one was given up
+			return uint64(revision)
 		}
-		return revisions[len(revisions)-n]
+		return 0
 	}
 	old, q := cmp.Or(r.behind.Load(), &behind{}), r.cfg.Quorum
 	if b.hangs = r.hangs() != nil; b.hangs && old.hangs { // by the second time the others have noticed it too, if all disks hang

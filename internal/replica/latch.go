@@ -15,8 +15,6 @@ type latches struct {
 	last map[dsv.TxID]chan struct{} // closed when the last caller in the queue has unlocked
 }
 
-func newLatches() *latches { return &latches{last: map[dsv.TxID]chan struct{}{}} }
-
 // lock takes the latches of transactions, which are distinct.
 func (l *latches) lock(ts ...dsv.TxID) (unlock func()) {
 	done := make(chan struct{})

@@ -13,7 +13,7 @@ import (
 // Requests keep two latches busy in turn, so that both are never free at once. The apply loop gets them all the same.
 func TestLatchesStarveNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, ts, began := newLatches(), []dsv.TxID{{T0: 1}, {T0: 2}}, time.Now()
+		l, ts, began := &latches{last: map[dsv.TxID]chan struct{}{}}, []dsv.TxID{{T0: 1}, {T0: 2}}, time.Now()
 		var inside [2]atomic.Int32
 		var flood sync.WaitGroup
 		for i := range 6 {

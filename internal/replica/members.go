@@ -95,11 +95,8 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 // settled reports whether each partition has the newest CONFIG, and this node knows which shards it
 // lacks there.
 func (r *Replica) settled() bool {
-	epoch := r.Config().Epoch
-	return !slices.ContainsFunc(r.parts, func(p *part) bool {
-		conf := p.conf.Load()
-		return p.walk.Load() || conf == nil || conf.Epoch < epoch
-	})
+	epoch := max(r.Config().Epoch, 1)
+	return !slices.ContainsFunc(r.parts, func(p *part) bool { return r.ConfigOf(p.id).Epoch < epoch || p.walk.Load() })
 }
 
 // membersEvery is how often membersLoop looks whether there is something to do.

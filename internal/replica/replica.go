@@ -117,7 +117,7 @@ func New(cfg Config) (*Replica, error) {
 		cfg:    cfg,
 		member: ed25519.NewKeyFromSeed(cfg.MemberKey.Reveal()),
 		seal:   sealer{base: cfg.RowKey.Reveal(), node: cfg.Node},
-		latch:  newLatches(),
+		latch:  &latches{last: map[dsv.TxID]chan struct{}{}},
 		wait:   &waiters{tx: map[dsv.TxID]chan Event{}},
 
 		tasks:         NewTasks(),

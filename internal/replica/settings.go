@@ -285,7 +285,7 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 			_, err = judgeSetting(tx, conf, s, time.Now().UnixMicro())
 		}
 		itself := dsv.KindOf(err) == dsv.KindDenied && s.GetAuthor() == s.GetId() && !absent(tx, RemovedTokens.key(s.GetId())) // no key is left to judge it by
-		if (dsv.KindOf(err) == dsv.KindNotFound || itself) && len(s.GetValue()) == 0 { // revoked already, but the book may not know it yet
+		if (dsv.KindOf(err) == dsv.KindNotFound || itself) && len(s.GetValue()) == 0 {                                         // revoked already, but the book may not know it yet
 			offset, _, err = readSettings(tx)
 		}
 		return err
