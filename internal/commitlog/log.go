@@ -87,19 +87,25 @@ func (l *Log) Connect(ctx context.Context, from map[dsv.Partition]Cursor) error 
 	if err != nil {
 		return err
 	}
-	if err := st.err(); err != nil {
+	if st.err() != nil {
 		for _, p := range l.cfg.all() {
 			if topic, _, _ := l.cfg.topic(p); from[p].TopicID != st.ids[topic] && from[p].TopicID != [16]byte{} {
-				return &SettingsError{[]Setting{{topic, "the topic", "missing", "the one that was read before"}}}
+				return &SettingsError{Settings: []Setting{{topic, "the topic", "missing", "the one that was read before"}}}
 			}
 		}
-		return err
+		return &SettingsError{Settings: st.wrong, Unused: st.missing == nil && l.unused(ctx)}
 	}
 	l.ids = st.ids
 	l.health.start(st)
 	l.work.Go(l.probe)
 	l.work.Go(l.guard)
 	return nil
+}
+
+// unused reports whether Kafka says that the control topic has never had a record.
+func (l *Log) unused(ctx context.Context) bool {
+	ends, err := l.listOffsets(ctx, latest, []dsv.Partition{Control})
+	return err == nil && ends[Control] == l.First()
 }
 
 // TopicID is the id of the Kafka topic that p is in, or was when it was read; zero for
@@ -193,6 +199,7 @@ func (s Setting) String() string {
 // SettingsError tells every setting of the topics that is not as it must be.
 type SettingsError struct {
 	Settings []Setting
+	Unused   bool // nobody has begun a log in them; only Connect tells that
 }
 
 // Missing returns the name of a topic that is not there, "" if both are.

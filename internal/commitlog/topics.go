@@ -187,7 +187,7 @@ func (st *topicState) err() error {
 	if len(st.wrong) == 0 {
 		return nil
 	}
-	return &SettingsError{st.wrong}
+	return &SettingsError{Settings: st.wrong}
 }
 
 // Inspect asks the brokers once whether the topics are still as they must be. If not, it returns a

@@ -81,7 +81,7 @@ func (c *Coordinator) setState(st *dsv.Status) {
 		why(dsv.ReadOnly, "of some secrets only %d holders answer and are fit for writes, and writes need %d. Some writes may succeed all the same", takes, st.W)
 	}
 	if !st.Log.Available {
-		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers, their disks, the settings of the topics, and the certificates and logins for Kafka")
+		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers, their disks, the settings of the topics, and the certificates, logins and ACLs for Kafka")
 	}
 	if st.Margin < 0 {
 		why(dsv.Unavailable, "of some secrets only %d holders answer with a shard and reads need %d", st.Margin+st.K, st.K)

@@ -148,7 +148,7 @@ func (p probe) Warnings() (list []string) {
 		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
 	}
 	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
-		list = append(list, "the log grows because this node may not delete old records: "+o.rep.MayNotTrim())
+		list = append(list, "this node may not delete old records, so the log grows unless another one may: "+o.rep.MayNotTrim())
 	}
 	return list
 }

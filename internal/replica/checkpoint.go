@@ -108,7 +108,7 @@ func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, 
 		return err
 	}
 	if was, _ := r.mayNotTrim.Swap(err.Error()).(string); was == "" {
-		r.cfg.Logger.Warn("the log grows, because this node may not delete old records", "err", err)
+		r.cfg.Logger.Warn("this node may not delete old records, so the log grows unless another one may", "err", err)
 	}
 	return nil
 }

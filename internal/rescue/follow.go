@@ -34,8 +34,9 @@ func Newer(ctx context.Context, cfg commitlog.Config, own meta.Config) (int, err
 	}
 	next := cfg
 	for _, next.Generation = range later {
-		switch c, err := readControl(ctx, next, own); {
-		case errors.Is(err, errForeign) || lacksTopic(err):
+		c, err := readControl(ctx, next, own)
+		switch settings, wrong := errors.AsType[*commitlog.SettingsError](err); {
+		case errors.Is(err, errForeign), lacksTopic(err), wrong && settings.Unused:
 		case err != nil:
 			return cfg.Generation, fmt.Errorf("generation %d of the log: %w", next.Generation, err)
 		case c.whole && c.now.Epoch >= own.Epoch: // else it may end before a key was replaced

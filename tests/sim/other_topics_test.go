@@ -110,3 +110,22 @@ func TestNoCloseWithoutKOwners(t *testing.T) {
 		w.put(4, simPath("K1"), "v")
 	})
 }
+
+// Kafka's administrator has made the next topics in advance, with wrong settings. A new disk does not need them.
+func TestUnusedTopicsKeepNoNodeOut(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		w.put(0, simPath("K1"), "v")
+		w.kafkaAdmin(func(a *kadm.Client) {
+			done, err := a.CreateTopics(context.Background(), 1, 1, nil, "sim.log.1", "sim.control.1")
+			w.must(err)
+			w.must(done.Error())
+		})
+		w.crash(1, true)
+		w.start(1)
+		w.ready(1)
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "corrected or deleted") {
+			t.Errorf("a rebuild says: %v", err)
+		}
+		w.put(0, simPath("K1"), "the log is still open")
+	})
+}
