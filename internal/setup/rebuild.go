@@ -25,18 +25,16 @@ type Rebuilding struct {
 	Trust  []string // nodes whose word counts where nothing proves a state
 	Close  bool     // first close a log that nodes still read; else that is an error
 	Keep   []string // ids of the tokens in backups that stay
-
-	moving bool // the topology has new brokers, which its file does not have yet
 }
 
 // MoveLog closes the log and makes it anew on other brokers. It closes nothing unless the file of
 // each node that answers names them, and the node can use them: writes wait until the nodes follow the new log.
 func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string, how Rebuilding) error {
-	r.t.Log.Brokers = brokers
+	r.t.Log.Brokers, r.moving = brokers, true
 	if err := r.t.Check(); err != nil {
 		return err
 	}
-	return r.RebuildLog(ctx, key, Rebuilding{Newest: how.Newest, Trust: how.Trust, Close: true, moving: true})
+	return r.RebuildLog(ctx, key, Rebuilding{Newest: how.Newest, Trust: how.Trust, Close: true})
 }
 
 // RebuildLog makes the log anew from what the nodes have applied.
@@ -53,7 +51,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if r.trust = how.Trust; len(those(nodes, r.trusts)) != len(r.trust) {
 		return dsv.Invalid("--trust", "must name some of these nodes, each once: "+ids(nodes))
 	}
-	if r.ask(ctx, nodes, !how.Close); how.moving && len(r.answered(nodes)) == 0 {
+	if r.ask(ctx, nodes, !how.Close); r.moving && len(r.answered(nodes)) == 0 {
 		return conflict("the log", "cannot move, since no node tells what it has: start the nodes, and run this again")
 	}
 	var l newLog
@@ -98,7 +96,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			if log, err := r.openLog(ctx, "", nil); err == nil { // so that this directory remembers it
 				log.close()
 			}
-			return cmp.Or(r.moved(how), r.awaitNodes(ctx, nodes, made))
+			return cmp.Or(r.moved(), r.awaitNodes(ctx, nodes, made))
 		}
 		if err := r.mayClose(nodes, how.Newest); err != nil { // a silent node may follow it
 			return err
@@ -121,7 +119,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 			err = r.checkNodes(ctx, nodes, l.cfg.Generation, true)
 		}
 		if err == nil {
-			err = r.closeLog(ctx, nodes, configs, cfg, how)
+			err = r.closeLog(ctx, nodes, configs, cfg)
 		}
 		if err != nil {
 			return err
@@ -129,16 +127,14 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 		r.ask(ctx, nodes, true)
 	}
 	places, from, restored, err := r.states(ctx, nodes, how.Newest)
+	if err == nil {
+		err = r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep) // before topics are used up
+	}
+	if err == nil && l.Log == nil {
+		err = l.begin(ctx, cfg, key)
+	}
 	if err != nil {
 		return err
-	}
-	if err := r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep); err != nil { // before topics are used up
-		return err
-	}
-	if l.Log == nil {
-		if err := l.begin(ctx, cfg, key); err != nil {
-			return err
-		}
 	}
 	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err == nil && !restored && !r.closed(r.answered(nodes)) {
 		err = leave(ctx, r.answered(nodes))
@@ -194,8 +190,8 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 }
 
 // moved writes the new brokers into the topology's file, if the log moves.
-func (r *Runner) moved(how Rebuilding) error {
-	if !how.moving {
+func (r *Runner) moved() error {
+	if !r.moving {
 		return nil
 	}
 	return r.writeTopology()
@@ -229,7 +225,7 @@ func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 
 // closeLog ends the log with the last of configs in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
-func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config, how Rebuilding) error {
+func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config) error {
 	if len(configs) == 0 {
 		return nil
 	}
@@ -254,7 +250,7 @@ func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*met
 			return conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. Mend what their logs or dsvctl status name, and run this again%s", ids(failed), cmp.Or(errs...), ifOffline))
 		}
 	}
-	if err := cmp.Or(r.moved(how), r.remember(configs)); err != nil { // it may reach only some partitions
+	if err := cmp.Or(r.moved(), r.remember(configs)); err != nil { // it may reach only some partitions
 		return err
 	}
 	if unread {

@@ -126,6 +126,7 @@ type Runner struct {
 	made   int // files and folders
 
 	restoring bool                  // the directory is from dsvctl restore, and has no log yet
+	moving    bool                  // the topology has new brokers, which its file may not have yet
 	trust     []string              // see Rebuilding.Trust
 	backups   map[dsv.NodeID]Backup // Options.Restore
 	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards

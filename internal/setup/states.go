@@ -239,6 +239,9 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 			} else {
 				lost("a change of %s that was under way when the log ended", path)
 			}
+			if r.moving && !c.closed {
+				doubts = append(doubts, "the old log was not read to its end, and may have that change of "+path+": name the old brokers in each dsv.yaml, restart the nodes, name the new ones again, and run this again")
+			}
 		}
 	}
 	for _, n := range those(have, func(n *reported) bool { return n.Unlisted > 0 }) {

@@ -133,3 +133,46 @@ func TestMoveBeginsWithoutANode(t *testing.T) {
 		w.put(1, simPath("K2"), "v")
 	})
 }
+
+// The power fails when the files name the new brokers already. No disk has synced the last COMMIT, which only the old Kafka has.
+func TestAPowerCutBeforeAMove(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		w.put(0, simPath("K1"), "old")
+		time.Sleep(10 * time.Second)
+		old := w.anotherBroker()
+		defer old.Close()
+		for _, s := range w.nodes {
+			w.net.DelayBoth(s.logHost, brokerHost, 20*time.Millisecond)
+		}
+		time.Sleep(time.Second)
+		time.AfterFunc(25*time.Millisecond, func() { // it is staged, and not applied
+			for _, s := range w.nodes {
+				w.copyData(s, s.data+".synced")
+			}
+		})
+		w.put(0, simPath("K1"), "new")
+		w.kill(true, w.nodes...)
+		for i, s := range w.nodes {
+			w.must(os.Rename(s.data+"/store/STORE.LOCK", s.data+".synced/store/STORE.LOCK")) // so it is the same disk
+			w.putBack(s, s.data+".synced")
+			w.start(i)
+		}
+		w.restartFor(15 * time.Second)
+		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "name the old brokers") {
+			w.t.Fatalf("the move says: %v", err)
+		}
+		from, to := old.Addrs()[0], w.broker.Addrs()[0]
+		for i, s := range w.nodes {
+			w.stopNode(i)
+			w.edit(w.lay.NodeConfig(s.id), to, from)
+			w.start(i)
+		}
+		w.restartFor(15 * time.Second)
+		for _, s := range w.nodes {
+			w.edit(w.lay.NodeConfig(s.id), from, to)
+		}
+		w.must(w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}))
+		w.restartFor(20 * time.Second)
+		w.mustRead(0, "K1", "new")
+	})
+}
