@@ -105,7 +105,7 @@ func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Gene
 	for looked := (time.Time{}); sleep.For(ctx, n.turn(time.Now())); {
 		gone := logGone(o.log.Gone())
 		n.alarms.set("log gone", gone)
-		if cmp.Or(o.rep.Sound(), o.rep.LeftBehind()) == nil && gone == "" && !n.alarms.has("log") && time.Since(looked) < lookAnyway {
+		if cmp.Or(o.rep.Sound(), o.rep.LeftBehind()) == nil && gone == "" && !n.alarms.has("log") && o.rep.Config().Epoch > 0 && time.Since(looked) < lookAnyway {
 			continue
 		}
 		looked = time.Now()

@@ -316,7 +316,7 @@ func logError(what string, err error) error {
 	case errors.Is(err, rescue.ErrOther):
 		return conflict(what, rescue.ErrOther.Error())
 	case wrong:
-		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err, Detail: "the topics are not as they must be; dsvctl init corrects the settings of those that the nodes follow, and nothing else. Have those with a higher number corrected or deleted"}
+		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err, Detail: "the topics are not as they must be; in the newest copy of this directory, dsvctl init corrects the settings of those that the nodes follow, and nothing else. If those named here were made in advance and are empty, have them corrected or deleted"}
 	}
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
 		Detail: "the log does not work as it should; run the command again once it does"}

@@ -42,7 +42,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 	}
 	if there := r.following(nodes); len(there) > 0 {
 		todo := "If it is to be made anew all the same, add --close"
-		if _, known, _ := r.known(); known.Closed && !now.Closed {
+		if _, known, _ := r.known(); known.Closed && !now.Closed && now.Generation <= known.Generation {
 			todo = "A command has begun to close it: run that one again, dsvctl log rebuild --close or log move, once the nodes read the log" + ifOffline
 		} else if now.Closed {
 			todo = "It is closed already, at some nodes at least: run dsvctl log rebuild --close or log move again. A node needs room on its disk to read the log to its end. Only if k others have done so, stop those that stay behind, and run dsvctl log rebuild --newest" + ifOffline
