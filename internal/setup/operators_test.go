@@ -289,7 +289,7 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
 	configs, _, err := r.closedChain([]*reported{stopped}, key)
 	noFault(t, err)
-	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}, Rebuilding{}); err != nil {
+	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}); err != nil {
 		t.Fatal(err)
 	}
 	before := len(readLog(t, l))

@@ -142,7 +142,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {
+	if err := cmp.Or(r.moved(), r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {
 		return err
 	}
 	copies := store.OpenMemory()
@@ -226,7 +226,7 @@ func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 // closeLog ends the log with the last of configs in each partition. Every node that reads the log appends it: one
 // may have stopped to read a partition that others still write to.
 func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config) error {
-	if len(configs) == 0 {
+	if len(configs) == 0 || r.moving && len(r.following(nodes)) == 0 { // a move that closes nothing may still be given up
 		return nil
 	}
 	follow := r.following(nodes)

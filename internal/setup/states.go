@@ -236,11 +236,11 @@ func (r *Runner) newestStates(ctx context.Context, nodes, have []*reported, newe
 		for _, path := range r.undecided(staged, p, kept.Committed) {
 			if c.closed && c.changes == nil && c.rivals == nil { // these nodes have all that ever took effect
 				r.say("took no effect: a change of %s that was under way when the log was closed", path)
+			} else if r.moving && !c.closed { // also with --newest, which the operator gives for a dead node
+				return nil, nil, conflict("the old log", "was not read to its end, and may have a change of "+path+", so no new log was made. Name the old brokers in each dsv.yaml, restart the nodes, name the new ones again, and run this again. "+
+					"Only if that cannot help, give the change up: name the new brokers in cluster.yaml, and run dsvctl log rebuild")
 			} else {
 				lost("a change of %s that was under way when the log ended", path)
-			}
-			if r.moving && !c.closed {
-				doubts = append(doubts, "the old log was not read to its end, and may have that change of "+path+": name the old brokers in each dsv.yaml, restart the nodes, name the new ones again, and run this again")
 			}
 		}
 	}

@@ -158,10 +158,13 @@ func TestAPowerCutBeforeAMove(t *testing.T) {
 			w.start(i)
 		}
 		w.restartFor(15 * time.Second)
-		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{}); !strings.Contains(fmt.Sprint(err), "name the old brokers") {
+		if err := w.moveTo(context.Background(), io.Discard, setup.Rebuilding{Newest: true}); !strings.Contains(fmt.Sprint(err), "Name the old brokers") {
 			w.t.Fatalf("the move says: %v", err)
 		}
 		from, to := old.Addrs()[0], w.broker.Addrs()[0]
+		if top, err := setup.LoadTopology(w.lay.Topology()); err != nil || top.Log.Brokers[0] != from {
+			w.t.Errorf("after the refusal the directory names %v: %v", top.Log.Brokers, err)
+		}
 		for i, s := range w.nodes {
 			w.stopNode(i)
 			w.edit(w.lay.NodeConfig(s.id), to, from)
