@@ -65,7 +65,7 @@ func (w *world) keepBack() *withholder {
 			return nil, nil, false
 		case n > 300 && k.kept.Load() == nil:
 			k.kept.Store(&value)
-		case n > 52:
+		case n > 64: // no TICK, with or without a nonce
 			return nil, nil, false
 		}
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
