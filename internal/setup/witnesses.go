@@ -127,7 +127,7 @@ func (r *Runner) errUnproven(nodes []*reported, p int) error {
 	}
 	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, text+
 		"\nStart more nodes and run this again. If all run that can, name all that you are sure of: --trust NODE,NODE. The furthest of them counts then, "+
-		"unless it is of an earlier log than the others, or k nodes have changes that it lacks")
+		"unless it is of an earlier log than the others, or k nodes have changes that it lacks. In a move, a node may only have restarted with the new brokers too early: see \"Another Kafka\" in docs/OPERATIONS.md")
 }
 
 func (r *Runner) trusts(n *reported) bool { return slices.Contains(r.trust, string(n.ID)) }
