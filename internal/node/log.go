@@ -172,7 +172,7 @@ func logGone(topics string) string {
 	if topics == "" {
 		return ""
 	}
-	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If other topics only had these names for a while, restart this node instead"
+	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If other topics only had these names for a while, restart this node instead. If log.brokers was changed before a move, and the old Kafka still has the log, start it with the old brokers"
 }
 
 // follow connects to the log and lets the replica read it. It returns when the replica has
