@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -112,16 +113,17 @@ func (n *Node) said(id dsv.NodeID) *wire.Info {
 	return info
 }
 
-// maxTime is in µs since 1970. Later years have more than four digits, which JSON has no form for.
-const maxTime = 1 << 57
-
-// hint is coordinator.Config.Hint.
+// hint is coordinator.Config.Hint. It takes only a change that two members tell alike, since one may lie.
 func (n *Node) hint(path dsv.Path) (f dsv.Found, offset int64) {
 	var x *wire.Change
+	first := map[string]dsv.NodeID{}
 	for _, m := range n.members() {
 		for _, c := range n.said(m.ID).GetChanges() {
-			if c.Namespace == path.NS.String() && c.Key == path.Key.String() && c.Offset > x.GetOffset() && max(c.ValidFromUs, c.ValidToUs) < maxTime {
-				x = c
+			if c.Namespace == path.NS.String() && c.Key == path.Key.String() && c.Offset > x.GetOffset() {
+				told := string(wire.Marshal(c))
+				if first[told] = cmp.Or(first[told], m.ID); first[told] != m.ID {
+					x = c
+				}
 			}
 		}
 	}
