@@ -184,3 +184,24 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 		}
 	})
 }
+
+// A node of four has missed a write, and reaches only a liar. A caller who sets the old value again must not hear that this is done.
+func TestOneLiarLosesNoUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, tight)
+		path, n := core.Path("app", "K"), c.Nodes[3]
+		_, err := n.Put(path, "old")
+		c.Must(err)
+		time.Sleep(time.Second)
+		c.DelayLog(3, 600*time.Millisecond)
+		for _, far := range []int{0, 2} {
+			c.Net.DelayBoth(c.Nodes[far].Host, n.Host, 400*time.Millisecond)
+		}
+		c.Nodes[1].Lie = hideWrites
+		_, err = c.Nodes[0].Put(path, "new")
+		c.Must(err)
+		if w, err := n.Put(path, "old"); err == nil && w.Version != 3 {
+			t.Errorf("it answers %+v", w)
+		}
+	})
+}

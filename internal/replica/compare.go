@@ -51,6 +51,15 @@ func (r *Replica) LeftBehind() error {
 	return nil
 }
 
+// CutOff returns an error once this node has heard for a minute neither from the log, nor from k-1 others
+// whose settings are no newer than its own. It may have missed a revocation, and no holder judges a request for names.
+func (r *Replica) CutOff() error {
+	if b := r.behind.Load(); b == nil || b.cutOff.IsZero() || time.Since(b.cutOff) < time.Minute {
+		return nil
+	}
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node reaches neither the log nor enough other nodes to know that the token still counts; use another node")
+}
+
 // maxBehind is how long a node that has read the log once may be behind others.
 const maxBehind = 5 * time.Second
 
@@ -63,6 +72,7 @@ type behind struct {
 	revision uint64 // of k others
 	atStart  uint64 // of n-w+1, or of k if that is fewer. It counts only until the log is read, so that liars cannot stop a node that runs
 	since    time.Time
+	cutOff   time.Time // since when; see CutOff
 }
 
 // HeardOf takes what other nodes say of their copies now.
@@ -100,6 +110,10 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 	b.revision, b.atStart = toldBy(q.K), max(old.atStart, toldBy(min(q.K, q.N-q.W+1)))
 	if old.revision > r.Book().Revision() {
 		b.revision, b.since = max(b.revision, old.revision), old.since
+	}
+	alike := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= r.Book().Revision() }
+	if lists.Count(said, alike) < q.K-1 && r.cfg.Log.Silent(commitlog.Control) {
+		b.cutOff = cmp.Or(old.cutOff, time.Now())
 	}
 	r.behind.Store(&b)
 }

@@ -223,3 +223,44 @@ func TestTheLogEndsUnderAWrite(t *testing.T) {
 		}
 	})
 }
+
+// A node that is cut off from the log and from most others does not hear of a revocation. So after a minute it tells no more names.
+func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
+	withPartitions(t, 1, func(w *world) {
+		ctx, p := context.Background(), simPath("K1")
+		w.put(4, p, "v")
+		tells := func(when string, want bool) {
+			time.Sleep(70 * time.Second)
+			c, s, _ := w.session(4)
+			list, read := dsv.ListOptions{Consistency: dsv.Local, Limit: 10}, dsv.ReadOptions{Consistency: dsv.Local}
+			var errs [5]error
+			_, errs[0] = c.List(ctx, s, p.NS, list)
+			_, errs[1] = c.Namespaces(ctx, s, list)
+			_, errs[2] = c.History(ctx, s, p, read)
+			_, errs[3] = c.Shards(ctx, s, p)
+			_, errs[4] = c.Changes(ctx, s, p.NS, "", &dsv.Position{})
+			for i, err := range errs {
+				if want && err != nil || !want && dsv.CodeOf(err) != dsv.CodeNotReady {
+					w.t.Errorf("%s, request %d: %v", when, i, err)
+				}
+			}
+			_, err := c.Head(ctx, s, p, read)
+			w.must(err)
+			_, err = c.Status(ctx, s)
+			w.must(err)
+		}
+		for _, to := range []string{brokerHost, host(0), host(1)} {
+			w.net.CutBoth(host(4), to)
+		}
+		tells("with two others", true)
+		made, err := auth.Issue(auth.NewToken(), auth.Request{Name: "x", Prefixes: []string{""}, Verbs: []string{"list"}})
+		w.must(err)
+		w.administer(made)
+		tells("with two others that have newer settings", false)
+		w.net.CutBoth(host(4), host(2))
+		w.net.CutBoth(host(4), host(3))
+		tells("alone", false)
+		w.healLog()
+		tells("with the log alone", true)
+	})
+}
