@@ -92,9 +92,6 @@ func checkKey(key []byte) error {
 var badgerPrefix = []byte("!badger!")
 
 func (t *txn) Get(key []byte) ([]byte, error) {
-	if err := checkKey(key); err != nil {
-		return nil, err
-	}
 	if err := t.enter(false); err != nil {
 		return nil, err
 	}
@@ -103,6 +100,9 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 }
 
 func (t *txn) get(key []byte) ([]byte, error) {
+	if err := checkKey(key); err != nil {
+		return nil, err
+	}
 	value, known := t.wrote[string(key)]
 	if !known {
 		value, known = t.s.cache.get(key, t.at)
@@ -159,9 +159,6 @@ func (t *txn) write(key, value []byte) (err error) {
 }
 
 func (t *txn) Delete(key []byte) (int, error) {
-	if err := checkKey(key); err != nil {
-		return 0, err
-	}
 	if err := t.enter(true); err != nil {
 		return 0, err
 	}

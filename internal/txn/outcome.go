@@ -1,10 +1,8 @@
 package txn
 
 import (
-	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -74,11 +72,7 @@ var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, P
 func (a *attempt) revoke() {
 	for _, h := range slices.Concat(a.holders, a.heirs) {
 		if h != "" {
-			a.r.tasks.Go(func() {
-				ctx, cancel := context.WithTimeout(a.r.tasks.Ctx, 5*time.Second)
-				defer cancel()
-				a.r.peers.Revoke(ctx, h, a.tx)
-			})
+			a.r.tasks.Go(func() { a.r.peers.Revoke(a.r.tasks.Ctx, h, a.tx) })
 		}
 	}
 }
