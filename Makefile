@@ -84,7 +84,7 @@ model: ## every order of steps of a write and a read, with SPIN (root on Debian 
 
 .PHONY: growth
 growth: ## what one more record costs after 100,000 of each kind
-	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta -records 100000
+	go test -count=1 -timeout 60m -run TestWorkDoesNotGrow ./internal/meta ./internal/replica -records 100000
 
 .PHONY: test-readers
 test-readers: ## rendered .env files with the programs they are for (node, python3, fish)
