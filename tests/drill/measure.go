@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -18,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// These two drills print figures for docs/PERFORMANCE.md. They judge no time: that needs a quiet machine.
+// These two drills print figures for docs/PERFORMANCE.md. They need a quiet machine, so CI plays neither.
 
 // refill: a node starts with an empty disk, while a program reads.
 func (d *drill) refill() {
@@ -45,7 +46,8 @@ func (d *drill) refill() {
 	d.Step("all nodes are back, and healthy", d.healthy)
 }
 
-// flood: a stranger and the least token hold connections to n1, while a program reads through it.
+// flood: a stranger and the least token hold connections to n1, while a program reads through it. The stranger
+// comes to each of its ports, and to a keeper. It fails if the p99 of reads doubles, or if memory is not flat.
 func (d *drill) flood() {
 	d.Step("nine processes are up", d.start)
 	d.Step("secrets are stored", d.store(enough))
@@ -54,16 +56,50 @@ func (d *drill) flood() {
 		least, err = d.c.Issue(ctx, d.nodes[0], auth.Request{Name: "least", Prefixes: []string{"other"}, Verbs: []string{"read"}})
 		return err
 	})
+	addr := func(port string) string {
+		t := d.c.Topology()
+		at := func(port int) string { return net.JoinHostPort(t.Nodes[0].Host, fmt.Sprint(port)) }
+		return map[string]string{"API": at(t.Nodes[0].Ports.API), "peer": at(t.Nodes[0].Ports.Peer), "gossip": at(t.Nodes[0].Ports.Gossip), "keeper": t.Keepers.Keepers[0].Addr}[port]
+	}
 	d.reads(alone, idle)
+	var peaks [][2]int
 	for range 5 { // in turn: the quiet p99 itself moves by a factor of two within a minute
-		d.reads("while a stranger opens 10,000 connections", func(ctx context.Context) error { return d.flooder(ctx, 10_000, "") })
+		for _, port := range []string{"API", "peer", "gossip", "keeper"} {
+			d.reads("while a stranger opens 10,000 connections to the "+port+" port", func(ctx context.Context) error { return flooder(ctx, addr(port), 10_000, "") })
+		}
 		d.reads("while the token begins 1,100 requests that never end", func(ctx context.Context) error {
-			return d.flooder(ctx, 1100, fmt.Sprintf("POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
+			return flooder(ctx, addr("API"), 1100, fmt.Sprintf("POST /v1/ns/other/batch HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n"+
 				"Content-Type: application/json\r\nContent-Length: 1000000\r\n\r\n{", least.Text().Reveal()))
 		})
 		d.reads(alone, idle)
+		d.Step("the most memory so far", func(context.Context) error {
+			peaks = append(peaks, [2]int{peak(d.c.Node(0).PID()), peak(d.c.Keeper(0).PID())})
+			d.Note("n1 and k1 have taken %v MiB", peaks[len(peaks)-1])
+			return nil
+		})
 	}
 	d.Step("all reads of a kind together", d.ratios)
+	d.Step("no p99 has doubled, and the last three turns have added less than a quarter to the memory", func(context.Context) (err error) {
+		for kind, took := range d.took {
+			if p99(took) >= 2*p99(d.took[alone]) {
+				err = errors.Join(err, fmt.Errorf("reads are too slow %s", kind))
+			}
+		}
+		for i, early := range peaks[1] {
+			if peaks[4][i] >= early*5/4 {
+				err = errors.Join(err, fmt.Errorf("memory grows: %v", peaks))
+			}
+		}
+		return err
+	})
+}
+
+// peak returns the most memory that a process has had resident, in MiB.
+func peak(pid int) (size int) {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, rest, _ := strings.Cut(string(status), "VmHWM:")
+	_, _ = fmt.Sscan(rest, &size)
+	return size >> 10
 }
 
 const alone = "alone"
@@ -86,8 +122,8 @@ var connections = flag.Int("hold", 0, "only for the drill flood, which starts th
 
 // flooder runs hold in a process that gets only idle time. An attacker has a machine of his own: his
 // half of each handshake must not be timed as the node's, nor hold up the reader's goroutines.
-func (d *drill) flooder(ctx context.Context, n int, request string) error {
-	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0", os.Args[0], "-hold", fmt.Sprint(n), strings.TrimPrefix(d.c.Endpoint(0), "https://"))
+func flooder(ctx context.Context, addr string, n int, request string) error {
+	cmd := exec.CommandContext(ctx, "chrt", "--idle", "0", os.Args[0], "-hold", fmt.Sprint(n), addr)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(request), os.Stderr
 	return cmd.Run()
 }
@@ -130,21 +166,16 @@ func (d *drill) reads(kind string, work func(context.Context) error) {
 		paths, done := slices.Collect(maps.Keys(d.acked.values)), make(chan error, 1)
 		go func() { done <- work(ctx) }()
 		var took []time.Duration
-		resident := 0
 		for i := 0; i == 0 || len(done) == 0; i++ {
 			began := time.Now()
 			if _, err := d.nodes[0].Get(ctx, paths[i%len(paths)], nil); err != nil {
 				return err
 			}
 			took = append(took, time.Since(began).Round(10*time.Microsecond))
-			var size, pages int
-			statm, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", d.c.Node(0).PID()))
-			_, _ = fmt.Sscan(string(statm), &size, &pages)
-			resident = max(resident, pages*os.Getpagesize())
 			time.Sleep(5*time.Millisecond - time.Since(began))
 		}
 		slices.Sort(took)
-		d.Note("p50 %v, p99 %v of %d; n1 took %d MiB at most", took[len(took)/2], p99(took), len(took), resident>>20)
+		d.Note("p50 %v, p99 %v of %d", took[len(took)/2], p99(took), len(took))
 		d.took[kind] = append(d.took[kind], took...)
 		return <-done
 	})
