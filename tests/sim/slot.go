@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,6 +15,8 @@ import (
 	"sync/atomic"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -197,7 +202,34 @@ func (w *world) kill(inPlace bool, slots ...*slot) {
 func (w *world) copyData(s *slot, to string) {
 	synctest.Wait()
 	w.must(os.MkdirAll(s.data, 0o700))
-	w.must(os.CopyFS(to, os.DirFS(s.data)))
+	w.must(filepath.WalkDir(s.data, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		} else if d.IsDir() {
+			return os.MkdirAll(to+path[len(s.data):], 0o700)
+		}
+		return copySparse(path, to+path[len(s.data):])
+	}))
+}
+
+// copySparse copies a file without its holes. Badger's logs are over 100 MB of these.
+func copySparse(from, to string) error {
+	src, err1 := os.Open(from)
+	defer func() { _ = src.Close() }()
+	dst, err2 := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	defer func() { _ = dst.Close() }()
+	size, err := src.Seek(0, io.SeekEnd)
+	err = cmp.Or(err1, err2, err, dst.Truncate(size))
+	for end := int64(0); err == nil; {
+		var at int64
+		if at, err = src.Seek(end, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) {
+			return nil
+		}
+		end, err1 = src.Seek(at, unix.SEEK_HOLE)
+		_, err2 = io.Copy(io.NewOffsetWriter(dst, at), io.NewSectionReader(src, at, end-at))
+		err = cmp.Or(err, err1, err2)
+	}
+	return err
 }
 
 func (w *world) putBack(s *slot, from string) {

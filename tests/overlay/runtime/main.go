@@ -186,5 +186,5 @@ func write(args []string) (flag string, err error) {
 	for _, v := range wrong {
 		all = append(all, v.Edits...)
 	}
-	return overlay.Write("", args[0], append(slices.Concat(all, disks), smallTables))
+	return overlay.Write("", args[0], slices.Concat(all, disks, smallBuffers))
 }

@@ -35,5 +35,9 @@ func verifyAnew(pub *PublicKey, hash, sig []byte) bool {
 	edit("runtime/stack.go", "var startingStackSize uint32 = fixedStack", "var startingStackSize uint32 = 16 << 10"),
 }
 
-// smallTables is an edit of the product. To clear 24 MiB at each start of a node takes long, and a run writes far less.
-var smallTables = edit("internal/store/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20")
+// smallBuffers are edits of the product. It takes long to clear megabytes at each start of a node and for each table,
+// and a run writes far less.
+var smallBuffers = []overlay.Edit{
+	edit("internal/store/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
+	edit("third_party/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
+}
