@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"fmt"
@@ -75,17 +76,12 @@ func (a *app) tell(node string, why []string, err error) error {
 	if err != nil {
 		return err
 	}
-	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) {
-		if len(why) == 0 {
-			row(w, "yes")
-		} else {
-			row(w, "no: "+strings.Join(why, "; "))
-		}
-	})
-	if err == nil && len(why) > 0 {
-		return exitError(exitDegraded)
+	answer, exit := "yes", error(nil)
+	if len(why) > 0 {
+		answer, exit = "no: "+strings.Join(why, "; "), exitError(exitDegraded)
 	}
-	return err
+	err = a.print(map[string]any{"node": node, "may_stop": len(why) == 0, "must_run": why}, func(w io.Writer) { row(w, answer) })
+	return cmp.Or(err, exit)
 }
 
 func nodesNewKey(a *app) *cobra.Command {
