@@ -20,15 +20,12 @@ import (
 
 // note says something on standard error.
 func (a *app) note(format string, list ...any) {
-	fmt.Fprintln(a.stderr, shown(withoutTokens(fmt.Sprintf(format, list...))))
+	text := tokenText.ReplaceAllString(fmt.Sprintf(format, list...), "[a token: it belongs into a file, or into DSV_TOKEN]")
+	fmt.Fprintln(a.stderr, shown(text))
 }
 
+// tokenText finds a token that was given in the place of a file name or the like.
 var tokenText = regexp.MustCompile(`(admin\.)?dsv\.[0-9a-f]{16}\.[\w-]+`)
-
-// withoutTokens hides a token that was given in the place of a file name or the like.
-func withoutTokens(s string) string {
-	return tokenText.ReplaceAllString(s, "[a token: it belongs into a file, or into DSV_TOKEN]")
-}
 
 // shown replaces control characters, which a terminal would obey. Some text comes from nodes, and a
 // node may be hostile.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -114,7 +115,9 @@ cannot be run.`,
 	f.StringArrayVar(&files, "env-file", nil, "take the variables from this file, its secret()s filled in")
 	f.StringSliceVar(&only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
-	w.register(cmd)
+	f.BoolVar(&w.on, "watch", false, "stay as the parent, and restart the program when a secret changes")
+	f.StringVar(&w.signal, "signal", "", "send this signal, like HUP, and do not restart: the program keeps its environment, and has to fetch what it needs")
+	f.DurationVar(&w.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	a.consistencyFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd

@@ -11,7 +11,6 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
@@ -24,12 +23,6 @@ type watcher struct {
 	on     bool
 	signal string
 	grace  time.Duration
-}
-
-func (w *watcher) register(cmd *cobra.Command) {
-	cmd.Flags().BoolVar(&w.on, "watch", false, "stay as the parent, and restart the program when a secret changes")
-	cmd.Flags().StringVar(&w.signal, "signal", "", "send this signal, like HUP, and do not restart: the program keeps its environment, and has to fetch what it needs")
-	cmd.Flags().DurationVar(&w.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 }
 
 // run runs the program until it ends by itself or by a signal that was passed on. read returns its present environment.
