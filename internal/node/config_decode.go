@@ -21,9 +21,11 @@ import (
 // several faults of one value the first is kept, so that a mend of it is not
 // hidden among what follows from it.
 type Faults struct {
-	list   []dsv.Fault
-	lines  map[string]int
-	unread bool
+	list  []dsv.Fault
+	lines map[string]int
+	// Unread says that the text is no YAML at all: checking what it says would
+	// only add faults that nobody made.
+	Unread bool
 }
 
 // Add records that the value at path is wrong; detail says what to do.
@@ -62,10 +64,6 @@ func (f *Faults) Has(path string) bool {
 		return ok && x.Name != "" && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	})
 }
-
-// Unread reports that the text is no YAML at all: checking what it says would
-// only add faults that nobody made.
-func (f *Faults) Unread() bool { return f.unread }
 
 // Err is nil without faults; else a KindInvalid error whose text and Faults
 // list all of them, in the order of their lines. file may be "".
@@ -115,7 +113,7 @@ func (f *Faults) DecodeYAML(text []byte, into any) {
 }
 
 func (f *Faults) syntax(err error) {
-	f.unread = true
+	f.Unread = true
 	f.at(0, "", strings.TrimPrefix(err.Error(), "yaml: ")+": this is not YAML")
 }
 

@@ -46,7 +46,7 @@ func LoadConfig(path string, env Env) (Config, error) {
 	}
 	f := &Faults{}
 	c := f.node(text, disk.Abs(filepath.Dir(path)), env)
-	if !f.Unread() {
+	if !f.Unread {
 		c.checkOnDisk(f)
 	}
 	return c, f.Err("config", path)
@@ -55,7 +55,7 @@ func LoadConfig(path string, env Env) (Config, error) {
 func (f *Faults) node(text []byte, dir string, env Env) Config {
 	c := DefaultConfig()
 	f.DecodeYAML(text, &c)
-	if f.Unread() {
+	if f.Unread {
 		return c
 	}
 	if env == nil {
@@ -70,7 +70,9 @@ func (f *Faults) node(text []byte, dir string, env Env) Config {
 			}
 		}
 	}
-	c.resolve(dir)
+	Resolve(dir, &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.Member, &c.Keys.People)
+	Resolve(dir, &c.Identity.CA, &c.Identity.Cert, &c.Identity.Key, &c.APIIdentity.CA, &c.APIIdentity.Cert, &c.APIIdentity.Key)
+	Resolve(dir, c.Log.Kafka.Files()...)
 	if socket, _ := env(identity.SocketVar); socket != "" {
 		c.APIIdentity = cmp.Or(c.APIIdentity, c.Identity) // clients want host names, and people an authority that lasts
 		if c.APIIdentity == (identity.Files{}) {
@@ -89,11 +91,8 @@ func readConfig(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-func (c *Config) resolve(dir string) {
-	paths := append(c.Log.Kafka.Files(), &c.Node.DataDir, &c.Keys.Log, &c.Keys.Gossip, &c.Keys.Member, &c.Keys.People)
-	for _, x := range []*identity.Files{&c.Identity, &c.APIIdentity} {
-		paths = append(paths, &x.CA, &x.Cert, &x.Key)
-	}
+// Resolve makes each relative path count from dir.
+func Resolve(dir string, paths ...*string) {
 	for _, p := range paths {
 		if *p != "" && !filepath.IsAbs(*p) {
 			*p = filepath.Join(dir, *p)

@@ -73,15 +73,10 @@ func LoadTopology(path string) (Topology, error) {
 	f := &node.Faults{}
 	t := Topology{Log: node.LogConfig{TLS: true}}
 	f.DecodeYAML(text, &t)
-	if !f.Unread() {
+	if !f.Unread {
 		t.check(f)
 	}
-	dir := disk.Abs(filepath.Dir(path))
-	for _, p := range t.Log.Kafka.Files() {
-		if *p != "" && !filepath.IsAbs(*p) {
-			*p = filepath.Join(dir, *p)
-		}
-	}
+	node.Resolve(disk.Abs(filepath.Dir(path)), t.Log.Kafka.Files()...)
 	return t, f.Err("topology", path)
 }
 
