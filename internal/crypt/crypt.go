@@ -17,6 +17,12 @@ func Derive(secret []byte, label string) []byte {
 // GCM returns AES-GCM under a key. The caller may wipe the key then.
 func GCM(key []byte) cipher.AEAD { return Must(cipher.NewGCM(Must(aes.NewCipher(key)))) }
 
+// Sum returns the SHA-256 of b as a slice.
+func Sum(b []byte) []byte {
+	sum := sha256.Sum256(b)
+	return sum[:]
+}
+
 // Wipe overwrites shares or shards, since enough of them give the secret.
 func Wipe(list [][]byte) {
 	for _, b := range list {

@@ -2,7 +2,6 @@ package keeper
 
 import (
 	"bytes"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -63,8 +62,7 @@ const checkFormat = "dsv-root-check-1 %d %x"
 // line is the one line of a check file: the check and the start of its digest.
 func (c Check) line() []byte {
 	text := fmt.Appendf(nil, checkFormat, c.Generation, c.Value)
-	sum := sha256.Sum256(text)
-	return fmt.Appendf(text, " %x\n", sum[:4])
+	return fmt.Appendf(text, " %x\n", crypt.Sum(text)[:4])
 }
 
 // WriteCheck writes c to a file of mode 0600, whole or not at all, and returns

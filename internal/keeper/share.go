@@ -8,6 +8,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 )
 
 const (
@@ -53,16 +54,14 @@ func (s share) encode() []byte {
 	b = append(append(b, byte(len(s.cluster))), s.cluster...)
 	b = append(append(b, byte(len(s.node))), s.node...)
 	b = append(append(b, s.x), s.y...)
-	sum := sha256.Sum256(b)
-	return append(b, sum[:]...)
+	return append(b, crypt.Sum(b)...)
 }
 
 // decodeShare reads what encode wrote and nothing else. y shares the memory of
 // b.
 func decodeShare(b []byte) (s share, err error) {
 	body := b[:max(0, len(b)-sha256.Size)]
-	sum := sha256.Sum256(body)
-	if len(body) < shareHeader || string(sum[:]) != string(b[len(body):]) || b[0] != shareFormat {
+	if len(body) < shareHeader || string(crypt.Sum(body)) != string(b[len(body):]) || b[0] != shareFormat {
 		return s, errDamaged
 	}
 	in := cryptobyte.String(body[1:])

@@ -3,7 +3,6 @@ package people
 import (
 	"bytes"
 	"crypto/hpke"
-	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -33,18 +32,15 @@ var (
 type keyText []byte
 
 func (k keyText) MarshalText() ([]byte, error) {
-	sum := sha256.Sum256(k)
-	return base64.StdEncoding.AppendEncode(nil, append(bytes.Clone(k), sum[:4]...)), nil
+	return base64.StdEncoding.AppendEncode(nil, append(bytes.Clone(k), crypt.Sum(k)[:4]...)), nil
 }
 
 func (k *keyText) UnmarshalText(text []byte) error {
 	b, err := base64.StdEncoding.DecodeString(string(text))
 	n := len(b) - 4
-	if err == nil && n > 0 {
-		if sum := sha256.Sum256(b[:n]); bytes.Equal(sum[:4], b[n:]) {
-			*k = b[:n]
-			return nil
-		}
+	if err == nil && n > 0 && bytes.Equal(crypt.Sum(b[:n])[:4], b[n:]) {
+		*k = b[:n]
+		return nil
 	}
 	return errors.New("a key is damaged: take it from another copy of the file")
 }
@@ -57,8 +53,7 @@ type Person struct {
 
 // id tells the person's key from all others.
 func (p Person) id() []byte {
-	sum := sha256.Sum256(p.Public)
-	return sum[:]
+	return crypt.Sum(p.Public)
 }
 
 // SameKey reports whether both have one key.
@@ -77,8 +72,7 @@ func (g Group) String() string {
 
 func summary(need int, ids [][]byte) string {
 	slices.SortFunc(ids, bytes.Compare)
-	sum := sha256.Sum256(bytes.Join(ids, nil))
-	return fmt.Sprintf("%d of %d, keys %x", need, len(ids), sum[:8])
+	return fmt.Sprintf("%d of %d, keys %x", need, len(ids), crypt.Sum(bytes.Join(ids, nil))[:8])
 }
 
 // Check reports what is wrong: fewer than two are needed or more than there are, more

@@ -51,8 +51,7 @@ func (s Share) open(k *Key, node dsv.NodeID) ([]byte, error) {
 }
 
 func (s Share) fits(share []byte) bool {
-	sum := sha256.Sum256(share)
-	return bytes.Equal(sum[:], s.Digest)
+	return bytes.Equal(crypt.Sum(share), s.Digest)
 }
 
 // Renew splits root for the people of g and writes the shares to a file of mode 0600,
@@ -70,8 +69,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 	defer crypt.Wipe(parts)
 	var list []Share
 	for i, p := range g.People {
-		digest := sha256.Sum256(parts[i])
-		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.People), Place: i + 1, Name: p.Name, Person: p.id(), Digest: digest[:]}
+		s := Share{Generation: check.Generation, Check: check.Value[:], Need: g.Need, Of: len(g.People), Place: i + 1, Name: p.Name, Person: p.id(), Digest: crypt.Sum(parts[i])}
 		to, err := kem.NewPublicKey(p.Public)
 		if err != nil {
 			return false, err
@@ -86,8 +84,7 @@ func Renew(path, cluster string, node dsv.NodeID, root *keeper.Root, g Group, ma
 	for _, s := range list {
 		s.Tag = all
 		line, _ := json.Marshal(s) // plain fields always encode
-		sum := sha256.Sum256(line)
-		text = fmt.Appendf(text, "%x %s\n", sum[:4], line)
+		text = fmt.Appendf(text, "%x %s\n", crypt.Sum(line)[:4], line)
 	}
 	return true, identity.WriteIf(path, text, 0o600, may)
 }
@@ -153,8 +150,8 @@ func readShares(path string) (list []Share, err error) {
 	}
 	for line := range bytes.Lines(text) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
-		sum, s := sha256.Sum256(line), Share{}
-		if hex.EncodeToString(sum[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Need < 2 {
+		var s Share
+		if hex.EncodeToString(crypt.Sum(line)[:4]) != string(want) || json.Unmarshal(line, &s) != nil || len(s.Check) != sha256.Size || s.Need < 2 {
 			err = fmt.Errorf("this node's file %s is damaged: a node that is open makes it anew within seconds. If it is sealed, take the file from a backup, or let other people open the node", filepath.Base(path))
 			continue
 		}
