@@ -281,10 +281,7 @@ func (l *Log) Generation() int { return l.cfg.Generation }
 // the process that saved the cursors for Start; "" if there are none. Every partition is Silent then, and none diverges.
 // It changes back only if Kafka has merely hidden the topics, and Leave was not called.
 func (l *Log) Gone() string {
-	if names := l.health.gone.Load(); names != nil {
-		return *names
-	}
-	return ""
+	return *cmp.Or(l.health.gone.Load(), new(""))
 }
 
 // Silent reports whether the leader of p has answered no request for a second, Kafka refuses

@@ -82,13 +82,10 @@ func (g *Gossip) SetMembers(members map[dsv.NodeID]string) {
 	old := g.members
 	g.members = map[dsv.NodeID]*member{}
 	for id, addr := range members {
-		if id == g.cfg.Self {
-			continue
+		if id != g.cfg.Self {
+			g.members[id] = cmp.Or(old[id], new(member))
+			g.members[id].listed = addr
 		}
-		if g.members[id] = old[id]; old[id] == nil {
-			g.members[id] = new(member)
-		}
-		g.members[id].listed = addr
 	}
 }
 

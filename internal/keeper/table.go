@@ -43,10 +43,7 @@ func (t *table) get(node string) (answer, error) {
 	if t.mem == nil {
 		return answer{}, errClosed
 	}
-	if r := t.rows[node]; r != nil {
-		return r.answer(), nil
-	}
-	return answer{}, nil
+	return cmp.Or(t.rows[node], new(row)).answer(), nil
 }
 
 func (r *row) answer() answer {
