@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 )
@@ -74,10 +75,7 @@ func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
 		if n.world.Memory {
 			return nil
 		}
-		b, err := yaml.Marshal(k)
-		if err != nil {
-			return err
-		}
+		b := crypt.Must(yaml.Marshal(k))
 		return identity.WriteWhole(n.keepersFile(), append([]byte(keepersHead), b...), 0o600)
 	})
 	if err != nil {
