@@ -117,12 +117,7 @@ func (r *Runner) found() (err error) {
 
 // tellOperators says where the operator's keys belong that still lie here.
 func (r *Runner) tellOperators() {
-	var here []string
-	for i := range (Keys{}).Operators {
-		if path := r.lay.OperatorKey(i + 1); exists(path) {
-			here = append(here, path)
-		}
-	}
+	here := slices.DeleteFunc([]string{r.lay.OperatorKey(1), r.lay.OperatorKey(2)}, func(path string) bool { return !exists(path) })
 	if len(here) > 0 {
 		r.say("\nThe operator's keys sign which keys count in this cluster. If one is lost or stolen, the other replaces it (dsvctl operator replace); without both,\n"+
 			"nobody can change them any more. Once the first tokens are there, put each into a safe of its own, away from the cluster, and delete it here:\n  %s", strings.Join(here, "\n  "))
