@@ -9,11 +9,13 @@ cd "$(dirname "$0")/.."
 time=${FUZZTIME:-10000x}
 bin=$(mktemp -d)
 trap 'rm -rf "$bin"' EXIT
+faster=$(go run ./tests/overlay/fuzzer "$(go env GOROOT)/src" "$bin")
+[ ! -w /dev/shm ] || export TMPDIR=${TMPDIR:-/dev/shm} # some targets write each input to a file
 grep -r --include='*_test.go' -o '^func Fuzz[A-Za-z0-9_]*' . | sort | while IFS=': ' read -r file _ name; do
 	[[ $name =~ ${FUZZ:-.} ]] || continue
 	dir=$(dirname "$file")
 	echo "== $dir $name"
-	go test -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
-	(cd "$dir" && "$bin/test" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 1x \
+	go test "$faster" -vet=off -c -o "$bin/test" -gcflags="$(go list -m)/...=-d=libfuzzer" "$dir"
+	(cd "$dir" && GOGC=800 "$bin/test" -test.run '^$' -test.fuzz "^$name\$" -test.fuzztime "$time" -test.fuzzminimizetime 1x \
 		-test.fuzzcachedir "$(go env GOCACHE)/fuzz/$(go list .)" </dev/null)
 done

@@ -19,8 +19,19 @@ import (
 	"github.com/dsvault/dsv/tests/apitest"
 )
 
-// impatient does not wait for changes.
-type impatient struct{ *apitest.Coordinator }
+// impatient does not wait for changes. It derives the key of its one token only once: that takes longer than a request.
+type impatient struct {
+	*apitest.Coordinator
+	token   dsv.Secret
+	session coordinator.Session
+}
+
+func (c impatient) Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error) {
+	if token.Equal(c.token) {
+		return &c.session, nil
+	}
+	return c.Coordinator.Authenticate(ctx, token)
+}
 
 func (impatient) Changes(context.Context, *coordinator.Session, dsv.Namespace, string, *dsv.Position) (dsv.Changes, error) {
 	return dsv.Changes{}, nil
@@ -53,17 +64,21 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add(s[0], s[1], s[2])
 	}
-	var c *apitest.Coordinator
-	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c}, "" }, Log: slog.New(slog.DiscardHandler),
+	c := apitest.New()
+	token := dsv.SecretOf([]byte(c.Token(auth.AllVerbs, "")))
+	session, err := c.Authenticate(f.Context(), token)
+	if err != nil {
+		f.Fatal(err)
+	}
+	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c, token, *session}, "" }, Log: slog.New(slog.DiscardHandler),
 		Checks:   func(string) []api.Check { return nil },
 		Metrics:  func(api.AddMetric) {},
 		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {
 		c = apitest.New()
-		token := c.Token(auth.AllVerbs, "")
 		send := func(line, headers, body string) *httptest.ResponseRecorder {
-			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token, len(body), headers, body)
+			text := fmt.Sprintf("%s HTTP/1.1\r\nHost: dsv\r\nAuthorization: Bearer %s\r\nContent-Length: %d\r\n%s\r\n\r\n%s", line, token.Reveal(), len(body), headers, body)
 			r, err := http.ReadRequest(bufio.NewReader(strings.NewReader(text)))
 			if err != nil {
 				t.Skip("net/http refuses it")
