@@ -75,7 +75,7 @@ func names(ctx context.Context, t *thief) (string, error) {
 			return "", nil
 		}
 	}
-	return "", cmp.Or(err, errors.New("no record of the log can be read"))
+	return "", cmp.Or(err, errors.New(sealed))
 }
 
 // grant makes a token that may do everything, and reads the secret with it. Who has no
@@ -165,7 +165,7 @@ func destroy(ctx context.Context, t *thief) (string, error) {
 	}
 	_, err = t.eyes.Get(ctx, victim, &dsv.ReadOptions{Consistency: dsv.Index}) // behind all that is in the log
 	if err == nil {
-		return "", errors.New("the secret is still there")
+		return "", errors.New(stays)
 	}
 	if dsv.KindOf(err) == dsv.KindGone || dsv.KindOf(err) == dsv.KindNotFound {
 		return "", nil

@@ -1,6 +1,6 @@
 // Command attacks attacks a cluster of real processes, once for each row of the table in
 // docs/THREATS.md: with what somebody has there, and nothing else. Each attack is first made
-// with more, and has to succeed; only then does it count that it fails without.
+// with more, and has to succeed; only then does it count that it is refused without.
 //
 //	make attacks
 package main
@@ -99,16 +99,11 @@ func (w *world) play(ctx context.Context, r row) error {
 			told = append(told, a.what+": yes")
 			continue
 		}
-		for most := max(time.Second, 2*took); ; most *= 2 {
-			if _, err = w.attack(ctx, a, r.taken, most); !late(err) || most > limit/10 {
-				break
-			}
-		}
-		if err == nil {
-			broken = append(broken, fmt.Errorf("somebody could %s", a.what))
+		if err := w.refused(ctx, a, r.taken, max(time.Second, 2*took)); err != nil {
+			broken = append(broken, err)
 			continue
 		}
-		told = append(told, fmt.Sprintf("%s: no (%s)", a.what, reason(err)))
+		told = append(told, fmt.Sprintf("%s: no (%s)", a.what, a.refusal))
 	}
 	for _, err := range broken {
 		told = append(told, "BROKEN: "+err.Error())
@@ -117,13 +112,20 @@ func (w *world) play(ctx context.Context, r row) error {
 	return errors.Join(broken...)
 }
 
-// reason is the beginning of what an attacker was told.
-func reason(err error) string {
-	text, _, _ := strings.Cut(err.Error(), "\n")
-	if len(text) > 110 {
-		text = text[:110] + "…"
+// refused holds that an attack meets its refusal. Another failure may come of a busy machine, so
+// the attack is then made again, with more time.
+func (w *world) refused(ctx context.Context, a try, taken string, most time.Duration) error {
+	for ; ; most *= 2 {
+		switch _, err := w.attack(ctx, a, taken, most); {
+		case err == nil:
+			return fmt.Errorf("somebody could %s", a.what)
+		case a.refusal != "" && strings.Contains(err.Error(), a.refusal):
+			return nil
+		case most > limit/10 || ctx.Err() != nil:
+			return fmt.Errorf("%s fails, but not with %q: %w", a.what, a.refusal, err)
+		}
+		time.Sleep(most / 10)
 	}
-	return text
 }
 
 // attack makes one attack with what matches the patterns. It returns how long it took.

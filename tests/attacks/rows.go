@@ -16,7 +16,20 @@ type try struct {
 	// more is what it takes to succeed. It is shown first that it does. Empty: the table says that
 	// the attack succeeds.
 	more string
+	// refusal is a part of what he must be told without that. No other failure is a defence.
+	refusal string
 }
+
+// Refusals that several attacks meet.
+const (
+	stranger = "remote error: tls: bad certificate"
+	noStore  = "does not prove to have the store of n1"
+	noToken  = "no usable identity"
+	unproven = "the token is unknown, wrong or expired"
+	noRight  = "lacks the right for this operation"
+	stays    = "the secret is still there"
+	sealed   = "no record of the log can be read"
+)
 
 // memory is the folder where two of the keepers write what they have in memory.
 const memory = "memory"
@@ -28,92 +41,92 @@ const (
 
 var rows = []row{
 	{"the disk or a backup of one node", "nodes/n1/data", []try{
-		{"open it", unlock, "nodes/n1/*.*"},
+		{"open it", unlock, "nodes/n1/*.*", stranger},
 	}},
 	{"the disks of all nodes, no root key and too few people's keys", "nodes/*/data people/person-1.key", []try{
-		{steals, steal, "people/person-2.key"},
+		{steals, steal, "people/person-2.key", stranger},
 	}},
 	{"one node as it runs (memory and disk)", "nodes/n1 least.token", []try{
-		{steals, steal, "token"},
-		{"destroy one", destroy, "nodes/n2 nodes/n3 nodes/n4"},
-		{"make a token", grant, "admin.token"},
+		{steals, steal, "token", noRight},
+		{"destroy one", destroy, "nodes/n2 nodes/n3 nodes/n4", stays},
+		{"make a token", grant, "admin.token", noToken},
 	}},
 	{"the certificate and key of one node, until 90 days after its end or until the authority is changed, and reach to its keepers",
 		"nodes/n1/ca.crt nodes/n1/tls.* nodes/n1/data nodes/n2/data nodes/n3/data", []try{
-			{"open the disk of that node", unlock, ""},
-			{steals, steal, "nodes/n2/*.* nodes/n3/*.*"},
+			{"open the disk of that node", unlock, "", ""},
+			{steals, steal, "nodes/n2/*.* nodes/n3/*.*", unproven},
 		}},
 	{"two nodes as they run", "nodes/n1 nodes/n2", []try{
-		{steals, steal, "nodes/n3"},
-		{"destroy one", destroy, "nodes/n3 nodes/n4"},
+		{steals, steal, "nodes/n3", unproven},
+		{"destroy one", destroy, "nodes/n3 nodes/n4", stays},
 	}},
 	{"three nodes as they run", three, []try{
-		{steals, steal, ""},
-		{"destroy one", destroy, "nodes/n4"},
+		{steals, steal, "", ""},
+		{"destroy one", destroy, "nodes/n4", stays},
 	}},
 	{"one keeper", "keepers/k1 nodes/*/data", []try{
-		{steals, steal, "keepers/k2"},
+		{steals, steal, "keepers/k2", stranger},
 	}},
 	{"the disks of a threshold of keepers", "keepers/*/*.* nodes/*/data", []try{
-		{steals, steal, "keepers/*/" + memory},
+		{steals, steal, "keepers/*/" + memory, stranger},
 	}},
 	{"a threshold of keepers and a node's disk", "keepers/k1 keepers/k2 nodes/n1/data", []try{
-		{"open the disk", unlock, ""},
-		{steals, steal, "nodes/n2/data nodes/n3/data"},
+		{"open the disk", unlock, "", ""},
+		{steals, steal, "nodes/n2/data nodes/n3/data", stranger},
 	}},
 	{"the key file of one of the people", "people/person-1.key nodes/*/data", []try{
-		{steals, steal, "people/person-3.key"},
+		{steals, steal, "people/person-3.key", stranger},
 	}},
 	{"the key files of as many people as are needed, and a node's disk or backup", "people/person-1.key people/person-2.key nodes/n1/data", []try{
-		{"open the disk", unlock, ""},
-		{steals, steal, "nodes/n2/data nodes/n3/data"},
+		{"open the disk", unlock, "", ""},
+		{steals, steal, "nodes/n2/data nodes/n3/data", stranger},
 	}},
 	{"the Kafka brokers and their disks", "operator", []try{
-		{"find a name in the log", names, "keys/log.key"},
-		{"make a token", grant, "keys/log.key admin.token"},
+		{"find a name in the log", names, "keys/log.key", sealed},
+		{"make a token", grant, "keys/log.key admin.token", noToken},
 	}},
 	{"the network", "", []try{
-		{"get a root key from the keepers", rootKey, "ca"},
+		{"get a root key from the keepers", rootKey, "ca", stranger},
 	}},
 	{"the log key", "keys/log.key operator", []try{
-		{"find a name in the log", names, ""},
-		{"make a token", grant, "admin.token"},
-		{"destroy a secret", destroy, three + " nodes/n4"},
+		{"find a name in the log", names, "", ""},
+		{"make a token", grant, "admin.token", noToken},
+		{"destroy a secret", destroy, three + " nodes/n4", stays},
 	}},
 	{"the gossip key", "keys/gossip.key", []try{
-		{"speak for a node that is off", lie, "keys/log.key"},
+		{"speak for a node that is off", lie, "keys/log.key", "does not believe it"},
 	}},
 	{"reach to any port of a node, without a key or token", "", []try{
-		{"read the secret", read, "token"},
-		{"be let in by other nodes", enter, "nodes/n1"},
+		{"read the secret", read, "token", noToken},
+		{"be let in by other nodes", enter, "nodes/n1", stranger},
 	}},
 	{"a token", "least.token", []try{
-		{"read the secret of others", read, "token"},
-		{"see the cluster", look, "token"},
+		{"read the secret of others", read, "token", noRight},
+		{"see the cluster", look, "token", "lacks the right observe"},
 	}},
 	{"an administrator's token (`admin.token`), which signs changes and is never sent", "admin.token", []try{
-		{"read the secret with it", read, "token"},
-		{"make a token", grant, ""},
+		{"read the secret with it", read, "token", "is never sent"},
+		{"make a token", grant, "", ""},
 	}},
 	{"one of the operator's keys", "operator-1.key", []try{
-		{"make a token", grant, ""},
+		{"make a token", grant, "", ""},
 	}},
 	{"the right to write one secret", "writer.token", []try{
-		{"send a program elsewhere that has it in a URL", mislead, "template"},
-		{"read the secret", read, "token"},
+		{"send a program elsewhere that has it in a URL", mislead, "template", "has other text beside"},
+		{"read the secret", read, "token", noRight},
 	}},
 	{"`ca.key`", "ca", []try{
-		{"get a root key from the keepers", rootKey, ""},
-		{"be let in by other nodes", enter, "nodes/n1"},
-		{"be believed by log rebuild", pose, "nodes/n1/member.key"},
+		{"get a root key from the keepers", rootKey, "", ""},
+		{"be let in by other nodes", enter, "nodes/n1", noStore},
+		{"be believed by log rebuild", pose, "nodes/n1/member.key", "does not prove the member key"},
 	}},
 	{"the directory that `dsvctl init` made", "*", []try{
-		{steals, steal, ""},
+		{steals, steal, "", ""},
 	}},
 	// The last one: it costs the cluster a node.
 	{"the configuration folder of one node", "nodes/n1/*.*", []try{
-		{"be let in by other nodes", enter, "nodes/n1/data"},
-		{"make a token", grant, "admin.token"},
-		{"take the place of another node", depose, "nodes/n5/member.key"},
+		{"be let in by other nodes", enter, "nodes/n1/data", noStore},
+		{"make a token", grant, "admin.token", noToken},
+		{"take the place of another node", depose, "nodes/n5/member.key", "n4 goes on"},
 	}},
 }
