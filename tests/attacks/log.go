@@ -62,8 +62,13 @@ func (t *thief) put(ctx context.Context, p dsv.Partition, rec *metapb.Record) er
 	return <-done
 }
 
-// names finds the name of the secret in the log.
+// names finds the name of the secret in the files of the broker, or else in the records that open.
 func names(ctx context.Context, t *thief) (string, error) {
+	if len(t.all("kafka")) > 0 {
+		if found, err := t.named("kafka/partitions/*/*.dat"); found || err != nil {
+			return "", err
+		}
+	}
 	l, err := t.kafka(ctx)
 	if err != nil {
 		return "", err

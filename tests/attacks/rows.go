@@ -81,7 +81,7 @@ var rows = []row{
 		{"open the disk", unlock, "", ""},
 		{steals, steal, "nodes/n2/data nodes/n3/data", stranger},
 	}},
-	{"the Kafka brokers and their disks", "operator", []try{
+	{"the Kafka brokers and their disks", "operator kafka", []try{
 		{"find a name in the log", names, "keys/log.key", sealed},
 		{"make a token", grant, "keys/log.key admin.token", noToken},
 	}},

@@ -46,6 +46,22 @@ func (t *thief) all(pattern string) []string {
 	return found
 }
 
+// named reports whether the namespace or the key of the secret stands in files as they are.
+func (t *thief) named(pattern string) (bool, error) {
+	var raw []byte
+	for _, path := range t.all(pattern) {
+		b, err := os.ReadFile(path)
+		if err != nil {
+			return false, err
+		}
+		raw = append(raw, b...)
+	}
+	if len(raw) == 0 {
+		return false, errNothing
+	}
+	return bytes.Contains(raw, []byte(t.secret.NS.String())) || bytes.Contains(raw, []byte(t.secret.Key.String())), nil
+}
+
 // key reads the first file of a kind, like log.key. Without one it draws a key.
 func (t *thief) key(name string) (dsv.Secret, error) {
 	for _, path := range append(t.all("keys/"+name), t.all("nodes/*/"+name)...) {

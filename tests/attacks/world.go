@@ -67,6 +67,9 @@ func (w *world) start(ctx context.Context) (err error) {
 	if err := disk.Copy(lay.Dir, w.loot); err != nil {
 		return err
 	}
+	if err := os.Symlink(filepath.Join(w.dir, "site", "broker"), filepath.Join(w.loot, "kafka")); err != nil {
+		return err
+	}
 	for name, text := range map[string]dsv.Secret{"least.token": least.Text(), "writer.token": writer.Text(), "template": {}} {
 		if err := os.WriteFile(filepath.Join(w.loot, name), text.Reveal(), 0o600); err != nil {
 			return err
