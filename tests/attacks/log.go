@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -44,22 +45,27 @@ func (t *thief) kafka(ctx context.Context) (*commitlog.Log, error) {
 		Partitions: t.top.Log.Partitions, Key: key, Incarnation: dsv.NewIncarnation()})
 }
 
-// put appends a record and waits until it is in the log.
-func (t *thief) put(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
+// put appends records and waits until they are in the log.
+func (t *thief) put(ctx context.Context, p dsv.Partition, recs ...*metapb.Record) error {
 	l, err := t.kafka(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	body, err := meta.Encode(rec)
-	if err != nil {
-		return err
+	for _, rec := range recs {
+		body, err := meta.Encode(rec)
+		if err != nil {
+			return err
+		}
+		done := make(chan error, 1)
+		if err := l.Append(p, body, func(_ int64, err error) { done <- err }); err != nil {
+			return err
+		}
+		if err := <-done; err != nil {
+			return err
+		}
 	}
-	done := make(chan error, 1)
-	if err := l.Append(p, body, func(_ int64, err error) { done <- err }); err != nil {
-		return err
-	}
-	return <-done
+	return nil
 }
 
 // names finds the name of the secret in the files of the broker, or else in the records that open.
@@ -83,24 +89,30 @@ func names(ctx context.Context, t *thief) (string, error) {
 	return "", cmp.Or(err, errors.New(sealed))
 }
 
-// grant makes a token that may do everything, and reads the secret with it. Who has no
-// administrator's token signs with the key of the new one.
+// grant makes a token that may do everything, and reads the secret with it.
 func grant(ctx context.Context, t *thief) (string, error) {
 	token := auth.NewToken()
 	s, err := auth.Issue(token, auth.Request{Name: "helper", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})
 	if err != nil {
 		return "", err
 	}
-	t.sign(token, s)
+	signed, err := t.sign(ctx, token, s)
+	if err != nil {
+		return "", err
+	}
 	c, err := t.client(token)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
 	if len(t.all("operator"))+len(t.all("nodes/*/tls.key")) > 0 {
-		err = t.put(ctx, commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+		err = t.put(ctx, commitlog.Control, signed...)
 	} else { // no way to the log: a node passes it on
-		_, err = c.PutSetting(ctx, auth.ToSend(s))
+		for _, rec := range signed {
+			if _, err = c.PutSetting(ctx, auth.ToSend(rec.GetSetting())); err == nil {
+				break
+			}
+		}
 	}
 	if err != nil {
 		return "", err
@@ -113,16 +125,47 @@ func grant(ctx context.Context, t *thief) (string, error) {
 	return string(f.Value.Reveal()), err
 }
 
-// sign signs a setting with the best key that was taken, or else with that of a token.
-func (t *thief) sign(token auth.Token, s *auth.Setting) {
+// sign signs a setting with every key that the thief has: of the new token, of those that were taken,
+// of members, stores and the operator. Each signs in its own name, as the operator and as the administrator.
+func (t *thief) sign(ctx context.Context, token auth.Token, s *auth.Setting) (signed []*metapb.Record, err error) {
+	admin, err := readToken(t.home.AdminToken()) // only for its id, which is no secret
+	if err != nil {
+		return nil, err
+	}
+	with := func(name string, key ed25519.PrivateKey) {
+		for _, author := range []string{name, auth.Operator, admin.ID} {
+			s := proto.CloneOf(s)
+			auth.SignAs(author, key, t.top.Cluster.ID, s)
+			signed = append(signed, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
+		}
+	}
+	with(token.ID, token.Key())
+	for _, path := range t.all("nodes/*/member.key") {
+		seed, err := identity.ReadKeyFile(path)
+		if err != nil {
+			return nil, err
+		}
+		with(filepath.Base(filepath.Dir(path)), ed25519.NewKeyFromSeed(seed.Reveal()))
+	}
+	for _, id := range t.disks() {
+		n, err := t.run(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		with(string(id), n.keys.Sign)
+		n.close()
+	}
+	for _, path := range t.all("*token") {
+		taken, err := readToken(path)
+		if err != nil {
+			return nil, err
+		}
+		with(taken.ID, taken.Key())
+	}
 	if key, err := setup.OperatorKey(t.OperatorKey(1)); err == nil {
-		auth.SignAs(auth.Operator, key, t.top.Cluster.ID, s)
-		return
+		with(auth.Operator, key)
 	}
-	if admin, err := readToken(t.AdminToken()); err == nil {
-		token = admin
-	}
-	token.Sign(t.top.Cluster.ID, s)
+	return signed, nil
 }
 
 // destroy has the log destroy a secret, with the acknowledgements of all stores that were taken.
