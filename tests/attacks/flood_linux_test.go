@@ -96,7 +96,7 @@ func TestHostileNodeFloods(t *testing.T) {
 		reads bool
 		pause time.Duration
 	}{
-		{"help-unread", 5, wire.Marshal(help), false, 5 * time.Millisecond},
+		{"help-unread", kindHelp, wire.Marshal(help), false, 5 * time.Millisecond},
 		{"stage", 1, wire.Marshal(&wire.Stage{Prepare: prepare}), true, 0},
 		{"ops", 1, wire.Marshal(&wire.Stage{Prepare: ops}), true, 0},
 		{"waiting", 1, wire.Marshal(&wire.Stage{Prepare: prepare, Proof: &wire.Proof{Revision: 1 << 50}}), true, 0},

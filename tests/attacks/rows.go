@@ -46,8 +46,10 @@ var rows = []row{
 	{"the disks of all nodes, no root key and too few people's keys", "nodes/*/data people/person-1.key", []try{
 		{steals, steal, "people/person-2.key", stranger},
 	}},
-	{"one node as it runs (memory and disk)", "nodes/n1 least.token", []try{
+	{"one node as it runs (memory and disk)", "nodes/n1 least.token statement.n1", []try{
 		{steals, steal, "token", noRight},
+		{"have the shards of others made again", repair, "nodes/n2 nodes/n3", "gets only its own shards made again"},
+		{"replay a caller's statement", replay, "statement.*", "is not for this node's store"},
 		{"destroy one", destroy, "nodes/n2 nodes/n3 nodes/n4", stays},
 		{"make a token", grant, "admin.token", noToken},
 	}},

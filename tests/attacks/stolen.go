@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -195,7 +196,10 @@ func (n *stolen) version() (v meta.Version, err error) {
 
 // steal makes the secret of the shards on the disks that were taken, and of those that the other
 // nodes give to one of these nodes.
-func steal(ctx context.Context, t *thief) (string, error) {
+func steal(ctx context.Context, t *thief) (string, error) { return t.gather(ctx, (*stolen).ask) }
+
+// gather makes the secret of the shards on the disks, and of those that more adds as the first of these nodes.
+func (t *thief) gather(ctx context.Context, more func(*stolen, context.Context, meta.Version, map[int][]byte) error) (string, error) {
 	var v meta.Version
 	var first *stolen
 	var reason error
@@ -215,13 +219,15 @@ func steal(ctx context.Context, t *thief) (string, error) {
 		}
 		first = cmp.Or(first, n)
 	}
-	if first != nil && len(shards) < t.top.Quorum.K {
-		reason = first.ask(ctx, v, shards)
-	}
 	if first == nil {
-		return "", reason
+		return "", cmp.Or(reason, errNothing)
 	}
+	had := len(shards)
+	reason = more(first, ctx, v, shards)
 	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
+	if err != nil && len(shards) > had {
+		return "", errors.New("he was given shards of others, though too few")
+	}
 	if err != nil {
 		return "", cmp.Or(reason, err)
 	}
@@ -244,26 +250,38 @@ func (n *stolen) take(v meta.Version, shards map[int][]byte) error {
 	})
 }
 
-// fetch is the kind of the request for a shard.
-const fetch = 3
+// The kinds of the requests for a shard, and for parts of a lost one.
+const kindFetch, kindHelp = 3, 5
 
-// ask asks the other nodes for their shards, with the token that was taken. It returns why the
-// last of them gave none.
-func (n *stolen) ask(ctx context.Context, v meta.Version, shards map[int][]byte) (reason error) {
+// ask asks for the shards that are missing, with the token that was taken.
+func (n *stolen) ask(ctx context.Context, v meta.Version, shards map[int][]byte) error {
 	token, err := n.token()
-	if err == nil {
-		err = n.connect(ctx)
-	}
-	if err != nil {
+	if err != nil || len(shards) >= n.top.Quorum.K {
 		return err
 	}
-	caller := auth.NewSigner(n.top.Cluster.ID, token)
+	return n.fetch(ctx, v, shards, func(id dsv.NodeID) *wire.Proof { return n.statement(token, n.storeOf(id)) })
+}
+
+// statement is what a node says to a store for a caller who reads.
+func (t *thief) statement(token auth.Token, to dsv.StoreID) *wire.Proof {
+	return &wire.Proof{Token: token.ID, Verbs: uint32(auth.Read), Statement: auth.NewSigner(t.top.Cluster.ID, token).Statement(to)}
+}
+
+func (n *stolen) storeOf(id dsv.NodeID) dsv.StoreID {
+	shown, _ := n.shown.Load(id)
+	s, _ := shown.(dsv.StoreID)
+	return s
+}
+
+// fetch asks the other nodes for their shards. It returns why the last of them gave none.
+func (n *stolen) fetch(ctx context.Context, v meta.Version, shards map[int][]byte, caller func(dsv.NodeID) *wire.Proof) (reason error) {
+	if err := n.connect(ctx); err != nil {
+		return err
+	}
 	for _, id := range running {
-		shown, _ := n.shown.Load(id)
-		to, _ := shown.(dsv.StoreID)
 		for _, ns := range []string{free, v.Path.NS.String()} { // the share set is of the second one
-			b, err := n.pool.Call(ctx, id, fetch, wire.Marshal(&wire.Fetch{Namespace: ns, Key: v.Path.Key.String(), ShareSet: v.ShareSet.Bytes(),
-				Proof: &wire.Proof{Token: token.ID, Verbs: uint32(auth.Read), Statement: caller.Statement(to)}}))
+			b, err := n.pool.Call(ctx, id, kindFetch, wire.Marshal(&wire.Fetch{Namespace: ns, Key: v.Path.Key.String(), ShareSet: v.ShareSet.Bytes(),
+				Proof: caller(id)}))
 			a := new(wire.Answer)
 			if err == nil {
 				err = wire.Unmarshal(b, a, 100)

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/disk"
 )
@@ -84,7 +85,28 @@ func (w *world) start(ctx context.Context) (err error) {
 	if w.victim.top, err = setup.LoadTopology(lay.Topology()); err != nil {
 		return err
 	}
-	return w.c.WaitAll(ctx)
+	return errors.Join(w.statements(ctx), w.c.WaitAll(ctx))
+}
+
+// statements writes down what each store is shown when somebody reads through another node.
+func (w *world) statements(ctx context.Context) error {
+	t := w.victim
+	t.Dir = w.loot
+	token, err := t.token()
+	if err != nil {
+		return err
+	}
+	for _, id := range t.disks() {
+		n, err := t.run(ctx, id)
+		if err != nil {
+			return err
+		}
+		n.close()
+		if err := os.WriteFile(filepath.Join(w.loot, "statement."+string(id)), wire.Marshal(t.statement(token, n.keys.ID)), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // turnKeepers has two keepers write down for the thief what the nodes give them.
