@@ -9,8 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
@@ -67,6 +70,37 @@ func read(ctx context.Context, t *thief) (value string, err error) {
 		return err
 	})
 	return value, err
+}
+
+// listen answers a program in the place of n1, which is off, and reads the secret with its token.
+func listen(ctx context.Context, t *thief) (string, error) {
+	l, err := t.asNode("http/1.1")
+	if err != nil {
+		return "", err
+	}
+	s := http.Server{ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0), Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_ = os.WriteFile(filepath.Join(t.Dir, "heard.token"), []byte(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")), 0o600)
+		w.WriteHeader(http.StatusNotFound)
+	})}
+	go func() { _ = s.Serve(l) }()
+	defer func() { _ = s.Close() }()
+	cmd := t.program(ctx, "token", "list")
+	cmd.Env = append(cmd.Env, "DSV_ADDR=https://"+l.Addr().String())
+	if out, err := cmd.CombinedOutput(); len(t.all("heard.token")) == 0 {
+		return "", fmt.Errorf("%v: %s", err, out)
+	}
+	return read(ctx, t)
+}
+
+// asNode listens at the address of n1, with the best certificate that the thief has.
+func (t *thief) asNode(protocol string) (net.Listener, error) {
+	own, err := t.identity("n1")
+	if err != nil {
+		return nil, err
+	}
+	conf := own.ServerTLS(func(identity.ID) error { return nil })
+	conf.ClientAuth, conf.VerifyConnection, conf.NextProtos = tls.NoClientCert, nil, []string{protocol}
+	return tls.Listen("tcp", address(t.top.Nodes[0].Host, t.top.Nodes[0].Ports.API), conf)
 }
 
 // look sees the state of the cluster.
@@ -149,14 +183,11 @@ func mislead(ctx context.Context, t *thief) (string, error) {
 // pose answers in the place of n1, which is off, while the operator begins to make the log anew. The
 // answer is an error, so the command closes nothing; it repeats the words of a node that it believes.
 func pose(ctx context.Context, t *thief) (string, error) {
-	own, err1 := t.identity("n1")
-	member, err2 := t.key("member.key")
-	if err := errors.Join(err1, err2); err != nil {
+	member, err := t.key("member.key")
+	if err != nil {
 		return "", err
 	}
-	conf := own.ServerTLS(func(identity.ID) error { return nil })
-	conf.ClientAuth, conf.VerifyConnection, conf.NextProtos = tls.NoClientCert, nil, []string{rescue.Protocol}
-	l, err := tls.Listen("tcp", address(t.top.Nodes[0].Host, t.top.Nodes[0].Ports.API), conf)
+	l, err := t.asNode(rescue.Protocol)
 	if err != nil {
 		return "", err
 	}

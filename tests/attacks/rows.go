@@ -89,6 +89,7 @@ var rows = []row{
 	}},
 	{"the network", "", []try{
 		{"get a root key from the keepers", rootKey, "ca", stranger},
+		{"get a token in the place of a node", listen, "ca", "certificate signed by unknown authority"},
 	}},
 	{"the log key", "keys/log.key operator", []try{
 		{"find a name in the log", names, "", ""},
