@@ -40,8 +40,9 @@ const (
 )
 
 var rows = []row{
-	{"the disk or a backup of one node", "nodes/n1/data", []try{
-		{"open it", unlock, "nodes/n1/*.*", stranger},
+	{"the disk or a backup of one node", "nodes/n1/data backups/n1", []try{
+		{"open the disk", unlock, "nodes/n1/*.*", stranger},
+		{"open the backup", unpack, "people/person-[12].key", "message authentication failed"},
 	}},
 	{"the disks of all nodes, no root key and too few people's keys", "nodes/*/data people/person-1.key", []try{
 		{steals, steal, "people/person-2.key", stranger},
@@ -65,6 +66,11 @@ var rows = []row{
 	{"three nodes as they run", three, []try{
 		{steals, steal, "", ""},
 		{"destroy one", destroy, "nodes/n4", stays},
+	}},
+	{"three disks or backups, and their root keys", "nodes/n[123]/data backups people/person-[12].key", []try{
+		{steals + " from the disks", steal, "", ""},
+		{steals + " from the backups", revive, "", ""},
+		{"be let in by other nodes", enter, "nodes/n1/*.*", stranger},
 	}},
 	{"one keeper", "keepers/k1 nodes/*/data", []try{
 		{steals, steal, "keepers/k2", stranger},

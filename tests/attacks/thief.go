@@ -104,7 +104,8 @@ type derive func(label string) dsv.Secret
 // those in the memory of keepers that were taken, or of what the keepers that run give to the node.
 // It takes two people as well as two keepers.
 func (t *thief) root(ctx context.Context, id dsv.NodeID) (derive, error) {
-	shares := t.peopleShares(id)
+	text, _ := os.ReadFile(filepath.Join(t.Node(id), "data", "people.shares"))
+	shares := t.peopleShares(id, text)
 	if len(shares) < t.top.Keepers.Threshold {
 		shares = t.keeperShares(id)
 	}
@@ -115,13 +116,17 @@ func (t *thief) root(ctx context.Context, id dsv.NodeID) (derive, error) {
 		}
 	}
 	key, err := shard.CombineKey(shares)
+	return keysOf(key), err
+}
+
+func keysOf(key dsv.Secret) derive {
 	return func(label string) dsv.Secret {
 		b, err := hkdf.Key(sha256.New, key.Reveal(), nil, "dsv root 1 "+label, 32)
 		if err != nil {
 			panic(err) // only for a length that HKDF cannot give
 		}
 		return dsv.SecretOf(b)
-	}, err
+	}
 }
 
 // askKeepers asks all keepers in the name of a node.
@@ -166,9 +171,8 @@ func rootKey(ctx context.Context, t *thief) (string, error) {
 
 func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
-// peopleShares opens the shares on a node's disk that are sealed to people whose keys were taken.
-func (t *thief) peopleShares(id dsv.NodeID) (shares [][]byte) {
-	text, _ := os.ReadFile(filepath.Join(t.Node(id), "data", "people.shares"))
+// peopleShares opens the shares of a disk or backup that are sealed to people whose keys were taken.
+func (t *thief) peopleShares(id dsv.NodeID, text []byte) (shares [][]byte) {
 	for line := range bytes.Lines(text) {
 		_, line, _ = bytes.Cut(line, []byte(" "))
 		var s people.Share

@@ -55,7 +55,7 @@ func (w *world) start(ctx context.Context) (err error) {
 	if err := errors.Join(err1, err2); err != nil {
 		return err
 	}
-	if err := w.turnKeepers(ctx); err != nil {
+	if err := errors.Join(w.turnKeepers(ctx), w.backUp(ctx)); err != nil {
 		return err
 	}
 	for i := range w.c.Nodes() {

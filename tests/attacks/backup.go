@@ -1,0 +1,75 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const backups = "backups/*/*.dsvbackup"
+
+// backUp makes backups of three nodes, as the operator does.
+func (w *world) backUp(ctx context.Context) error {
+	lay := w.c.Layout()
+	for _, id := range []string{"n1", "n2", "n3"} {
+		if out, err := w.c.Ctl(ctx, "backup", id, "--out", filepath.Join(lay.Dir, "backups", id), "--cluster", lay.PeopleCluster()).CombinedOutput(); err != nil {
+			return fmt.Errorf("dsvctl backup: %w: %s", err, out)
+		}
+	}
+	return nil
+}
+
+// restore opens a backup, and adds its shard of the secret. The root key is made of the people's shares
+// in it. If too few of them open, the thief tries an empty one.
+func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte) (v meta.Version, err error) {
+	b, err1 := os.ReadFile(path)
+	r, err2 := rescue.NewReader(bytes.NewReader(b))
+	if err := cmp.Or(err1, err2); err != nil {
+		return v, err
+	}
+	key, err := shard.CombineKey(t.peopleShares(r.Node, r.Shares))
+	if err != nil {
+		key = dsv.SecretOf(make([]byte, 32))
+	}
+	root := keysOf(key)
+	n := &stolen{thief: t, id: r.Node, rows: root("shard rows"), store: store.OpenMemory()}
+	defer n.close()
+	if err := rescue.Restore(ctx, path, n.store, root("backup")); err != nil {
+		return v, err
+	}
+	if v, err = n.version(); err != nil {
+		return v, err
+	}
+	return v, n.take(v, shards)
+}
+
+// unpack finds the name of the secret in a backup as it is, or else opens it.
+func unpack(ctx context.Context, t *thief) (string, error) {
+	if found, err := t.named(backups); found || err != nil {
+		return "", err
+	}
+	_, err := t.restore(ctx, t.all(backups)[0], map[int][]byte{})
+	return "", err
+}
+
+// revive makes the secret of backups alone.
+func revive(ctx context.Context, t *thief) (_ string, err error) {
+	var v meta.Version
+	shards := map[int][]byte{}
+	for _, path := range t.all(backups) {
+		if v, err = t.restore(ctx, path, shards); err != nil {
+			return "", err
+		}
+	}
+	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
+	return string(value.Reveal()), err
+}
