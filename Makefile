@@ -39,6 +39,10 @@ drill: ## an operator's bad days, mended by the book; DRILL=power plays one
 attacks: ## the cluster is attacked, once for each row of docs/THREATS.md
 	go run ./tests/attacks
 
+.PHONY: attacks-long
+attacks-long: ## the attacks that `make test` skips: all floods, and a liar during log rebuild
+	DSV_TEST_LONG=1 go test -count=1 -v -run 'Floods|OneLiar' ./tests/attacks
+
 .PHONY: test
 test: ## all tests that need nothing but Go
 	go test $(TESTFLAGS) ./...
