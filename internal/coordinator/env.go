@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
@@ -162,15 +163,10 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 		return errDone
 	case len(e.out.Faults) > 0:
 		return refusal(e.out.Faults)
-	case len(e.ops) == 0 && (len(e.plan.Stores) == 0 || m.IdempotencyKey == "" || e.s.Caller.AllowNamespace(auth.Update, e.ns) != nil):
+	case len(e.ops)+len(e.plan.Stores) == 0:
 		return nil
-	case len(e.ops) == 0: // an update that changes nothing uses the key up, so that a repetition undoes no later change
-		st := e.plan.Stores[0]
-		w, err := v.Write(ctx, e.s, e.ns, dsv.Op{Kind: dsv.OpUpdate, Key: st.Key, Value: st.Value, IfVersion: new(e.found[e.id(st.Key)].Version)}, m)
-		if i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.ID() == e.id(st.Key) }); i >= 0 && err == nil {
-			e.out.References[i].Version = w.Version // it is a new one if the values could not be compared
-		}
-		return e.refused(err)
+	case len(e.ops) == 0:
+		return e.keep(ctx, v, m)
 	}
 	m.checks = e.checks
 	written, err := v.Batch(ctx, e.s, e.ns, e.ops, m)
@@ -183,6 +179,26 @@ func (e *envRun) run(ctx context.Context, v Vault, m Meta) error {
 		}
 	}
 	return nil
+}
+
+// keep ends a file whose enc()s change nothing. Holders that lie could hide a write, so the log has to bear them out.
+// An update that changes nothing then uses the idempotency key up, so that a repetition undoes no later change.
+func (e *envRun) keep(ctx context.Context, v Vault, m Meta) error {
+	now, err := v.Read(ctx, e.s, e.ns, lists.Map(e.plan.Stores, func(st dotenv.Store) Question { return Question{Key: st.Key} }), dsv.Index)
+	if !slices.EqualFunc(now, e.plan.Stores, func(a Answer, st dotenv.Store) bool {
+		return a.Err == nil && a.Version == e.found[e.id(st.Key)].Version
+	}) {
+		return cmp.Or[error](err, errMoved)
+	}
+	if m.IdempotencyKey == "" || e.s.Caller.AllowNamespace(auth.Update, e.ns) != nil {
+		return nil
+	}
+	st := e.plan.Stores[0]
+	w, err := v.Write(ctx, e.s, e.ns, dsv.Op{Kind: dsv.OpUpdate, Key: st.Key, Value: st.Value, IfVersion: &now[0].Version}, m)
+	if i := slices.IndexFunc(e.refs, func(r dotenv.Ref) bool { return r.ID() == e.id(st.Key) }); i >= 0 && err == nil {
+		e.out.References[i].Version = w.Version // it is a new one if the values could not be compared
+	}
+	return e.refused(err)
 }
 
 // nextKey gives m the idempotency key of this try. The log keeps a refusal under its key, so each try has one of

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -185,23 +186,67 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 	})
 }
 
-// A node of four has missed a write, and reaches only a liar. A caller who sets the old value again must not hear that this is done.
-func TestOneLiarLosesNoUpdate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := core.New(t, tight)
-		path, n := core.Path("app", "K"), c.Nodes[3]
-		_, err := n.Put(path, "old")
-		c.Must(err)
-		time.Sleep(time.Second)
-		c.DelayLog(3, 600*time.Millisecond)
-		for _, far := range []int{0, 2} {
-			c.Net.DelayBoth(c.Nodes[far].Host, n.Host, 400*time.Millisecond)
+// A node has missed a write, and only liars answer it in time. A caller sets the old value again, which must not count as done already.
+func TestLiarsLoseNoUpdate(t *testing.T) {
+	updates := map[string]func(*core.Node, coordinator.Meta) error{
+		"put": func(n *core.Node, m coordinator.Meta) error {
+			_, err := n.Coord.Write(ctx, n.Session(), path("K").NS, dsv.Op{Kind: dsv.OpPut, Key: path("K").Key, Value: dsv.SecretOf([]byte("old"))}, m)
+			return err
+		},
+		"file": func(n *core.Node, m coordinator.Meta) error {
+			_, err := coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}, m)
+			return err
+		},
+	}
+	for name, update := range updates {
+		for _, key := range []string{"", "key"} {
+			for _, o := range []core.Options{tight, {Nodes: 5}} {
+				t.Run(fmt.Sprint(name, key, o.Nodes), func(t *testing.T) {
+					bubble(t, o, func(t *testing.T, c *core.Cluster) {
+						n := c.Nodes[2]
+						put(t, n, "A", "a")
+						put(t, n, "K", "old")
+						time.Sleep(time.Second)
+						c.DelayLog(2, 300*time.Millisecond)
+						for _, far := range c.Nodes[:2] {
+							c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
+						}
+						for _, liar := range c.Nodes[3:] {
+							liar.Lie = hideWrites
+						}
+						put(t, c.Nodes[0], "K", "new")
+						c.Must(update(n, coordinator.Meta{IdempotencyKey: key}))
+						time.Sleep(5 * time.Second)
+						if f, err := get(c.Nodes[0], dsv.ReadOptions{}); string(f.Value.Reveal()) != "old" {
+							t.Errorf("the secret is %q, %v", f.Value.Reveal(), err)
+						}
+					})
+				})
+			}
 		}
-		c.Nodes[1].Lie = hideWrites
-		_, err = c.Nodes[0].Put(path, "new")
-		c.Must(err)
-		if w, err := n.Put(path, "old"); err == nil && w.Version != 3 {
-			t.Errorf("it answers %+v", w)
+	}
+}
+
+// A node that reaches the log, but cannot apply it, misses a revocation as well.
+func TestALoneNodeWithAFullDiskTellsNoNames(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[4]
+		disk := n.FillableDisk()
+		token, id := c.Grant("t", auth.List|auth.Observe, "app")
+		time.Sleep(time.Second)
+		for i := range 4 {
+			c.Cut(i, 4)
+		}
+		disk.Full.Store(true)
+		c.RevokeToken(id)
+		for range 70 {
+			time.Sleep(time.Second)
+			n.Tell()
+		}
+		_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
+		_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
+		if dsv.CodeOf(err1) != dsv.CodeNotReady || dsv.CodeOf(err2) != dsv.CodeNotReady {
+			t.Errorf("names: %v; tokens: %v", err1, err2)
 		}
 	})
 }

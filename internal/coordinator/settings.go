@@ -82,7 +82,7 @@ const tokenPage = 200
 // ListTokens lists one page of the tokens whose ids are greater than after, without their text.
 // next is the after of the next page, "" on the last.
 func (c *Coordinator) ListTokens(_ context.Context, s *Session, after string) (list []dsv.Token, next string, err error) {
-	if err := s.Caller.AllowObserve(); err != nil {
+	if err := cmp.Or(s.Caller.AllowObserve(), c.rep.CutOff()); err != nil {
 		return nil, "", err
 	}
 	ids := c.rep.Book().IDs(after)

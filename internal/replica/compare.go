@@ -57,7 +57,7 @@ func (r *Replica) CutOff() error {
 	if b := r.behind.Load(); b == nil || b.cutOff.IsZero() || time.Since(b.cutOff) < time.Minute {
 		return nil
 	}
-	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node reaches neither the log nor enough other nodes to know that the token still counts; use another node")
+	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, and reaches too few others to know that the token still counts; use another node")
 }
 
 // maxBehind is how long a node that has read the log once may be behind others.
@@ -112,7 +112,7 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
 	alike := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= r.Book().Revision() }
-	if lists.Count(said, alike) < q.K-1 && r.cfg.Log.Silent(commitlog.Control) {
+	if lists.Count(said, alike) < q.K-1 && (r.cfg.Log.Silent(commitlog.Control) || cmp.Or(r.Stuck(), r.Usable(commitlog.Control)) != nil) {
 		b.cutOff = cmp.Or(old.cutOff, time.Now())
 	}
 	r.behind.Store(&b)
