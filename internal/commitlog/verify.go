@@ -176,8 +176,13 @@ func (l *Log) offsets(ctx context.Context, what int64, ps ...dsv.Partition) (map
 		if slices.ContainsFunc(ps, l.Silent) {
 			return nil, ErrSilent
 		}
-		places, err := l.listOffsets(ctx, what, ps)
-		if err == nil {
+		var places map[dsv.Partition]int64
+		var err error
+		asking, done := context.WithCancel(ctx) // the client would wait for a broker that falls silent past any deadline
+		go func() { places, err = l.listOffsets(ctx, what, ps); done() }()
+		if <-asking.Done(); ctx.Err() != nil {
+			return nil, fmt.Errorf("commitlog: offset: %w", ctx.Err())
+		} else if err == nil {
 			return places, nil
 		}
 		if !sleep.For(ctx, retryPause/5) {

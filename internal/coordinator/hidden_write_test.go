@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -14,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
 )
 
 // changeAnswers makes a holder lie in its answers to reads.
@@ -227,26 +230,54 @@ func TestLiarsLoseNoUpdate(t *testing.T) {
 	}
 }
 
-// A node that reaches the log, but cannot apply it, misses a revocation as well.
-func TestALoneNodeWithAFullDiskTellsNoNames(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[4]
-		disk := n.FillableDisk()
-		token, id := c.Grant("t", auth.List|auth.Observe, "app")
-		time.Sleep(time.Second)
-		for i := range 4 {
-			c.Cut(i, 4)
-		}
-		disk.Full.Store(true)
-		c.RevokeToken(id)
-		for range 70 {
+// A lone node whose broker answers can miss a revocation as well.
+func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
+	for _, fault := range []string{"full disk", "no fetch"} {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			n := c.Nodes[4]
+			disk := n.FillableDisk()
+			token, id := c.Grant("t", auth.List|auth.Observe, "app")
 			time.Sleep(time.Second)
-			n.Tell()
+			admin := c.Signed(auth.Revocation(id)).GetSetting().GetAuthor()
+			for _, other := range c.Nodes[:4] {
+				other.Stop()
+			}
+			if disk.Full.Store(fault == "full disk"); fault == "no fetch" {
+				defer faults.FailFetches(c.Broker, kerr.NotLeaderForPartition)()
+			}
+			time.Sleep(2 * time.Second)
+			c.RevokeToken(id)
+			for range 70 {
+				time.Sleep(time.Second)
+				n.Tell()
+			}
+			_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
+			_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
+			for i, err := range []error{err1, err2, n.Rep.JudgeAdmin(admin, func([]byte) bool { return true })} {
+				if dsv.CodeOf(err) != dsv.CodeNotReady {
+					t.Errorf("%s, request %d: %v", fault, i, err)
+				}
+			}
+		})
+	}
+}
+
+// Updates that change nothing ask the log. If that has just fallen silent, they are refused within their time.
+func TestUnchangedUpdatesEndInTime(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[2]
+		put(t, n, "K", "v")
+		time.Sleep(time.Second)
+		c.CutLog(2)
+		for range 8 {
+			go func() {
+				began := time.Now()
+				if _, err := n.Put(path("K"), "v"); dsv.CodeOf(err) != dsv.CodeLogUnavailable || time.Since(began) > 4*time.Second {
+					t.Errorf("after %v: %v", time.Since(began), err)
+				}
+			}()
+			time.Sleep(100 * time.Millisecond)
 		}
-		_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
-		_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
-		if dsv.CodeOf(err1) != dsv.CodeNotReady || dsv.CodeOf(err2) != dsv.CodeNotReady {
-			t.Errorf("names: %v; tokens: %v", err1, err2)
-		}
+		time.Sleep(time.Minute)
 	})
 }

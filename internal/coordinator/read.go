@@ -96,10 +96,11 @@ const maxRounds = 8
 // position.
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
-	if err := c.rep.Usable(p); err != nil {
-		return result{}, err
+	err := c.rep.Usable(p)
+	if err == nil && q.verb != auth.Read { // any node answers HEAD alone
+		err = c.rep.CutOff()
 	}
-	if err := c.rep.CutOff(); err != nil && q.verb != auth.Read { // any node answers HEAD alone
+	if err != nil {
 		return result{}, err
 	}
 	if _, err := c.rep.Book().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil { // it may have waited for a position

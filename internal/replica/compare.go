@@ -51,10 +51,15 @@ func (r *Replica) LeftBehind() error {
 	return nil
 }
 
-// CutOff returns an error once this node has heard for a minute neither from the log, nor from k-1 others
-// whose settings are no newer than its own. It may have missed a revocation, and no holder judges a request for names.
+// CutOff returns an error if this node may have missed a revocation; it is for requests that no holder judges. Once
+// fewer than k-1 others have borne its settings out for a minute, it asks the log each time, for a second at most.
 func (r *Replica) CutOff() error {
 	if b := r.behind.Load(); b == nil || b.cutOff.IsZero() || time.Since(b.cutOff) < time.Minute {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.life, time.Second)
+	defer cancel()
+	if end, err := r.cfg.Log.EndOffset(ctx, commitlog.Control); err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !r.Ended(commitlog.Control) {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, and reaches too few others to know that the token still counts; use another node")
@@ -112,7 +117,7 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
 	alike := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= r.Book().Revision() }
-	if lists.Count(said, alike) < q.K-1 && (r.cfg.Log.Silent(commitlog.Control) || cmp.Or(r.Stuck(), r.Usable(commitlog.Control)) != nil) {
+	if lists.Count(said, alike) < q.K-1 {
 		b.cutOff = cmp.Or(old.cutOff, time.Now())
 	}
 	r.behind.Store(&b)

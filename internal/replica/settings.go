@@ -241,10 +241,10 @@ func (r *Replica) SettingScope() (dsv.SettingScope, error) {
 // JudgeAdmin returns nil if this node may check tokens, the administrator's token is in force, and
 // signed accepts its key.
 func (r *Replica) JudgeAdmin(id string, signed func(key []byte) bool) error {
-	if err := r.Judging(); err != nil {
+	if err := cmp.Or(r.Judging(), r.Book().JudgeAdmin(id, time.Now().UnixMicro(), signed)); err != nil {
 		return err
 	}
-	return r.Book().JudgeAdmin(id, time.Now().UnixMicro(), signed)
+	return r.CutOff()
 }
 
 // loadSettings reads the tokens into memory.
