@@ -201,7 +201,7 @@ func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark ent
 		confirm := meta.NewConfirm(r.cfg.ClusterID, p.id, r.cfg.Node, mark.Offset, sums[0], r.member)
 		err = r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}})
 	}
-	if err != nil || mark.Incarnation != r.cfg.Incarnation {
+	if err != nil || mark.Incarnation != r.cfg.Incarnation || mark.m.GetMark().GetNode() != string(r.cfg.Node) { // only the name is signed
 		return err
 	}
 	if err := r.awaitConfirmed(ctx, p.id, mark.Offset, sums[0]); err != nil {

@@ -1,0 +1,53 @@
+package repair_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// The keys from w opened disks sign a change of any later secret, until one of these nodes has a new store (docs/THREATS.md).
+func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		stolen := lists.Map(c.Nodes[:4], (*core.Node).Keys)
+		destroys := func(key string) bool {
+			put(t, c.Nodes[4], key, "v")
+			settle(c)
+			h := c.Begin("app", core.Op{Kind: metapb.OpKind_DESTROY, Key: key, All: true})
+			for i, keys := range stolen {
+				h.Ack(i, keys)
+			}
+			c.Nodes[4].Applied(0, h.Commit())
+			v, _ := c.Version(4, path(key), 1)
+			return v.Destroyed
+		}
+		if !destroys("A") {
+			t.Fatal("the attack does not work at all")
+		}
+		c.Nodes[0].Wipe()
+		c.Nodes[0].Start()
+		c.Nodes[0].Ready()
+		time.Sleep(5 * time.Second)
+		if destroys("B") {
+			t.Error("the key of a replaced store counts")
+		}
+	})
+}
+
+// Any node can seal a record as another's process. Only a MARK that a node has signed makes it write its state into the log.
+func TestAMarkUnderAnothersSeal(t *testing.T) {
+	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
+		put(t, c.Nodes[0], "K", "v")
+		records := c.ReadLog(0)
+		c.AppendAs(c.OpenLog("thief", records[len(records)-1].Incarnation), 0, c.Nodes[1].Mark(0, -1))
+		time.Sleep(5 * time.Second)
+		for _, r := range c.ReadLog(0) {
+			if r.Record.GetState() != nil {
+				t.Fatal("n1 has written its state for a MARK of n2")
+			}
+		}
+	})
+}
