@@ -47,10 +47,8 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
 	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
 	r, err := c.read(ctx, q)
-	if !value && o.Consistency == dsv.Local {
-		if f, ok := c.hinted(path, o, r, err); ok {
-			return f, nil
-		}
+	if f, ok := c.hinted(q, o, r, err); ok {
+		return f, nil
 	}
 	if err != nil {
 		return dsv.Found{}, err
@@ -136,12 +134,12 @@ func stateOf(v meta.Version) string {
 
 // hinted answers a local existence query from hints where that is newer than
 // what this node has applied; the answer says so.
-func (c *Coordinator) hinted(path dsv.Path, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
-	if c.cfg.Hint == nil || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
+	if c.cfg.Hint == nil || q.value || o.Consistency != dsv.Local || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
 		return dsv.Found{}, false
 	}
-	f, offset := c.cfg.Hint(path)
-	p := c.rep.PartitionOf(path.NS)
+	f, offset := c.cfg.Hint(q.path)
+	p := c.rep.PartitionOf(q.path.NS)
 	if offset <= c.rep.Applied(p) || err == nil && r.version.Number >= f.Version {
 		return dsv.Found{}, false
 	}

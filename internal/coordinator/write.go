@@ -156,10 +156,10 @@ func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespac
 	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {
 		return 0, dsv.Position{}, nil
 	}
-	short, cancel := context.WithTimeout(ctx, compareTimeout)
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	path := dsv.Path{NS: ns, Key: op.Key}
-	got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
+	got, err := c.read(ctx, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
 		onlySize: shard.PaddedSize(op.Value.Len())})
 	defer got.value.Wipe()
 	switch {

@@ -52,9 +52,7 @@ type Person struct {
 }
 
 // id tells the person's key from all others.
-func (p Person) id() []byte {
-	return crypt.Sum(p.Public)
-}
+func (p Person) id() []byte { return crypt.Sum(p.Public) }
 
 // SameKey reports whether both have one key.
 func (p Person) SameKey(q Person) bool { return bytes.Equal(p.Public, q.Public) }

@@ -59,7 +59,11 @@ func (r *Replica) CutOff() error {
 	}
 	ctx, cancel := context.WithTimeout(r.life, time.Second)
 	defer cancel()
-	if end, err := r.cfg.Log.EndOffset(ctx, commitlog.Control); err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !r.Ended(commitlog.Control) {
+	end, err := r.cfg.Log.EndOffset(ctx, commitlog.Control)
+	if err == nil && r.Idle(0) >= time.Minute { // a leader that was deposed tells its old end, but takes no record
+		_, err = r.Barrier(ctx, 0)
+	}
+	if err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !r.Ended(commitlog.Control) {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, and reaches too few others to know that the token still counts; use another node")

@@ -1,6 +1,7 @@
 package repair_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -41,8 +42,10 @@ func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
 func TestAMarkUnderAnothersSeal(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "v")
+		settle(c)
 		records := c.ReadLog(0)
-		c.AppendAs(c.OpenLog("thief", records[len(records)-1].Incarnation), 0, c.Nodes[1].Mark(0, -1))
+		own := records[slices.IndexFunc(records, func(r core.Logged) bool { return r.Record.GetCommit() != nil })]
+		c.AppendAs(c.OpenLog("thief", own.Incarnation), 0, c.Nodes[1].Mark(0, -1))
 		time.Sleep(5 * time.Second)
 		for _, r := range c.ReadLog(0) {
 			if r.Record.GetState() != nil {

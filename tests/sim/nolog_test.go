@@ -262,5 +262,7 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		tells("alone", false)
 		w.healLog()
 		tells("with the log alone", true)
+		defer w.depose(4)()
+		tells("with a leader that was deposed", false)
 	})
 }
