@@ -71,7 +71,7 @@ func FuzzBackup(f *testing.F) {
 		}
 		rows := 0
 		_, err = unseal(path, key, func(s *metapb.State) error { rows += len(s.Rows); return nil })
-		if (err == nil) != bytes.HasPrefix(b, good.Bytes()) || err == nil && rows != 2 {
+		if (err == nil) != bytes.Equal(b, good.Bytes()) || err == nil && rows != 2 {
 			t.Fatalf("%d rows, %v", rows, err)
 		}
 	})
