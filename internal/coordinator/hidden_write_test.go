@@ -238,7 +238,6 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			disk := n.FillableDisk()
 			token, id := c.Grant("t", auth.List|auth.Observe, "app")
 			time.Sleep(time.Second)
-			admin := c.Signed(auth.Revocation(id)).GetSetting().GetAuthor()
 			for _, other := range c.Nodes[:4] {
 				other.Stop()
 			}
@@ -247,13 +246,10 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			}
 			time.Sleep(2 * time.Second)
 			c.RevokeToken(id)
-			for range 70 {
-				time.Sleep(time.Second)
-				n.Tell()
-			}
+			hearNobody(n, 70)
 			_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
 			_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
-			for i, err := range []error{err1, err2, n.Rep.JudgeAdmin(admin, func([]byte) bool { return true })} {
+			for i, err := range []error{err1, err2, n.Rep.JudgeAdmin(c.Admin.ID, anyKey)} {
 				if dsv.CodeOf(err) != dsv.CodeNotReady {
 					t.Errorf("%s, request %d: %v", fault, i, err)
 				}

@@ -48,7 +48,7 @@ type result struct {
 	value    dsv.Secret
 	states   map[int]replica.ShardState // what the holders said of their shards, by rank
 	position dsv.Position
-	pending  bool // a holder has named a write whose decision the read did not wait for
+	pending  bool // a holder has named a write whose decision the read did not wait for, or one holder alone could hide a write
 }
 
 // quorumRead is one read under way. It asks holders for two things at once:
@@ -207,12 +207,13 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 	return result{}, err
 }
 
-// enough reports whether the replies can confirm a state. Any n-w+2 holders include two that have staged a write, so one
-// may lie. Where that is more than k, as with four or seven nodes, k do if no other answers within a quarter of a second,
-// unless one has shown that this node is behind.
+// bearsLiar reports whether one of the replies may be false: any n-w+2 holders include two that have staged a write.
+func (r *quorumRead) bearsLiar() bool { return r.replies >= len(r.holders)-r.c.rep.Quorum().W+2 }
+
+// enough reports whether the replies can confirm a state. Where k bear no liar, as with four or seven nodes, they
+// do if no other answers within a quarter of a second, unless one has shown that this node is behind.
 func (r *quorumRead) enough(began time.Time) bool {
-	q := r.c.rep.Quorum()
-	if r.replies < r.k || r.replies >= q.N-q.W+2 {
+	if r.replies < r.k || r.bearsLiar() {
 		return r.replies >= r.k
 	}
 	return !r.behind && (r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > time.Second/4)

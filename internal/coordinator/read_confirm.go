@@ -39,7 +39,7 @@ func (r *quorumRead) confirm(ctx context.Context) error {
 	if err := r.settle(ctx); err != nil {
 		return err
 	}
-	r.confirmed = true
+	r.confirmed, r.pending = true, r.pending || !r.bearsLiar()
 	if simple && r.c.rep.Applied(r.partition) == r.applied {
 		return nil // nothing was applied since the lookup
 	}

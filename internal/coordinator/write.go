@@ -156,10 +156,10 @@ func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespac
 	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {
 		return 0, dsv.Position{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	short, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	path := dsv.Path{NS: ns, Key: op.Key}
-	got, err := c.read(ctx, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
+	got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
 		onlySize: shard.PaddedSize(op.Value.Len())})
 	defer got.value.Wipe()
 	switch {
@@ -168,7 +168,9 @@ func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespac
 	case err != nil, got.pending, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
 		return 0, got.position, nil
 	}
-	if f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index}); err != nil || f.Version != got.version.Number {
+	if f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index}); err != nil && ctx.Err() != nil {
+		return 0, got.position, err
+	} else if err != nil || f.Version != got.version.Number {
 		return 0, got.position, nil // holders that lie could hide a write, so the log has to bear them out
 	}
 	return got.version.Number, got.position, nil

@@ -60,8 +60,8 @@ func (r *Replica) CutOff() error {
 	ctx, cancel := context.WithTimeout(r.life, time.Second)
 	defer cancel()
 	end, err := r.cfg.Log.EndOffset(ctx, commitlog.Control)
-	if err == nil && r.Idle(0) >= time.Minute { // a leader that was deposed tells its old end, but takes no record
-		_, err = r.Barrier(ctx, 0)
+	if err == nil && r.Idle(commitlog.Control) >= time.Minute { // a leader that was deposed tells its old end, but takes no record
+		_, err = r.Barrier(ctx, commitlog.Control)
 	}
 	if err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !r.Ended(commitlog.Control) {
 		return nil

@@ -241,10 +241,7 @@ func (r *Replica) SettingScope() (dsv.SettingScope, error) {
 // JudgeAdmin returns nil if this node may check tokens, the administrator's token is in force, and
 // signed accepts its key.
 func (r *Replica) JudgeAdmin(id string, signed func(key []byte) bool) error {
-	if err := cmp.Or(r.Judging(), r.Book().JudgeAdmin(id, time.Now().UnixMicro(), signed)); err != nil {
-		return err
-	}
-	return r.CutOff()
+	return cmp.Or(r.CutOff(), r.Judging(), r.Book().JudgeAdmin(id, time.Now().UnixMicro(), signed)) // the book last: CutOff may bring it up to date
 }
 
 // loadSettings reads the tokens into memory.

@@ -1,0 +1,147 @@
+package coordinator_test
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/wire"
+	"github.com/dsvault/dsv/tests/core"
+	"github.com/dsvault/dsv/tests/faults"
+)
+
+func anyKey([]byte) bool { return true }
+
+// hearNobody lets seconds pass in which no other node answers n.
+func hearNobody(n *core.Node, seconds int) {
+	for range seconds {
+		time.Sleep(time.Second)
+		n.Tell()
+	}
+}
+
+// depose has the leader of a topic tell an old end, and neither take nor give records, until the result is called.
+func depose(c *core.Cluster, topic string, end int64) func() {
+	var over atomic.Bool
+	for i := range c.Nodes {
+		c.DelayLog(i, 20*time.Millisecond) // or refused fetches spin and the bubble stands
+	}
+	f := c.Broker.Fake()
+	h := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch, kmsg.Produce}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1})
+	f.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.KeepControl()
+		q := r.(*kmsg.ListOffsetsRequest)
+		if over.Load() || len(q.Topics) != 1 || q.Topics[0].Topic != topic || q.Topics[0].Partitions[0].Timestamp != -1 {
+			return nil, nil, false
+		}
+		a := r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		a.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: end}}}}
+		return a, nil, true
+	})
+	return func() { over.Store(true); h.Remove() }
+}
+
+// A lone node follows its partition, and only the leader of the settings is deposed.
+func TestALoneNodeWithADeposedLeaderTellsNoNames(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[4]
+		put(t, n, "K", "v")
+		tok, id := c.Grant("t", auth.List, "app")
+		time.Sleep(time.Second)
+		for i := range 4 {
+			c.Cut(i, 4)
+		}
+		c.CutLog(4)
+		c.RevokeToken(id)
+		c.RevokeToken(c.Admin.ID)
+		time.Sleep(time.Second)
+		defer depose(c, "test.control", n.Rep.Applied(commitlog.Control)+1)()
+		c.ResetLog(4)
+		c.HealLog(4)
+		hearNobody(n, 100)
+		put(t, c.Nodes[0], "LATER", "v")
+		hearNobody(n, 70)
+		l, err := n.Coord.List(ctx, n.As(tok), path("K").NS, dsv.ListOptions{Limit: 9})
+		if e2 := n.Rep.JudgeAdmin(c.Admin.ID, anyKey); err == nil || e2 == nil {
+			t.Errorf("list %v %v; admin %v", l.Names, err, e2)
+		}
+	})
+}
+
+// A lone node reads a revocation while the command of that administrator waits.
+func TestACommandIsJudgedAfterTheWait(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[4]
+		for _, o := range c.Nodes[:4] {
+			o.Stop()
+		}
+		end := faults.FailFetches(c.Broker, kerr.NotLeaderForPartition)
+		time.Sleep(2 * time.Second)
+		c.RevokeToken(c.Admin.ID)
+		hearNobody(n, 300)
+		time.AfterFunc(2300*time.Millisecond, end)
+		for range 30 {
+			if n.Rep.JudgeAdmin(c.Admin.ID, anyKey) == nil {
+				t.Errorf("revoked five minutes ago, passes; in the book: %v", n.Rep.Book().Has(c.Admin.ID))
+			}
+		}
+	})
+}
+
+func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
+	bubble(t, tight, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[2]
+		put(t, n, "K", "old")
+		time.Sleep(time.Second)
+		c.CutLog(2)
+		c.Cut(0, 2)
+		time.Sleep(20 * time.Second)
+		put(t, c.Nodes[0], "K", "new")
+		time.Sleep(time.Second)
+		end := depose(c, "test.log", n.Rep.Applied(0)+1)
+		c.ResetLog(2)
+		c.HealLog(2)
+		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })
+		c.Nodes[3].Lie = hideWrites
+		for range 15 { // the liar echoes the reader's positions
+			time.Sleep(time.Second)
+			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
+			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Positions()})
+		}
+		_, err := n.Put(path("K"), "old")
+		end()
+		time.Sleep(20 * time.Second)
+		f, _ := get(c.Nodes[0], dsv.ReadOptions{})
+		if err == nil && string(f.Value.Reveal()) != "old" {
+			t.Errorf("the update is answered as done, and the secret is %q", f.Value.Reveal())
+		}
+	})
+}
+
+func TestFarNodesFindAnUpdateUnchanged(t *testing.T) {
+	for _, rtt := range []time.Duration{200, 400} {
+		bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+			n := c.Nodes[0]
+			put(t, n, "K", "v")
+			c.DelayLog(0, rtt*time.Millisecond/2)
+			for _, o := range c.Nodes[1:] {
+				c.Net.DelayBoth(o.Host, n.Host, rtt*time.Millisecond/2)
+			}
+			var w dsv.Written
+			for range 3 {
+				time.Sleep(20 * time.Second)
+				w = put(t, n, "K", "v")
+			}
+			if w.Version != 1 {
+				t.Errorf("rtt %d ms: version %d", rtt, w.Version)
+			}
+		})
+	}
+}
