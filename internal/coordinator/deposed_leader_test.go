@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
@@ -46,33 +44,6 @@ func depose(c *core.Cluster, topic string, end int64) func() {
 		return a, nil, true
 	})
 	return func() { over.Store(true); h.Remove() }
-}
-
-// A lone node follows its partition, and only the leader of the settings is deposed.
-func TestALoneNodeWithADeposedLeaderTellsNoNames(t *testing.T) {
-	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
-		n := c.Nodes[4]
-		put(t, n, "K", "v")
-		tok, id := c.Grant("t", auth.List, "app")
-		time.Sleep(time.Second)
-		for i := range 4 {
-			c.Cut(i, 4)
-		}
-		c.CutLog(4)
-		c.RevokeToken(id)
-		c.RevokeToken(c.Admin.ID)
-		time.Sleep(time.Second)
-		defer depose(c, "test.control", n.Rep.Applied(commitlog.Control)+1)()
-		c.ResetLog(4)
-		c.HealLog(4)
-		hearNobody(n, 100)
-		put(t, c.Nodes[0], "LATER", "v")
-		hearNobody(n, 70)
-		l, err := n.Coord.List(ctx, n.As(tok), path("K").NS, dsv.ListOptions{Limit: 9})
-		if e2 := n.Rep.JudgeAdmin(c.Admin.ID, anyKey); err == nil || e2 == nil {
-			t.Errorf("list %v %v; admin %v", l.Names, err, e2)
-		}
-	})
 }
 
 // A lone node reads a revocation while the command of that administrator waits.

@@ -206,9 +206,6 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 			continue
 		}
 		newest[rec.Partition] = rec.Record
-		if tick := rec.m.GetTick(); tick != nil {
-			r.part(rec.Partition).barNonce.CompareAndSwap(tick.GetNonce(), 0)
-		}
 		if rec.Partition == commitlog.Control {
 			err = r.applySetting(tx, rec.Record, rec.m, out)
 		} else {
@@ -274,6 +271,9 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})
 	} else if rec.commit != nil {
 		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Digest: rec.commit.Digest, Position: pos})
+	}
+	if tick := rec.m.GetTick(); tick != nil {
+		r.part(rec.Partition).barNonce.CompareAndSwap(tick.GetNonce(), 0)
 	}
 	if eff.Config != nil {
 		if err := r.configured(tx, rec, eff, out); err != nil {

@@ -60,10 +60,11 @@ func (r *Replica) CutOff() error {
 	ctx, cancel := context.WithTimeout(r.life, time.Second)
 	defer cancel()
 	end, err := r.cfg.Log.EndOffset(ctx, commitlog.Control)
-	if err == nil && r.Idle(commitlog.Control) >= time.Minute { // a leader that was deposed tells its old end, but takes no record
-		_, err = r.Barrier(ctx, commitlog.Control)
+	if err == nil && r.Idle(0) >= time.Minute { // a leader that was deposed tells its old end, but takes no record. None goes into the control topic, which has no tail
+		_, err = r.Barrier(ctx, 0)
 	}
-	if err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !r.Ended(commitlog.Control) {
+	closed := slices.ContainsFunc(r.all(), func(p *part) bool { return r.Ended(p.id) })
+	if err == nil && r.Applied(commitlog.Control) >= end-1 && r.control.diverged.Load() == nil && !closed {
 		return nil
 	}
 	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node does not follow the log, and reaches too few others to know that the token still counts; use another node")

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
@@ -264,5 +265,23 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		tells("with the log alone", true)
 		defer w.depose(4)()
 		tells("with a leader that was deposed", false)
+	})
+}
+
+// The others may have gone on in a new log, and have revoked a token there.
+func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
+	withPartitions(t, 2, func(w *world) {
+		for i := range 4 {
+			w.net.CutBoth(host(4), host(i))
+		}
+		time.Sleep(70 * time.Second)
+		rep := w.nodes[4].replica()
+		settings := rep.Applied(commitlog.Control)
+		w.must(rep.CutOff())
+		w.closeOnly(1)
+		time.Sleep(time.Second)
+		if rep.CutOff() == nil || rep.Applied(commitlog.Control) != settings {
+			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.CutOff(), settings, rep.Applied(commitlog.Control))
+		}
 	})
 }
