@@ -52,7 +52,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 			return out, replica.ErrLogSilent
 		} else if time.Now().After(end) {
 			out.Position = *from
-			return out, nil
+			return out, c.rep.CutOff()
 		}
 	}
 	var changed []meta.Listed

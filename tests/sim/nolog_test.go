@@ -264,6 +264,11 @@ func TestANodeThatIsCutOffTellsNoNames(t *testing.T) {
 		w.healLog()
 		tells("with the log alone", true)
 		defer w.depose(4)()
+		time.Sleep(70 * time.Second)
+		c, s, _ := w.session(4)
+		if _, err := c.Changes(ctx, s, p.NS, "", &dsv.Position{Offset: w.nodes[4].replica().Applied(0)}); err == nil {
+			w.t.Error("with a leader that was deposed, a watch says that nothing has changed")
+		}
 		tells("with a leader that was deposed", false)
 	})
 }
