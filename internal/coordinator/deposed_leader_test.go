@@ -1,13 +1,8 @@
 package coordinator_test
 
 import (
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kfake"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/wire"
@@ -25,27 +20,6 @@ func hearNobody(n *core.Node, seconds int) {
 	}
 }
 
-// depose has the leader of a topic tell an old end, and neither take nor give records, until the result is called.
-func depose(c *core.Cluster, topic string, end int64) func() {
-	var over atomic.Bool
-	for i := range c.Nodes {
-		c.DelayLog(i, 20*time.Millisecond) // or refused fetches spin and the bubble stands
-	}
-	f := c.Broker.Fake()
-	h := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch, kmsg.Produce}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1})
-	f.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
-		f.KeepControl()
-		q := r.(*kmsg.ListOffsetsRequest)
-		if over.Load() || len(q.Topics) != 1 || q.Topics[0].Topic != topic || q.Topics[0].Partitions[0].Timestamp != -1 {
-			return nil, nil, false
-		}
-		a := r.ResponseKind().(*kmsg.ListOffsetsResponse)
-		a.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: end}}}}
-		return a, nil, true
-	})
-	return func() { over.Store(true); h.Remove() }
-}
-
 // A lone node reads a revocation while the command of that administrator waits.
 func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
@@ -53,7 +27,7 @@ func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 		for _, o := range c.Nodes[:4] {
 			o.Stop()
 		}
-		end := faults.FailFetches(c.Broker, kerr.NotLeaderForPartition)
+		end := faults.GiveNoRecords(c.Broker)
 		time.Sleep(2 * time.Second)
 		c.RevokeToken(c.Admin.ID)
 		hearNobody(n, 300)
@@ -76,7 +50,10 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		put(t, c.Nodes[0], "K", "new")
 		time.Sleep(time.Second)
-		end := depose(c, "test.log", n.Rep.Applied(0)+1)
+		for i := range c.Nodes {
+			c.DelayLog(i, 20*time.Millisecond) // else refused fetches spin, and simulated time stands still
+		}
+		end := faults.Depose(c.Broker, "test.log", n.Rep.Applied(0)+1)
 		c.ResetLog(2)
 		c.HealLog(2)
 		c.Net.Delay(c.Nodes[1].Host, n.Host, func() time.Duration { return 300 * time.Millisecond })

@@ -7,8 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -242,7 +240,7 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 				other.Stop()
 			}
 			if disk.Full.Store(fault == "full disk"); fault == "no fetch" {
-				defer faults.FailFetches(c.Broker, kerr.NotLeaderForPartition)()
+				defer faults.GiveNoRecords(c.Broker)()
 			}
 			time.Sleep(2 * time.Second)
 			c.RevokeToken(id)

@@ -142,3 +142,26 @@ func Ping(ctx context.Context, b *commitlog.Broker, as *tls.Config) error {
 	defer kafka.Close()
 	return kafka.Ping(ctx)
 }
+
+// Depose has the leader of a topic tell an old end, and neither take nor give records, until the result is called.
+func Depose(b *commitlog.Broker, topic string, end int64) func() {
+	var over atomic.Bool
+	f := b.Fake()
+	h := f.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch, kmsg.Produce}, Topic: topic, Err: kerr.KafkaStorageError, Count: -1})
+	f.ControlKey(int16(kmsg.ListOffsets), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		f.KeepControl()
+		q := r.(*kmsg.ListOffsetsRequest)
+		if over.Load() || len(q.Topics) != 1 || q.Topics[0].Topic != topic || q.Topics[0].Partitions[0].Timestamp != -1 {
+			return nil, nil, false
+		}
+		a := r.ResponseKind().(*kmsg.ListOffsetsResponse)
+		a.Topics = []kmsg.ListOffsetsResponseTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsResponseTopicPartition{{Offset: end}}}}
+		return a, nil, true
+	})
+	return func() { over.Store(true); h.Remove() }
+}
+
+// GiveNoRecords answers each fetch as a broker does that is not the leader, until end is called.
+func GiveNoRecords(b *commitlog.Broker) (end func()) {
+	return FailFetches(b, kerr.NotLeaderForPartition)
+}
