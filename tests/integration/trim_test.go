@@ -87,6 +87,16 @@ func TestTrimmedLog(t *testing.T) {
 	cancel()
 	wg.Wait()
 	t.Logf("the slowest write took %v", slow)
+	for _, i := range []int{away, lost} { // the log may have been trimmed again while it started: then it takes the next checkpoint
+		until(t, "it follows all partitions", func() error {
+			for _, p := range paths[:4] {
+				if _, err := w.at[i].Get(t.Context(), p, nil); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
 	w.whole(t)
 	for _, i := range []int{0, away, lost} {
 		f, err := w.at[i].Get(t.Context(), paths[len(paths)-1], nil)
