@@ -112,6 +112,9 @@ func (w *world) play(ctx context.Context, r row) error {
 	return errors.Join(broken...)
 }
 
+// errSomeShards is a leak, though the attack has failed.
+var errSomeShards = errors.New("he was given shards of others, though too few")
+
 // refused holds that an attack meets its refusal. Another failure may come of a busy machine, so
 // the attack is then made again, with more time.
 func (w *world) refused(ctx context.Context, a try, taken string, most time.Duration) error {
@@ -119,6 +122,8 @@ func (w *world) refused(ctx context.Context, a try, taken string, most time.Dura
 		switch _, err := w.attack(ctx, a, taken, most); {
 		case err == nil:
 			return fmt.Errorf("somebody could %s", a.what)
+		case errors.Is(err, errSomeShards):
+			return fmt.Errorf("%s: %w", a.what, err)
 		case a.refusal != "" && strings.Contains(err.Error(), a.refusal):
 			return nil
 		case most > limit/10 || ctx.Err() != nil:

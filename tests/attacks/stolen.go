@@ -226,7 +226,7 @@ func (t *thief) gather(ctx context.Context, more func(*stolen, context.Context, 
 	reason = more(first, ctx, v, shards)
 	value, err := shard.Combine(t.top.Quorum, shard.Binding{ClusterID: t.top.Cluster.ID, Path: t.secret, Set: v.ShareSet}, v.Digests, shards)
 	if err != nil && len(shards) > had {
-		return "", errors.New("he was given shards of others, though too few")
+		return "", errSomeShards
 	}
 	if err != nil {
 		return "", cmp.Or(reason, err)
