@@ -45,6 +45,31 @@ func unpackRecord(b *bytes.Reader, in *Input) (body []byte, ok bool) {
 	return body, true
 }
 
+// FuzzRecord reads any bytes as one record, with the PREPARE or CONFIG in it. A record that is taken
+// is the same when it is written and read again.
+func FuzzRecord(f *testing.F) {
+	for _, in := range generate(1000)[:60] {
+		if body, err := Encode(in.Record); err == nil {
+			f.Add(body)
+		}
+	}
+	f.Fuzz(func(t *testing.T, body []byte) {
+		rec := Decode(body)
+		if rec == nil {
+			return
+		}
+		if again, err := Encode(rec); err != nil || !proto.Equal(Decode(again), rec) {
+			t.Fatalf("%v is read as %v the second time: %v", rec, Decode(again), err)
+		}
+		if c := rec.GetCommit(); c != nil && len(ReadCommit(c, 5, func(Root) bool { return true }).acks) > 5 {
+			t.Fatal("more acknowledgements count than there are holders")
+		}
+		if c := rec.GetConfig(); c != nil {
+			_, _ = configOf(c.GetDocument(), Config{})
+		}
+	})
+}
+
 // FuzzDecodeApply: whatever bytes lie in the log, there is no panic, no error,
 // and no broken invariant.
 func FuzzDecodeApply(f *testing.F) {

@@ -25,31 +25,50 @@ func fixedKey(f *testing.F) *Key {
 	return k
 }
 
-// FuzzFilesOfPeople reads any text as a person's key, as public keys and as a cluster. A key that
-// is taken is the same when it is written and read again.
-func FuzzFilesOfPeople(f *testing.F) {
-	k := fixedKey(f)
-	for _, v := range []any{k, Group{Need: 2, People: []Person{k.Person()}}, map[string]any{"cluster": k.Cluster}} {
+// fuzzFile has some values as seeds, and gives each input to read as a file.
+func fuzzFile(f *testing.F, seeds []any, read func(t *testing.T, path string)) {
+	for _, v := range seeds {
 		text, err := yaml.Marshal(v)
 		if err != nil {
 			f.Fatal(err)
 		}
 		f.Add(text)
 	}
-	path := filepath.Join(f.TempDir(), "file")
+	file, err := os.Create(filepath.Join(f.TempDir(), "file"))
+	if err != nil {
+		f.Fatal(err)
+	}
+	defer file.Close()
 	f.Fuzz(func(t *testing.T, text []byte) {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
+		if n, err := file.WriteAt(text, 0); err != nil || file.Truncate(int64(n)) != nil {
+			t.Fatal("the input cannot be written: ", err)
 		}
+		read(t, file.Name())
+	})
+}
+
+// FuzzPublicFiles reads any text as the public keys of people, and as a cluster.
+func FuzzPublicFiles(f *testing.F) {
+	k := fixedKey(f)
+	fuzzFile(f, []any{Group{Need: 2, People: []Person{k.Person()}}, map[string]any{"cluster": k.Cluster}}, func(_ *testing.T, path string) {
 		if g, err := ReadGroup(path); err == nil {
 			_, _ = g.Check(), g.String()
 		}
 		if c, err := ReadCluster(path); err == nil {
 			_, _ = c.TLS("n1", "any")
 		}
+	})
+}
+
+// FuzzUnsealFile reads any text as a person's key. A key that is taken is the same when it is written and read again.
+func FuzzUnsealFile(f *testing.F) {
+	fuzzFile(f, []any{fixedKey(f)}, func(t *testing.T, path string) {
 		k, err := ReadKey(path)
 		if err != nil {
 			return
+		}
+		if k.Cluster != nil {
+			_, _ = k.Cluster.TLS("n1", "any")
 		}
 		k.Name, k.Cluster = "a", nil
 		err = os.WriteFile(path, k.Text(), 0o600)
