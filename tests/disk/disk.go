@@ -91,7 +91,7 @@ func ReadLog(ctx context.Context, l *commitlog.Log) (all []commitlog.Record, err
 			left[p] = end
 		}
 	}
-	if err := l.Start(nil); err != nil {
+	if err := l.Start(l.FromOldest()); err != nil {
 		return nil, err
 	}
 	for len(left) > 0 {

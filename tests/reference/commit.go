@@ -37,7 +37,7 @@ func (m *Machine) commit(c *metapb.Commit) *metapb.TxRow {
 		}
 	}
 	holders := m.holders(c)
-	if m.outcomes[id] != nil || p.Epoch != m.config.Epoch || id.T0 < m.head.EUs-life || len(holders) < int(m.config.W) {
+	if m.outcomes[id] != nil || p.Epoch != m.config.Epoch || m.early() && m.config.Level >= 2 || id.T0 < m.head.EUs-life || len(holders) < int(m.config.W) {
 		return nil
 	}
 	o := &metapb.TxRow{State: metapb.TxState_REJECTED, DecidedOffset: m.head.Offset, Namespace: p.Namespace, Caller: p.Caller}

@@ -38,12 +38,12 @@ func Compare(records []commitlog.Record) (Agreed, error) {
 		return agreed, err
 	}
 	defer func() { _ = tx.Abort() }()
-	m, run := New(records[0].Partition), meta.NewRun(tx)
+	m, run := New(records[0].Partition, ""), meta.NewRun(tx)
 	for i, r := range records {
 		record := meta.Decode(r.Body)
 		effects, err := run.Apply(meta.Input{Partition: r.Partition, Offset: r.Offset, AppendTime: r.AppendTime, Record: record})
 		if err == nil {
-			err = m.differs(m.Apply(r), effects)
+			err = m.Follow(r, effects)
 		}
 		if n := len(m.outcomes) / 1000; err == nil && record.GetTick() == nil && i%(1+10*n*n) == 0 && m.Digest() != effects.Head.Digest {
 			err = cmp.Or(m.otherRows(tx), fmt.Errorf("the same rows, but another digest; the reference has the head %v", m.head))
@@ -66,7 +66,16 @@ func Compare(records []commitlog.Record) (Agreed, error) {
 	return agreed, nil
 }
 
-func (m *Machine) differs(want Verdict, got meta.Effects) error {
+// Follow applies a record, and returns an error if internal/meta has made something else of it. A node's only
+// verdict on a record of the control topic is its digest.
+func (m *Machine) Follow(r commitlog.Record, got meta.Effects) error {
+	want := m.Apply(r)
+	if m.partition == commitlog.Control {
+		if m.Digest() != got.Head.Digest {
+			return fmt.Errorf("the node has other settings than the reference, which says %+v", want)
+		}
+		return nil
+	}
 	if want.Void != (got.Void != "") || (want.Outcome != nil) != (got.Decided != nil) {
 		return fmt.Errorf("meta says void %q and decided %t, the reference %+v", got.Void, got.Decided != nil, want)
 	}

@@ -1,8 +1,7 @@
 // Package reference is a second machine for the records of a partition. It follows docs/PROTOCOL.md, the
 // package comment of internal/meta and meta.proto, keeps all in maps, and has no thought of cost.
-// Only compare.go imports internal/meta: start with Compare.
-//
-// It does not know the control topic, a log that is trimmed or made anew, or levels above 3.
+// Only compare.go imports internal/meta: start with Compare, or with Replay for the control topic and
+// for a log that is trimmed or made anew. It knows the levels up to 3.
 package reference
 
 import (
@@ -38,6 +37,7 @@ type Verdict struct {
 // Machine is the state of one partition.
 type Machine struct {
 	partition dsv.Partition
+	logScope  string
 	head      *metapb.HeadRow
 
 	config     *metapb.ConfigDocument // in force
@@ -49,6 +49,8 @@ type Machine struct {
 	outcomes map[dsv.TxID]*metapb.TxRow
 	answers  map[request]dsv.TxID
 	secrets  map[name]*secret
+
+	settings
 }
 
 // request is what an idempotency key stands for.
@@ -56,10 +58,11 @@ type request struct{ namespace, caller, key string }
 
 type name struct{ namespace, key string }
 
-// New returns a partition before its first record.
-func New(p dsv.Partition) *Machine {
-	return &Machine{partition: p, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
-		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{}}
+// New returns a partition before its first record. Only the control topic needs logScope, which is that of commitlog.Log.
+func New(p dsv.Partition, logScope string) *Machine {
+	return &Machine{partition: p, logScope: logScope, head: &metapb.HeadRow{ClearedUs: -life}, stores: map[string]*metapb.StoreEntry{},
+		outcomes: map[dsv.TxID]*metapb.TxRow{}, answers: map[request]dsv.TxID{}, secrets: map[name]*secret{},
+		settings: settings{tokens: map[string]*metapb.Token{}, revoked: map[string]*metapb.Token{}}}
 }
 
 // Apply takes the next record.
@@ -89,6 +92,9 @@ func (m *Machine) judge(body []byte) (outcome *metapb.TxRow, counts bool) {
 	if m.config == nil || r.Version > m.config.Level {
 		return nil, false
 	}
+	if m.partition == commitlog.Control {
+		return nil, r.GetSetting() != nil && m.set(r.GetSetting())
+	}
 	switch b := r.Body.(type) {
 	case *metapb.Record_Commit:
 		outcome = m.commit(b.Commit)
@@ -105,6 +111,9 @@ func (m *Machine) judge(body []byte) (outcome *metapb.TxRow, counts bool) {
 	}
 	return nil, r.GetTick() != nil
 }
+
+// early reports whether the record stands in a log made anew, before the CONFIG that makes that log.
+func (m *Machine) early() bool { return m.head.Offset/dsv.LogPlaces > int64(m.config.GetGeneration()) }
 
 // forget removes up to 64 outcomes that are older than a day, the oldest first. It waits
 // until one of them may be a second over its time.

@@ -7,13 +7,14 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 )
 
 func (m *Machine) configure(c *metapb.Config) bool {
-	d := new(metapb.ConfigDocument)
-	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Owners) || d.Epoch != m.config.GetEpoch()+1 {
+	d, control := new(metapb.ConfigDocument), m.partition == commitlog.Control
+	if !read(c.Document, d) || !sound(d) || int(m.partition) >= len(d.Owners) && !control || d.Epoch != m.config.GetEpoch()+1 || !m.namesLog(d) {
 		return false
 	}
 	old, operators, before := m.config, d.Operators, []byte(nil)
@@ -28,7 +29,7 @@ func (m *Machine) configure(c *metapb.Config) bool {
 		return false
 	}
 	m.config, m.configRow, m.head.Configured = d, row, true
-	if old == nil {
+	if old == nil || control {
 		return true
 	}
 	m.head.OwnersOffset = m.head.Offset
@@ -44,15 +45,42 @@ func (m *Machine) configure(c *metapb.Config) bool {
 			row.Stolen[r] = m.head.Offset
 		}
 	}
+	if len(d.Places) > 0 {
+		m.beginLog(old, d)
+	}
 	if c := m.checkpoint; c != nil && !(slices.Equal(old.Members, d.Members) && slices.EqualFunc(old.MemberKeys, d.MemberKeys, bytes.Equal)) {
 		c.Due, c.Confirmed, c.Want, c.Moved = true, nil, nil, 0
 	}
 	return true
 }
 
+// namesLog reports whether a CONFIG goes on in a log that is open, or makes the new log that it stands in.
+func (m *Machine) namesLog(d *metapb.ConfigDocument) bool {
+	if len(d.Places) == 0 {
+		return d.Generation == m.config.GetGeneration() && !m.config.GetClosed()
+	}
+	return m.early() && int64(d.Generation) == m.head.Offset/dsv.LogPlaces && !d.Closed && len(d.Places) == len(d.Owners)+1 &&
+		!slices.ContainsFunc(d.Places, func(p *metapb.Place) bool { return p.Next < 1 || len(p.Sum) != 32 })
+}
+
+// beginLog ends the stores that no member's key of a new log has signed. A restore, which gives members new keys, forgets them.
+func (m *Machine) beginLog(old, d *metapb.ConfigDocument) {
+	renewed := func(node string) bool {
+		return keyOf(old, node) != nil && !bytes.Equal(keyOf(old, node), keyOf(d, node))
+	}
+	for node, s := range m.stores {
+		if len(s.StoreId) > 0 && !m.signed(keyOf(d, node), s.MemberSignature, proof.Join, two(int(m.partition)), []byte(node), eight(int64(s.Number)), s.StoreId, s.MaskKey) {
+			m.stores[node] = &metapb.StoreEntry{Node: node, Number: s.Number, Since: m.head.Offset}
+		}
+		if slices.ContainsFunc(d.Members, renewed) && (m.stores[node].Since == m.head.Offset || keyOf(d, node) == nil) {
+			delete(m.stores, node)
+		}
+	}
+}
+
 // sound reports whether a CONFIG makes sense by itself.
 func sound(d *metapb.ConfigDocument) bool {
-	ok := d.Cluster != "" && len(d.Cluster) <= 128 && d.Level >= 1 && len(d.Places) == 0 && d.Generation == 0 &&
+	ok := d.Cluster != "" && len(d.Cluster) <= 128 && d.Level >= 1 &&
 		len(d.Members) <= 255 && len(d.Removed) <= 1000 && len(d.Operators) <= 8 &&
 		dsv.Quorum{K: int(d.K), N: int(d.N), W: int(d.W)}.Validate() == nil &&
 		rises(d.Members) && rises(d.Removed) && rises(d.Stolen) && len(d.MemberKeys) == len(d.Members) && allOf32(d.MemberKeys) &&

@@ -8,6 +8,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
@@ -56,6 +57,9 @@ func (m *Machine) Rows() map[string][]byte {
 
 // Digest is the sum of the hashes of all rows and of the head, lowest byte first.
 func (m *Machine) Digest() (digest [32]byte) {
+	if m.partition == commitlog.Control {
+		return m.settingsDigest()
+	}
 	h, rows, configured := m.head, m.Rows(), int64(0)
 	if h.Configured {
 		configured = 1

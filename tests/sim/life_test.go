@@ -28,7 +28,8 @@ import (
 var lives = flag.Uint64("lives", 1, "how many seeds TestALongLife plays, from -seed on")
 
 // An operator does ten things at random, each on what the ones before have left: also a restore of a restore. After each
-// one every node must give the newest values, and be whole. TestRandom has faults in the middle of such things, but no restore.
+// one every node must give the newest values, and be whole, and the reference machine must get the same state out of the log.
+// TestRandom has faults in the middle of such things, but no restore.
 func TestALongLife(t *testing.T) {
 	for s := *seed; s < *seed+*lives; s++ {
 		t.Run(fmt.Sprint(s), func(t *testing.T) {
@@ -49,6 +50,7 @@ func TestALongLife(t *testing.T) {
 					l.writes()
 					l.step()
 					l.check()
+					l.until(l.replayLog)
 				}
 				l.allOn()
 				l.writes()

@@ -1,0 +1,130 @@
+package reference
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// Replay applies all records that Kafka has of a partition to a new Machine. If the log is trimmed or was made anew,
+// it begins with the first whole state in these records, and does not ask who has signed that. It stops at a CONFIG that closes the log.
+func (m *Machine) Replay(records []commitlog.Record) error {
+	if len(records) > 0 && records[0].Offset > 0 {
+		if err := m.begin(records); err != nil {
+			return err
+		}
+		records = records[max(0, m.head.Offset+1-records[0].Offset):]
+	}
+	for _, r := range records {
+		if m.Apply(r); m.config.GetClosed() && !m.early() {
+			break
+		}
+	}
+	return nil
+}
+
+// begin loads the state that the CONFIG of a new log names, or else one that a CONFIRM names.
+func (m *Machine) begin(records []commitlog.Record) error {
+	first, pieces, sums := records[0].Offset, map[string]*metapb.State{}, [][]byte(nil)
+	for _, record := range records {
+		switch r, d := new(metapb.Record), new(metapb.ConfigDocument); {
+		case !read(record.Body, r):
+		case r.GetState() != nil:
+			pieces[string(pieceSum(r.GetState()))] = r.GetState()
+		case r.GetConfirm().GetPlace() >= first:
+			sums = append(sums, r.GetConfirm().Sum)
+		case read(r.GetConfig().GetDocument(), d) && len(d.Places) > 0 && int64(d.Generation)*dsv.LogPlaces == first:
+			sums = append(sums, d.Places[min(int(m.partition), len(d.Places)-1)].Sum) // the last is the control topic's
+		}
+	}
+	for _, want := range sums {
+		var rows []*metapb.Row
+		for piece := pieces[string(want)]; piece != nil; piece = pieces[string(piece.Rest)] {
+			if rows = append(rows, piece.Rows...); len(piece.Rest) == 0 {
+				return m.Load(rows)
+			}
+		}
+	}
+	return fmt.Errorf("partition %d begins at %d, and has no whole state", m.partition, first)
+}
+
+// Load gives a new Machine the rows of a state, in the order of their keys.
+func (m *Machine) Load(rows []*metapb.Row) (err error) {
+	var answers []dsv.TxID
+	earlier := map[string][]*metapb.Interval{}
+	for _, r := range rows {
+		key, ours := bytes.CutPrefix(r.Key, []byte(m.key(0))[:3])
+		if !ours {
+			m.loadSetting(r, &err)
+			continue
+		}
+		kind, rest := key[0], key[1:]
+		switch path := strings.Split(string(rest), "\x00"); kind {
+		case 'h':
+			m.head = parse[metapb.HeadRow](r.Value, &err)
+		case 'c':
+			m.configRow = parse[metapb.ConfigRow](r.Value, &err)
+			m.config = parse[metapb.ConfigDocument](m.configRow.Document, &err)
+		case 'j':
+			m.joined = true
+			for _, s := range parse[metapb.StoresRow](r.Value, &err).Stores {
+				m.stores[s.Node] = s
+			}
+		case 'k':
+			m.checkpoint = parse[metapb.CheckpointRow](r.Value, &err)
+		case 'i':
+			id, bad := dsv.TxIDFromBytes(r.Value)
+			answers, err = append(answers, id), errors.Join(err, bad)
+		case 't':
+			m.outcomes[dsv.TxID{Partition: m.partition, T0: number(rest) ^ math.MinInt64, Nonce: [16]byte(rest[8:])}] = parse[metapb.TxRow](r.Value, &err)
+		case 'n':
+			of := string(rest[:len(rest)-4])
+			earlier[of] = append(earlier[of], parse[metapb.Interval](r.Value, &err))
+		case 's':
+			s := parse[metapb.SecretRow](r.Value, &err)
+			m.secrets[name{path[0], path[1]}] = &secret{boundary: s.BoundaryUs, changed: s.ChangedOffset, destroyedTo: s.DestroyedTo}
+		case 'v':
+			s, v := m.secret(path[0], path[1]), parse[metapb.VersionRow](r.Value, &err)
+			s.versions = append(s.versions, &version{v, append(slices.Clone(earlier[string(rest)]), v.Interval)})
+		}
+	}
+	for _, id := range answers {
+		o := m.outcomes[id]
+		m.answers[request{o.GetNamespace(), o.GetCaller(), o.GetIdempotencyKey()}] = id
+	}
+	return err
+}
+
+// loadSetting takes a row that only the state of the control topic has.
+func (m *Machine) loadSetting(r *metapb.Row, err *error) {
+	switch kind, id, _ := strings.Cut(string(r.Key), ":"); kind {
+	case "dtoken":
+		m.tokens[id] = parse[metapb.Token](r.Value, err)
+	case "dremoved-token":
+		m.revoked[id] = parse[metapb.Token](r.Value, err)
+	case "rp":
+		m.head.Offset, m.revision = number(r.Value), number(r.Value[8:])
+	}
+}
+
+func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
+
+// parse reads a message, and adds its fault to err.
+func parse[T any, P interface {
+	*T
+	proto.Message
+}](b []byte, err *error) P {
+	into := P(new(T))
+	*err = errors.Join(*err, proto.Unmarshal(b, into))
+	return into
+}

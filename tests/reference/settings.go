@@ -1,0 +1,84 @@
+package reference
+
+import (
+	"crypto/subtle"
+	"encoding/hex"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// settings are what the control topic has beside its CONFIG.
+type settings struct {
+	tokens, revoked map[string]*metapb.Token
+	revision        int64 // the place after the newest setting that had an effect
+}
+
+// set makes or revokes a token. It reports whether the setting had an effect.
+func (m *Machine) set(s *metapb.Setting) bool {
+	old, now := m.tokens[s.Id], m.head.LastAppendUs
+	switch t := new(metapb.Token); {
+	case s.Type != "token" || !auth.IsID(s.Id) || len(s.Value) > 64<<10 || m.revoked[s.Id] != nil && old == nil || !m.maySet(s):
+		return false
+	case s.Revision == 2 && len(s.Value) == 0:
+		if t.Id, t.CreatedUs = s.Id, old.GetCreatedUs(); m.config.Level >= 2 {
+			t.Name = old.GetName()
+		}
+		m.revoked[s.Id] = t
+		delete(m.tokens, s.Id)
+	case s.Revision == 1 && old == nil && proto.Unmarshal(s.Value, t) == nil && t.Id == s.Id && t.LifeUs >= 0 && t.LifeUs <= 10_000*365*day:
+		if _, err := auth.FromProto(t); err != nil || isAdmin(t) && s.Author != auth.Operator && m.config.Level >= 2 {
+			return false
+		}
+		if t.CreatedUs, t.CreatedBy, t.ExpiresUs = now, s.Author, 0; s.Author != auth.Operator {
+			t.CreatedBy = "token:" + s.Author
+		}
+		if t.LifeUs > 0 {
+			t.ExpiresUs = now + t.LifeUs
+		}
+		m.tokens[s.Id] = t
+	default:
+		return false
+	}
+	m.revision = m.head.Offset + 1
+	return true
+}
+
+func isAdmin(t *metapb.Token) bool { return slices.Contains(t.GetVerbs(), "admin") }
+
+// maySet reports whether the operator or an administrator has signed a setting. A new token is signed for the
+// CONFIG in force, and a revocation for the cluster. Before the CONFIG of a new log only the operator's revocations count.
+func (m *Machine) maySet(s *metapb.Setting) bool {
+	scope, revokes := hex.EncodeToString(sum(m.configRow.Document)), len(s.Value) == 0
+	if revokes {
+		scope = m.configRow.ClusterId
+	}
+	operator := func(scope string) bool {
+		return s.Author == auth.Operator && auth.SignedByAny(m.config.Operators, scope, s)
+	}
+	if m.early() {
+		return revokes && (operator(scope) || operator(m.logScope))
+	}
+	by := m.tokens[s.Author]
+	return operator(scope) || isAdmin(by) && (by.ExpiresUs == 0 || m.head.LastAppendUs < by.ExpiresUs) && auth.Signed(by.Key, scope, s)
+}
+
+// settingsDigest is the XOR of the hashes of CONFIG, revision and tokens. It is zero before the first CONFIG.
+func (m *Machine) settingsDigest() (digest [32]byte) {
+	if m.config == nil {
+		return digest
+	}
+	add := func(kind string, part []byte) { subtle.XORBytes(digest[:], digest[:], sum([]byte(kind), part)) }
+	add("c", sum(m.configRow.Document))
+	add("r", eight(m.revision))
+	for _, t := range m.tokens {
+		add("t", marshal(t))
+	}
+	for _, t := range m.revoked {
+		add("x", marshal(t))
+	}
+	return digest
+}
