@@ -185,6 +185,9 @@ func (p *pipe) push(x piece) {
 }
 
 func (p *pipe) write(b []byte) (int, error) {
+	if p.n.Tap != nil {
+		p.n.Tap(b)
+	}
 	done := 0
 	for {
 		at := p.arrival()

@@ -24,12 +24,16 @@ var ErrReset = fmt.Errorf("memnet: %w", syscall.ECONNRESET)
 // Net is one network. Make it with New; all methods are safe for concurrent
 // use. A Net that is used inside a synctest bubble must be made there.
 type Net struct {
+	// Tap, if set, sees all bytes that are sent. Set it while nobody sends.
+	Tap func([]byte)
+
 	mu        sync.Mutex
 	changed   sync.Cond // a heal, a listener, a dial's end
 	listeners map[string]*listener
 	links     map[link]*linkState
 	conns     []*conn // oldest first: the order of a map would differ from run to run
 	ports     int
+	unruly    time.Duration // see Unruly
 }
 
 type link struct{ from, to string }

@@ -3,6 +3,7 @@ package memnet
 import (
 	"bytes"
 	"context"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"sync"
@@ -23,7 +24,7 @@ type transport struct {
 }
 
 // Transport carries a memberlist at addr, "ip:port": streams are connections as
-// any other; packets take no time, and a cut, a full queue and an address where
+// any other; packets take no time unless they are Unruly, and a cut, a full queue and an address where
 // nobody listens lose them.
 func (n *Net) Transport(addr string) (memberlist.Transport, error) {
 	l, err := n.Listen("mem", addr)
@@ -72,13 +73,35 @@ func (t *transport) WriteTo(b []byte, to string) (time.Time, error) {
 	if t.closed {
 		return now, net.ErrClosed
 	}
-	if l := t.n.listeners[to]; l != nil && !t.n.link(hostOf(t.addr), hostOf(to)).cut {
+	if t.n.Tap != nil {
+		t.n.Tap(b)
+	}
+	l := t.n.listeners[to]
+	if l == nil || t.n.link(hostOf(t.addr), hostOf(to)).cut {
+		return now, nil
+	}
+	b = bytes.Clone(b)
+	arrive := func() {
 		select {
-		case l.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: t.Addr(), Timestamp: now}:
+		case l.packets <- &memberlist.Packet{Buf: bytes.Clone(b), From: t.Addr(), Timestamp: time.Now()}:
 		default:
 		}
 	}
+	if t.n.unruly == 0 {
+		arrive()
+		return now, nil
+	}
+	for range []int{0, 1, 1, 1, 2}[rand.N(5)] {
+		time.AfterFunc(rand.N(t.n.unruly), arrive)
+	}
 	return now, nil
+}
+
+// Unruly loses a fifth of all packets, doubles a fifth, and delays each by up to most, so that they overtake each other. 0 ends that.
+func (n *Net) Unruly(most time.Duration) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.unruly = most
 }
 
 func (t *transport) DialTimeout(addr string, limit time.Duration) (net.Conn, error) {

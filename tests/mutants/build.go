@@ -23,7 +23,7 @@ func (l *lab) build(ctx context.Context, t trial, v *overlay.Variant) (string, e
 		return "", err
 	}
 	program := filepath.Join(dir, "test")
-	if out, err := command(ctx, l.root, "go", slices.Concat([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program}, flags, []string{t.pkg})...).CombinedOutput(); err != nil {
+	if out, err := command(ctx, l.root, "go", slices.Concat([]string{"test", "-c", "-vet=off", "-ldflags=-s", "-o", program}, flags, []string{simulation})...).CombinedOutput(); err != nil {
 		return "", fmt.Errorf("it does not compile: %w\n%s", err, out)
 	}
 	return program, nil

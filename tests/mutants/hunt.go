@@ -24,18 +24,15 @@ type lab struct {
 	passes    map[trial]bool    // with the unchanged code
 }
 
-// trial is one run of one test. Only the random simulation has a seed.
+// trial is one run of the random simulation.
 type trial struct {
-	pkg, test string
-	seed      uint64
+	test string
+	seed uint64
 }
 
-func (t trial) String() string {
-	if t.seed == 0 {
-		return t.test + " in " + t.pkg
-	}
-	return fmt.Sprint(t.test, " seed ", t.seed)
-}
+func (t trial) String() string { return fmt.Sprint(t.test, " seed ", t.seed) }
+
+const simulation = "./tests/sim"
 
 // catch is a trial that fails with a variant, and passes without.
 type catch struct {
@@ -51,14 +48,11 @@ const exact = "TestExact"
 
 var errSurvived = errors.New("no test failed")
 
-// hunt runs trials until one fails. A fixed schedule is run once.
+// hunt runs trials until one fails.
 func (l *lab) hunt(ctx context.Context, v overlay.Variant) (c catch, err error) {
-	c.trial = trial{"./tests/sim", "TestRandom", v.Seed}
-	if v.Machines {
+	c.trial = trial{"TestRandom", v.Seed}
+	if v.Exact {
 		c.test = exact
-	}
-	if v.Fixed != nil {
-		c.trial = trial{pkg: v.Fixed.Pkg, test: v.Fixed.Test}
 	}
 	program, err := l.build(ctx, c.trial, &v)
 	if err != nil {
@@ -78,8 +72,6 @@ func (l *lab) hunt(ctx context.Context, v overlay.Variant) (c catch, err error) 
 			return c, err
 		case c.what != "":
 			return c, l.control(ctx, &c)
-		case v.Fixed != nil:
-			return c, fmt.Errorf("%w: %v passes", errSurvived, c.trial)
 		}
 	}
 }
@@ -121,14 +113,11 @@ func (l *lab) run(ctx context.Context, program string, t trial) (output, what st
 			_ = os.RemoveAll(scratch)
 		}
 	}()
-	args := []string{"-test.v", "-test.run", "^" + t.test + "$"}
-	if t.seed != 0 {
-		args = append(args, "-seed", fmt.Sprint(t.seed), "-seeds", "1", "-length", "60s")
-	}
+	args := []string{"-test.v", "-test.run", "^" + t.test + "$", "-seed", fmt.Sprint(t.seed), "-seeds", "1", "-length", "60s"}
 	if t.test == exact {
 		args = append(args, "-alone", "-test.cpu=1")
 	}
-	cmd := command(ctx, filepath.Join(l.root, t.pkg), program, args...)
+	cmd := command(ctx, filepath.Join(l.root, simulation), program, args...)
 	cmd.Env = append(os.Environ(), "TMPDIR="+scratch)
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {

@@ -73,11 +73,7 @@ func run(names []string) (code int, err error) {
 }
 
 func report(v overlay.Variant, c catch) {
-	how := fmt.Sprint("random simulation, run ", c.runs)
-	if v.Fixed != nil {
-		how = "fixed schedule on tests/core, since " + v.Fixed.Why
-	}
-	fmt.Printf("caught   %s: after %.1f s by %v (%s)\n         %.200s\n", v.Name, c.took.Seconds(), c.trial, how, c.what)
+	fmt.Printf("caught   %s: after %.1f s by %v (run %d)\n         %.200s\n", v.Name, c.took.Seconds(), c.trial, c.runs, c.what)
 	if *verbose {
 		fmt.Print(c.output)
 	}

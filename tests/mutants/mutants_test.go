@@ -13,8 +13,8 @@ import (
 func TestEveryVariantApplies(t *testing.T) {
 	seen := map[string]bool{}
 	for _, v := range overlay.Variants {
-		if seen[v.Name] || len(v.Edits) == 0 || (v.Seed == 0) == (v.Fixed == nil) {
-			t.Errorf("%s needs a name of its own, an edit, and either a seed or a schedule", v.Name)
+		if seen[v.Name] || len(v.Edits) == 0 || v.Seed == 0 {
+			t.Errorf("%s needs a name of its own, an edit, and a seed", v.Name)
 		}
 		seen[v.Name] = true
 		for _, e := range v.Edits {

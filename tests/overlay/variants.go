@@ -8,21 +8,16 @@ type Variant struct {
 	// Odd ones have 2 of 4 shards, and those of 2, 6, 10 … have a hostile node. Where a variant
 	// needs a rare fault, this is a seed that has it early.
 	Seed uint64
-	// Machines says that it needs the faults of disks and Kafka which only the build of make sim has.
-	Machines bool
-	// Fixed, if it is set, is run in place of the random simulation, which cannot model the fault.
-	Fixed *Schedule
+	// Exact says that it needs faults or checks which only the build of make sim has.
+	Exact bool
 }
-
-// Schedule is a test whose steps are written down, and the reason why it is needed.
-type Schedule struct{ Pkg, Test, Why string }
 
 // Variants are known to be wrong.
 var Variants = []Variant{
 	// Writes.
 
 	// A holder acknowledges a shard that is not on its disk yet.
-	{Name: "ack-before-sync", Seed: 17, Machines: true, Edits: []Edit{
+	{Name: "ack-before-sync", Seed: 17, Exact: true, Edits: []Edit{
 		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
@@ -38,9 +33,8 @@ var Variants = []Variant{
 	// What a record does.
 
 	// A COMMIT counts without the 32 bytes that its transaction id is made of.
-	{Name: "commit-without-32-bytes", Edits: []Edit{
-		{"internal/meta/commit.go", "return nil, VoidPreimage, nil", ""}},
-		Fixed: &Schedule{"./internal/txn", "TestForeignCommit", "the simulation's hostile node cannot get w acknowledgements"}},
+	{Name: "commit-without-32-bytes", Seed: 2, Exact: true, Edits: []Edit{
+		{"internal/meta/commit.go", "return nil, VoidPreimage, nil", ""}}},
 	// The acknowledgement of a store counts though it is not the one in force.
 	{Name: "replaced-store-counts", Seed: 2, Edits: []Edit{
 		{"internal/meta/commit.go", "bytes.Equal(m.stores.Stores[i].GetStoreId(), a.GetStoreId())", "!bytes.Equal(m.stores.Stores[i].GetStoreId(), nil)"}}},
@@ -57,13 +51,12 @@ var Variants = []Variant{
 	{Name: "own-clock-decides", Seed: 1, Edits: []Edit{
 		{"internal/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
 	// The effect of records is committed first, and the position in a second transaction.
-	{Name: "position-apart-from-effect", Edits: []Edit{
+	{Name: "position-apart-from-effect", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
 		{"internal/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = r.cfg.Store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
-			if err := run.Flush();`}},
-		Fixed: &Schedule{"./internal/replica", "TestCrashAfterEachCommit", "the simulation crashes a node only while all its goroutines wait"}},
+			if err := run.Flush();`}}},
 
 	// Reads.
 
@@ -102,18 +95,42 @@ var Variants = []Variant{
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
 		{"internal/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
 
+	// Secrecy, and work.
+
+	// PREPARE has the SHA-256 of a value, with which anybody can test a guess.
+	{Name: "hash-of-value-in-log", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/txn/runner.go", `"errors"`, `"errors"; "fmt"`},
+		{"internal/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
+	// A row has its shard in the clear.
+	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/replica/rows.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
+		{"internal/replica/rows.go", "return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)", "_, _ = gcm, aad; return append([]byte{}, row[1+saltSize:]...), nil"}}},
+	// Two shares give a data key, whatever k is.
+	{Name: "two-shares-are-enough", Seed: 4, Exact: true, Edits: []Edit{
+		{"internal/shard/seal.go", "key[:], q.K, q.N)", "key[:], 2, q.N)"}}},
+	// Those who help with a lost shard do not hide their own shares.
+	{Name: "help-without-masks", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/shard/helpers.go", "own.Rank, rank), 1)", "own.Rank, rank), 0)"}}},
+	// What a holder was shown for a caller counts at all others, too.
+	{Name: "statement-counts-anywhere", Seed: 2, Exact: true, Edits: []Edit{
+		{"internal/auth/book.go", "[]byte(id), store[:])", "[]byte(id))"},
+		{"internal/auth/signer.go", "[]byte(s.ID), store[:])", "[]byte(s.ID))"}}},
+	// Each record looks through all outcomes for old ones.
+	{Name: "record-reads-all-outcomes", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/meta/expire.go", "\th := m.head\n", "h := m.head\n_, _, _ = m.tx.Scan(rowKey(m.p, kindTx, 0), store.Page{})\n"}}},
+
 	// Disks and logs.
 
 	// A merge deletes the old tables though it could not make a new one, as in Badger's release.
-	{Name: "merge-ignores-failure", Seed: 1, Machines: true, Edits: []Edit{
+	{Name: "merge-ignores-failure", Seed: 1, Exact: true, Edits: []Edit{
 		{"third_party/badger/levels.go", "cd.failed.Store(&err)", ""}}},
 	// MANIFEST names a table that is not synced.
-	{Name: "table-not-synced", Seed: 1, Machines: true, Edits: []Edit{
+	{Name: "table-not-synced", Seed: 1, Exact: true, Edits: []Edit{
 		{"third_party/badger/table/table.go", "err = mf.Fd.Sync()", ""}}},
 	// A failed sync of a write-ahead log counts as a good one.
-	{Name: "failed-sync-counts", Seed: 1, Machines: true, Edits: []Edit{
+	{Name: "failed-sync-counts", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/store/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
 	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
-	{Name: "rebuild-without-leaving", Seed: 1, Machines: true, Edits: []Edit{
+	{Name: "rebuild-without-leaving", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/setup/reports.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }

@@ -27,7 +27,7 @@ func before(call string, flagOrFD int, paths ...string) error {
 	if !strings.HasPrefix(path+"/", m.dir+"/") {
 		return nil
 	}
-	m.mayFreeze()
+	m.mayFreeze(false)
 	if call == "sync" {
 		m.takeTime()
 	}
@@ -76,10 +76,19 @@ func resolve(fd int, paths []string) string {
 	return filepath.Join(path, rest)
 }
 
+// committed is called after each commit of a store.
+func committed() {
+	if m, _ := (*here()).(*machine); m != nil && !m.off && m.atCommit && m.freezeIn > 0 {
+		m.mayFreeze(true)
+	}
+}
+
 // mayFreeze stops the disk at the call that freezeIn has chosen, for long enough that its power can be cut there.
-func (m *machine) mayFreeze() {
-	if m.freezeIn--; m.freezeIn == 0 {
-		m.frozen = time.Now()
+func (m *machine) mayFreeze(commit bool) {
+	if commit == m.atCommit {
+		if m.freezeIn--; m.freezeIn == 0 {
+			m.frozen = time.Now()
+		}
 	}
 	for m.isFrozen() && !m.off {
 		time.Sleep(10 * time.Millisecond)

@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -13,21 +12,38 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 func init() {
 	exact, here = true, runtime.Here
 	disk.Sync, os.Before, flushAt = syncFile, before, &disk.FlushAt
+	store.OnCommit, watchRecords, watchSecrecy = committed, (*run).watchRecords, (*run).watchSecrecy
 	disk.Full = func() bool { m, ok := (*here()).(*machine); return ok && m.full }
+}
+
+// broken fails the run from any goroutine. Only the first cause is told.
+func (r *run) broken(format string, a ...any) {
+	if r.t.Helper(); !r.t.Failed() {
+		r.t.Errorf(format, a...)
+	}
+}
+
+// opened has the file that was last synced under each descriptor.
+var opened = map[uintptr]openFile{}
+
+type openFile struct {
+	*os.File
+	path string
 }
 
 // syncFile stands for fdatasync(2) of a store's file. What was written before the call is durable when it returns nil.
 // Only the machine's own goroutines wait: the one that ends all faults must not.
 func syncFile(f *os.File) error {
-	path, err := os.Readlink(fmt.Sprint("/proc/self/fd/", f.Fd()))
-	if err != nil {
-		return err
+	if opened[f.Fd()].File != f {
+		opened[f.Fd()] = openFile{f, resolve(int(f.Fd()), nil)}
 	}
+	path := opened[f.Fd()].path
 	m, name := mounted[filepath.Dir(filepath.Dir(path))], filepath.Base(f.Name())
 	end := written(f, m.synced[name])
 	if *here() == m {

@@ -20,6 +20,7 @@ type files struct {
 	refused syscall.Errno // the last one that this process got
 
 	freezeIn int       // after so many more calls
+	atCommit bool      // or commits of its store, if this is set
 	frozen   time.Time // since when no call ends
 }
 

@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"github.com/dsvault/dsv"
 )
 
 // exact is true if this program is built with the edits of tests/overlay/runtime, as in make sim.
@@ -13,6 +15,7 @@ var exact bool
 
 // machine is the wall clock and the disk of a node. They have an effect only if exact is true.
 type machine struct {
+	runs dsv.NodeID
 	skew time.Duration // by so much its clock is ahead
 
 	dir string // its data directory
@@ -43,8 +46,9 @@ func (m *machine) enter() (leave func()) {
 var mounted = map[string]*machine{}
 
 // powerOn prepares the machine for a new process.
-func (m *machine) powerOn(data string) {
+func (m *machine) powerOn(id dsv.NodeID, data string) {
 	if exact {
+		m.runs = id
 		m.off, m.synced, m.refused, mounted[data] = false, map[string]int64{}, 0, m
 		if m.dir != data {
 			m.dir = data
@@ -56,7 +60,7 @@ func (m *machine) powerOn(data string) {
 
 // written returns where the entries of a write-ahead log end, which is not before from. They are encrypted, and zeros follow them.
 func written(f *os.File, from int64) int64 {
-	for page := make([]byte, 4096); ; from += int64(len(page)) - 64 {
+	for page := make([]byte, 2048); ; from += int64(len(page)) - 64 {
 		n, _ := f.ReadAt(page, from) // Badger empties a log that it has done with
 		if used := len(bytes.TrimRight(page[:n], "\x00")); used <= len(page)-64 {
 			return from + int64(used)

@@ -17,6 +17,11 @@ import (
 
 // The numbers in this file are those of docs/PROTOCOL.md.
 
+// These checks need the build of make sim. Each returns its last step.
+var watchRecords, watchSecrecy = watchNothing, watchNothing
+
+func watchNothing(*run) (end func()) { return func() {} }
+
 // seen is what the nodes have shown so far.
 type seen struct {
 	digests map[dsv.Position][32]byte
@@ -35,7 +40,10 @@ func (r *run) checkRunning() {
 	if r.seen.looks++; r.seen.digests == nil {
 		r.seen.digests, r.seen.places = map[dsv.Position][32]byte{}, map[storePart]int64{}
 	}
-	all := *r.all.Load()
+	all, often := *r.all.Load(), 5
+	if r.mending { // little changes then
+		often = 20
+	}
 	for i, s := range all {
 		rep := s.replica()
 		if rep == nil || rep.Err() != nil {
@@ -57,7 +65,7 @@ func (r *run) checkRunning() {
 			if r.seen.looks%50 == 0 && r.seen.looks/50%len(all) == i {
 				r.versions(rep, p)
 			}
-			if r.seen.looks%5 == 0 && r.seen.looks/5%len(all) == i {
+			if r.seen.looks%often == 0 && r.seen.looks/often%len(all) == i {
 				r.checkHeld(s, rep, p)
 			}
 		}
@@ -142,6 +150,9 @@ func (r *run) checkEnd() {
 		r.must(r.read(r.nodes[0], history.Request{NS: pathOf(ns, "A").NS}, time.Minute).err)
 	}
 	r.must(r.history.Check())
+	for _, check := range r.lastChecks {
+		check()
+	}
 }
 
 // checkHeld looks at the shards of one node. Each fits its digest (I12), and a node that has never lost

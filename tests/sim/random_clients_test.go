@@ -95,7 +95,7 @@ func request(rnd *rand.Rand, name string, last map[dsv.Path]uint64) history.Requ
 			o.IfVersion = &known
 		}
 		if o.HasValue() {
-			o.Value = dsv.SecretOf([]byte(name + keys[i]))
+			o.Value = dsv.SecretOf([]byte(name + keys[i] + " is secret"))
 		}
 		q.Ops = append(q.Ops, o)
 	}

@@ -33,6 +33,7 @@ type enemy struct {
 	member ed25519.PrivateKey
 	logKey dsv.Secret
 	read   []commitlog.Record // of the log
+	hears  func([]byte)       // if set, it sees what other nodes tell him
 }
 
 func (e *enemy) is(s *slot) bool { return e != nil && s.id == e.id }

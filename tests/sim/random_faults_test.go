@@ -71,6 +71,9 @@ func (r *run) randomFaults() {
 	if exact && r.random(4).IntN(3) > 0 {
 		r.planMoreFaults()
 	}
+	if rnd := r.random(6); rnd.IntN(3) == 0 {
+		r.do(step{fault: fault{name: "packets lost, doubled and reordered", do: (*run).unrulyPackets}, stream: rnd.Uint64()})
+	}
 	for _, s := range schedule(r.random(1), *length, allFaults) {
 		if r.brokers > 1 {
 			r.after(aWhile(leaders), r.moveLeaders)
@@ -161,6 +164,14 @@ func (r *run) slowLink(rnd *rand.Rand) string {
 		r.delay(o.host, s.host, most, rnd)
 	}
 	return fmt.Sprint("nodes>", s.id, " up to ", most, " for ", d)
+}
+
+// unrulyPackets hits gossip, until all faults end.
+func (r *run) unrulyPackets(rnd *rand.Rand) string {
+	most := pick(rnd, []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second})
+	r.net.Unruly(most)
+	r.when(func() bool { return r.mending }, func() { r.net.Unruly(0) })
+	return fmt.Sprint("up to ", most, " late")
 }
 
 // resetConnections loses what is under way.

@@ -151,6 +151,9 @@ func prove(from *slot, f *frame, out *tls.Conn) bool {
 
 // hear returns what is sent in the place of a frame.
 func (l *relay) hear(f frame, hostile bool) []frame {
+	if !hostile && l.hears != nil && l.active.Load() {
+		l.hears(f.body)
+	}
 	if f.typ == frameRequest && f.body[0] != 4 {
 		l.asked = append(l.asked, f.body)
 	}

@@ -81,15 +81,21 @@ func (r *run) afterPowerCut(s *slot, rnd *rand.Rand) string {
 }
 
 // cutPowerAtCall waits for one of a node's next calls on its files. So the cut comes within a flush, a merge or a start.
+// Each third time it waits for a commit of the store instead, and only the process ends.
 func (r *run) cutPowerAtCall(rnd *rand.Rand) string {
 	s := pick(rnd, r.nodes)
 	if s.freezeIn > 0 || r.calm {
 		return ""
 	}
 	s.freezeIn = 1 + rnd.IntN(pick(rnd, []int{10, 40}))
+	s.atCommit = rnd.IntN(3) == 0
 	r.when(func() bool { return r.mending || s.freezeIn <= 0 }, func() {
 		if s.freezeIn = 0; s.isFrozen() && s.get() != nil && !s.fails && slices.Contains(r.nodes, s) {
-			r.kill(true, s)
+			if r.kill(true, s); s.atCommit {
+				r.say("crash after a commit: %s", r.startLater(s, rnd))
+				r.done.add("(crash right after a commit)")
+				return
+			}
 			r.say("the power is cut: %s", r.afterPowerCut(s, rnd))
 			r.done.add("(power is cut within a call on a file)")
 		}

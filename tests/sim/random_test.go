@@ -133,6 +133,8 @@ type run struct {
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
 
+	lastChecks []func()
+
 	intact  map[*slot]bool   // the first members, while they have their first directory
 	flips   int              // how many bits the run flips, instead of other faults
 	damaged map[*slot]string // the class of the file that was harmed, until the node is whole or has ended
@@ -161,7 +163,9 @@ func newRun(t *testing.T, dir string, seed uint64, done *counts) *run {
 		*flushAt = pick(r.random(5), []int64{8 << 10, 32 << 10, 1 << 40})
 	}
 	r.world = &world{options: o}
+	records := watchRecords(r)
 	r.build(t, dir, r.story)
+	r.lastChecks = []func(){records, watchSecrecy(r)}
 	r.publish()
 	return r
 }

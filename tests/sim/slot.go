@@ -84,7 +84,7 @@ func (w *world) boot(s *slot, newLog bool) { w.must(w.tryBoot(s, newLog)) }
 // tryBoot builds the node of a slot from its configuration file and starts it. It returns why the node refuses.
 func (w *world) tryBoot(s *slot, newLog bool) error {
 	defer s.enter()()
-	s.powerOn(s.data)
+	s.powerOn(s.id, s.data)
 	defer func(f files) { s.until, s.freezeIn = f.until, f.freezeIn }(s.files)
 	s.until, s.freezeIn = time.Time{}, 0 // these hit the store, which opens later
 	host, data := s.host, s.data

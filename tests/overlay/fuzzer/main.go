@@ -41,33 +41,13 @@ var edits = []overlay.Edit{
 	// Each input runs on a new goroutine, whose stack would have to grow.
 	{File: "runtime/stack.go", Old: "var startingStackSize uint32 = fixedStack", New: "var startingStackSize uint32 = 64 << 10"},
 	{File: "runtime/stack.go", Old: "if debug.adaptivestackstart == 0 {", New: "if true {"},
-
-	// Most inputs keep the signatures of their seed. The last answers are kept.
-	{File: "crypto/ed25519/ed25519.go", Old: "\t\"strconv\"\n", New: "\"strconv\"\n\"sync\"\n"},
-	{File: "crypto/ed25519/ed25519.go", Old: "func Verify(publicKey PublicKey, message, sig []byte) bool {\n", New: `var answers, asking = map[[3]string]bool{}, sync.Mutex{}
-
-	func Verify(publicKey PublicKey, message, sig []byte) bool {
-		asking.Lock()
-		defer asking.Unlock()
-		if len(answers) > 10_000 {
-			clear(answers)
-		}
-		question := [3]string{string(publicKey), string(message), string(sig)}
-		if _, known := answers[question]; !known {
-			answers[question] = verifyAnew(publicKey, message, sig)
-		}
-		return answers[question]
-	}
-
-	func verifyAnew(publicKey PublicKey, message, sig []byte) bool {
-	`},
 }
 
 func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("name Go's directory src, and one for the changed files")
 	}
-	flag, err := overlay.Write(os.Args[1], os.Args[2], edits)
+	flag, err := overlay.Write(os.Args[1], os.Args[2], append(edits, overlay.KeepAnswers...))
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -170,7 +170,7 @@ func write(args []string) (flag string, err error) {
 	if err != nil {
 		return "", err
 	}
-	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, files, speed)
+	src, all := filepath.Join(strings.TrimSpace(string(root)), "src"), slices.Concat(edits, machines, files, overlay.KeepAnswers, speed)
 	for _, name := range []string{"map.go", "table.go", "runtime.go", "runtime_fast64.go"} {
 		file := "internal/runtime/maps/" + name
 		text, err := os.ReadFile(filepath.Join(src, file))
@@ -186,5 +186,5 @@ func write(args []string) (flag string, err error) {
 	for _, v := range wrong {
 		all = append(all, v.Edits...)
 	}
-	return overlay.Write("", args[0], slices.Concat(all, disks, smallBuffers))
+	return overlay.Write("", args[0], slices.Concat(all, disks, hooks, lessWork))
 }

@@ -4,18 +4,17 @@ import "github.com/dsvault/dsv/tests/overlay"
 
 // speed saves work, and changes no result.
 var speed = []overlay.Edit{
-	// All nodes are in one process and check the same signatures. The answers are kept.
-	edit("crypto/ed25519/ed25519.go", "func Verify(publicKey PublicKey, message, sig []byte) bool {\n", `var answers = map[[3]string]bool{}
-
-func Verify(publicKey PublicKey, message, sig []byte) bool {
-	question := [3]string{string(publicKey), string(message), string(sig)}
-	if _, known := answers[question]; !known {
-		answers[question] = verifyAnew(publicKey, message, sig)
+	// All nodes are in one process. What one has signed, the others need not check, and the two sides of a key exchange get the same.
+	after("crypto/ed25519/ed25519.go", "\tcopy(signature, sig)\n", "answers[[3]string{string(privateKey[32:]), string(message), string(sig)}] = true\n"),
+	edit("crypto/ecdsa/ecdsa.go", "hash []byte) ([]byte, error) {\n\tif boring.Enabled", `hash []byte) (sig []byte, err error) {
+	defer func() { answers[[5]string{priv.Params().Name, string(priv.X.Bytes()), string(priv.Y.Bytes()), string(hash), string(sig)}] = err == nil }()
+	if boring.Enabled`),
+	before("crypto/ecdh/x25519.go", "func x25519ScalarMult(", "var shared = map[[2]string]string{}\n\n"),
+	edit("crypto/ecdh/x25519.go", "\tx25519ScalarMult(out, local.privateKey, remote.publicKey)\n", `
+	if a, b := string(local.publicKey.publicKey), string(remote.publicKey); copy(out, shared[[2]string{b, a}]) == 0 {
+		x25519ScalarMult(out, local.privateKey, remote.publicKey)
+		shared[[2]string{a, b}] = string(out)
 	}
-	return answers[question]
-}
-
-func verifyAnew(publicKey PublicKey, message, sig []byte) bool {
 `),
 	edit("crypto/ecdsa/ecdsa.go", "func VerifyASN1(pub *PublicKey, hash, sig []byte) bool {\n", `var answers = map[[5]string]bool{}
 
@@ -33,11 +32,29 @@ func verifyAnew(pub *PublicKey, hash, sig []byte) bool {
 	// The heap has huge pages, and stacks begin so large that few must grow.
 	after("runtime/mem_linux.go", "\t\tthrow(\"runtime: cannot map pages in arena address space\")\n\t}\n", "sysHugePageOS(v, n)\n"),
 	edit("runtime/stack.go", "var startingStackSize uint32 = fixedStack", "var startingStackSize uint32 = 16 << 10"),
+	after("runtime/mem_linux.go", "func sysUnusedOS(v unsafe.Pointer, n uintptr) {\n", "if true { return }\n"),
+
+	// Nobody asks for how long goroutines wait, and none has to be preempted soon.
+	edit("runtime/proc.go", "if casgstatusAlwaysTrack || gp.trackingSeq%gTrackingPeriod == 0 {", "if false {"),
+	edit("runtime/proc.go", "\t\tusleep(delay)\n", "usleep(max(delay, 5000))\n"),
 }
 
-// smallBuffers are edits of the product. It takes long to clear megabytes at each start of a node and for each table,
-// and a run writes far less.
-var smallBuffers = []overlay.Edit{
+// lessWork are edits of the product.
+var lessWork = []overlay.Edit{
+	// Each node tries the keys of the people twice in five seconds.
+	before("internal/people/key.go", "// Key is what a person keeps.", "var goodKeys = map[string]bool{}\n\n"),
+	before("internal/people/key.go", "\t\tto, err := kem.NewPublicKey(p.Public)\n", "if goodKeys[string(p.Public)] { continue }\n"),
+	after("internal/people/key.go", "// some keys fail only here\n", "goodKeys[string(p.Public)] = err == nil\n"),
+
+	// Badger looks for work twenty times a second.
+	edit("third_party/badger/levels.go", "time.NewTicker(50 * time.Millisecond)", "time.NewTicker(250 * time.Millisecond)"),
+
+	// It takes long to clear megabytes at each start of a node and for each table, and a run writes far less.
+	after("third_party/badger/skl/arena.go", "\t\"sync/atomic\"\n", "\"syscall\"\n"),
+	edit("third_party/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
+	y.Check(err)
+	out := &Arena{buf: buf}`),
+	edit("third_party/badger/table/builder.go", "sz := 2 * int(opts.TableSize)", "sz := 64 << 10"),
 	edit("internal/store/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
 	edit("third_party/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
 }

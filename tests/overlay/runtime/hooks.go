@@ -1,0 +1,35 @@
+package main
+
+import "github.com/dsvault/dsv/tests/overlay"
+
+// hooks are edits of the product. They show the simulation each key that is made, each message, row and record,
+// and what a record does.
+var hooks = []overlay.Edit{
+	before("internal/shard/seal.go", "// sealer is where randomness", "var OnSeal, OnPart = func(value, key []byte, shares [][]byte) {}, func(share, weighted []byte) {}\n\n"),
+	after("internal/shard/seal.go", "\tdefer crypt.Wipe(keyShares)\n", "OnSeal(value.Reveal(), key[:], keyShares)\n"),
+	after("internal/shard/helpers.go", "\taddTimes(part, own.KeyShare, h.factors[at])\n", "OnPart(own.KeyShare, part)\n"),
+
+	before("internal/wire/wire.go", "// Few reports whether", "var OnMessage = func([]byte, proto.Message) {}\n\n"),
+	after("internal/wire/wire.go", "func Unmarshal(b []byte, m proto.Message, repeated int) error {\n", "OnMessage(b, m)\n"),
+
+	before("internal/commitlog/append.go", "func (p *producer) add(", "var OnAppend = func(dsv.Partition, []byte) {}\n\n"),
+	before("internal/commitlog/append.go", "\treturn l.producer.add(", "OnAppend(p, body)\n"),
+
+	before("internal/store/store.go", "// Value is Get for", "var OnPut, OnCommit = func(key, value []byte) {}, func() {}\n\n"),
+	after("internal/store/txn.go", "func (t *txn) Put(key, value []byte) error {\n", "OnPut(key, value)\n"),
+	after("internal/store/txn.go", "\tt.s.snapshots.show(at, t.s.db)\n", "OnCommit()\n"),
+
+	before("internal/replica/apply.go", "// entry is a record of the log", `var (
+		OnShard      = func([]byte) {}
+		OnTxn        = func(tx store.Txn) store.Txn { return tx }
+		BeforeRecord = func(tx store.Txn, logScope string, rec commitlog.Record) {}
+		AfterRecord  = func(store.Txn, commitlog.Record, meta.Effects) {}
+	)
+
+	`),
+	after("internal/replica/rows.go", "rank int, shard []byte) []byte {\n", "OnShard(shard)\n"),
+	before("internal/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
+	after("internal/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, r.cfg.Log.Scope, rec.Record)\n"),
+	after("internal/replica/apply.go", "\tout.heads = append(out.heads, eff.Head)\n", "AfterRecord(tx, rec.Record, eff)\n"),
+	after("internal/replica/settings.go", "\tout.heads = append(out.heads, head)\n", "if err == nil { AfterRecord(tx, rec, meta.Effects{Head: head}) }\n"),
+}

@@ -1,0 +1,140 @@
+//go:build exact
+
+package sim
+
+import (
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/reference"
+)
+
+// records sees each record that any node applies. The first node must decide as the reference machine does, and
+// all others must get its digest (I1). A transaction is decided at one place (I2), and a record touches few rows (I15).
+type records struct {
+	*run
+	logs    map[dsv.Position]*followed // by their first place
+	digests map[dsv.Position][32]byte
+	decided map[dsv.TxID]int64
+}
+
+// followed is one partition of one log.
+type followed struct {
+	*reference.Machine
+	newest dsv.Position
+}
+
+// compareEvery is after how many records the reference sums up its state: that takes long. Its verdicts are all compared.
+const compareEvery = 32
+
+// watchRecords must come before the first node starts. The function that it returns compares the last states.
+func (r *run) watchRecords() (end func()) {
+	w := &records{r, map[dsv.Position]*followed{}, map[dsv.Position][32]byte{}, map[dsv.TxID]int64{}}
+	replica.OnTxn = func(tx store.Txn) store.Txn { return &counted{Txn: tx} }
+	replica.BeforeRecord, replica.AfterRecord = w.before, w.after
+	return func() {
+		for _, l := range w.logs {
+			w.compare(l)
+		}
+	}
+}
+
+func logOf(rec commitlog.Record) dsv.Position {
+	return dsv.Position{Partition: rec.Partition, Offset: rec.Offset - rec.Offset%dsv.LogPlaces}
+}
+
+// before starts a reference machine for a log that nobody has read yet, with the state that this node has for it.
+func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
+	if w.logs[logOf(rec)] == nil {
+		var rows []*metapb.Row
+		if meta.Scan(tx, nil, func(r store.Row) error {
+			if replica.InState(rec.Partition, r.Key) {
+				rows = append(rows, &metapb.Row{Key: r.Key, Value: r.Value})
+			}
+			return nil
+		}) != nil {
+			return // the record fails too
+		}
+		if w.logs[logOf(rec)] == nil { // else another node came while this one waited for its store
+			l := &followed{reference.New(rec.Partition, logScope), dsv.Position{Offset: -1}}
+			if err := l.Load(rows); err != nil {
+				w.broken("the reference cannot read the state before %v: %v", logOf(rec), err)
+			}
+			w.logs[logOf(rec)] = l
+		}
+	}
+	tx.(*counted).rows = 0
+}
+
+func (w *records) after(tx store.Txn, rec commitlog.Record, got meta.Effects) {
+	at := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
+	if rows, most := tx.(*counted).rows, mostRows(got.Decided); rows > most {
+		w.broken("I15: %s touches %d rows for the record at %v, and may touch %d", thisNode(), rows, at, most)
+	}
+	if want, seen := w.digests[at]; seen {
+		if want != got.Head.Digest {
+			w.broken("I1: %s has another state at %v than a node had before", thisNode(), at)
+		}
+		return
+	}
+	if d := got.Decided; d != nil {
+		if first, twice := w.decided[d.Tx]; twice {
+			w.broken("I2: the transaction at %v was decided at %d already", at, first)
+		}
+		w.decided[d.Tx] = at.Offset
+	}
+	w.done.add("(record judged by the reference)")
+	l := w.logs[logOf(rec)]
+	w.digests[at], l.newest = got.Head.Digest, at
+	if err := l.Follow(rec, got); err != nil {
+		w.broken("at %v: %v", at, err)
+	}
+	if at.Offset%compareEvery == 0 {
+		w.compare(l)
+	}
+}
+
+func (w *records) compare(l *followed) {
+	if want, ok := w.digests[l.newest]; ok && want != l.Digest() {
+		w.broken("the reference has another digest at %v than the nodes", l.newest)
+	}
+}
+
+// mostRows depends on what a record asks for, and not on the size of the state. No run is so long that outcomes are forgotten.
+func mostRows(d *meta.Decision) int {
+	if d == nil {
+		return 16
+	}
+	most := 16 + 8*len(keys)
+	for _, o := range d.Ops {
+		if o.AllGone {
+			most += 3 * int(min(o.Version-o.GoneAfter, 1000))
+		}
+	}
+	return most
+}
+
+// counted is a transaction that counts the rows that are read, written and deleted.
+type counted struct {
+	store.Txn
+	rows int
+}
+
+func (c *counted) Get(key []byte) ([]byte, error) { c.rows++; return c.Txn.Get(key) }
+func (c *counted) Put(key, value []byte) error    { c.rows++; return c.Txn.Put(key, value) }
+func (c *counted) Delete(key []byte) (int, error) { c.rows++; return c.Txn.Delete(key) }
+
+func (c *counted) Count(prefix []byte) (int, error) {
+	n, err := c.Txn.Count(prefix)
+	c.rows += n
+	return n, err
+}
+
+func (c *counted) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
+	rows, more, err := c.Txn.Scan(prefix, page)
+	c.rows += len(rows)
+	return rows, more, err
+}
