@@ -26,10 +26,13 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 	if err := errors.Join(err, r.load.history.Check(*patience)); err != nil {
 		return err
 	}
-	if err := r.compareDigests(ctx); err != nil {
-		return err
-	}
 	learned, err := r.readBack(ctx)
+	if err == nil {
+		err = r.noOrphans(ctx)
+	}
+	if err == nil {
+		err = r.compareDigests(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -91,6 +94,19 @@ func (r *run) whole(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// noOrphans holds each node to one shard for each version that was read back.
+func (r *run) noOrphans(ctx context.Context) error {
+	versions := int64(r.tally.counts()[readBack])
+	return cluster.Within(ctx, *heal, func() error {
+		for i := range nodes {
+			if _, own, err := r.status(ctx, i); err != nil || own.Shards != versions {
+				return cmp.Or(err, fmt.Errorf("%s has %d shards, and there are %d versions", name(i), own.Shards, versions))
+			}
+		}
+		return nil
+	})
 }
 
 // digestEvery: a node shows the digest of its state at the last offset that is a multiple of this.
@@ -225,7 +241,7 @@ func (r *run) readKey(ctx context.Context, node int, p dsv.Path) (map[string]uin
 		}
 		versions[out.Value] = v
 	}
-	r.tally.add("versions read back", len(versions))
+	r.tally.add(readBack, len(versions))
 	if _, err := read(history.Input{Key: p.String(), Kind: history.Get}); err != nil || len(versions) == 0 {
 		return versions, err
 	}

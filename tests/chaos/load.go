@@ -22,10 +22,11 @@ const (
 	mostUnknown = 4
 )
 
-// What the tally calls the figures that the rate is made of.
+// What the tally calls the figures that the verdict needs.
 const (
 	answers      = "answers"
 	acknowledged = "writes acknowledged"
+	readBack     = "versions read back"
 )
 
 // key is a secret with what its writers were told.

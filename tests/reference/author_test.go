@@ -52,7 +52,7 @@ func (a *author) random() []byte { return sum(eight(a.Int64())) }
 func newAuthor(seed uint64) *author {
 	a := &author{Rand: rand.New(rand.NewPCG(seed, 0)), now: 1_700_000_000 * second, keys: map[string]ed25519.PrivateKey{}, stores: map[string][]proof.Store{}}
 	ns, _ := dsv.ParseNamespace(namespaces[0])
-	a.m = New(meta.PartitionOf(ns, 3))
+	a.m = New(meta.PartitionOf(ns, 3), "")
 	a.add(&metapb.Record{Body: &metapb.Record_Tick{Tick: new(metapb.Tick)}})
 	first := meta.Config{Cluster: "test", Partitions: 3, Level: uint32(1 + seed%3), Operators: [][]byte{a.newKey(), a.newKey()},
 		Q: pick(a, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 2, N: 4, W: 3}, dsv.Quorum{K: 3, N: 5, W: 4})}
