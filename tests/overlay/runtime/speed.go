@@ -32,7 +32,6 @@ func verifyAnew(pub *PublicKey, hash, sig []byte) bool {
 	// The heap has huge pages, and stacks begin so large that few must grow.
 	after("runtime/mem_linux.go", "\t\tthrow(\"runtime: cannot map pages in arena address space\")\n\t}\n", "sysHugePageOS(v, n)\n"),
 	edit("runtime/stack.go", "var startingStackSize uint32 = fixedStack", "var startingStackSize uint32 = 16 << 10"),
-	after("runtime/mem_linux.go", "func sysUnusedOS(v unsafe.Pointer, n uintptr) {\n", "if true { return }\n"),
 
 	// Nobody asks for how long goroutines wait, and none has to be preempted soon.
 	edit("runtime/proc.go", "if casgstatusAlwaysTrack || gp.trackingSeq%gTrackingPeriod == 0 {", "if false {"),
