@@ -96,17 +96,23 @@ func (r *run) whole(ctx context.Context) error {
 	return nil
 }
 
-// noOrphans holds each node to one shard for each version that was read back.
+// noOrphans holds each node to one shard for each version that was read back. A node counts its rows only when it starts.
 func (r *run) noOrphans(ctx context.Context) error {
-	versions := int64(r.tally.counts()[readBack])
-	return cluster.Within(ctx, *heal, func() error {
-		for i := range nodes {
-			if _, own, err := r.status(ctx, i); err != nil || own.Shards != versions {
-				return cmp.Or(err, fmt.Errorf("%s has %d shards, and there are %d versions", name(i), own.Shards, versions))
-			}
+	ctx, cancel := context.WithTimeout(ctx, *patience)
+	defer cancel()
+	for i := range nodes {
+		if err := errors.Join(r.allRun(), r.end(ctx, i, false), r.c.Node(i).Start()); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	if err := r.awaitWhole(ctx, *heal); err != nil {
+		return err
+	}
+	_, own, err := r.status(ctx, 0) // all have as many
+	if versions := r.tally.counts()[readBack]; err == nil && own.Shards != int64(versions) {
+		err = fmt.Errorf("each node has %d shards, and there are %d versions", own.Shards, versions)
+	}
+	return err
 }
 
 // digestEvery: a node shows the digest of its state at the last offset that is a multiple of this.

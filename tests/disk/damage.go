@@ -77,10 +77,10 @@ func Damages() (all []Damage) {
 	add("store/MANIFEST", true, "cut", "gone") // tables go, newer rows stay
 	add("store/*.sst", true, "flip", "gone")
 	add("store/KEYREGISTRY", true, "gone")
-	add("store/KEYREGISTRY", false, "flip", "cut", "early", "gone")
-	add("store/DISCARD", false, "flip", "empty", "gone")
-	add("store/CLEAN", false, "flip", "cut", "gone")
-	add("root.check", false, "flip", "empty", "gone")
+	add("store/KEYREGISTRY", false, "flip", "cut", "early", "zero", "gone")
+	add("store/DISCARD", false, "flip", "zero", "empty", "gone")
+	add("store/CLEAN", false, "flip", "cut", "zero", "gone")
+	add("root.check", false, "flip", "cut", "zero", "empty", "gone")
 	return all
 }
 

@@ -94,6 +94,12 @@ var Variants = []Variant{
 	// What can commit no more stays staged.
 	{Name: "staged-for-ever", Seed: 1, Edits: []Edit{
 		{"internal/replica/decide.go", "if len(late) == 0 {", "if len(late) >= 0 {"}}},
+	// The shards of a refused write stay.
+	{Name: "refused-shards-stay", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/replica/decide.go", "dropShards(tx, out, sets...)", "dropShards(tx, out, sets[:0]...)"}}},
+	// The shards of a destroyed version stay.
+	{Name: "destroyed-shards-stay", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/replica/decide.go", "dropShards(tx, out, set);", "dropShards(tx, out);"}}},
 
 	// Secrecy, and work.
 
@@ -111,6 +117,18 @@ var Variants = []Variant{
 	// Those who help with a lost shard do not hide their own shares.
 	{Name: "help-without-masks", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/shard/helpers.go", "own.Rank, rank), 1)", "own.Rank, rank), 0)"}}},
+	// One mask hides the shares of all values.
+	{Name: "one-mask-for-all", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/shard/helpers.go", "own.Set, own.Rank, rank)", "dsv.ShareSet{}, own.Rank, rank)"}}},
+	// The secret that two helpers share is wiped before it is used.
+	{Name: "masks-of-zeros", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/replica/help.go", "return r.keys.Mask.ECDH(public)", "wiped, err := r.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
+	// A holder logs its shards, at the level that is usually off.
+	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/replica/stage.go", "row := r.seal.seal(", `r.cfg.Logger.Debug("staged", "shard", q.Shards[i]); row := r.seal.seal(`}}},
+	// Holders can guess the 32 bytes of a transaction.
+	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
+		{"internal/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
 	// What a holder was shown for a caller counts at all others, too.
 	{Name: "statement-counts-anywhere", Seed: 2, Exact: true, Edits: []Edit{
 		{"internal/auth/book.go", "[]byte(id), store[:])", "[]byte(id))"},

@@ -3,6 +3,9 @@
 package sim
 
 import (
+	"errors"
+	"fmt"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
@@ -19,6 +22,7 @@ type records struct {
 	logs    map[dsv.Position]*followed // by their first place
 	digests map[dsv.Position][32]byte
 	decided map[dsv.TxID]int64
+	skipped map[dsv.NodeID]bool // has taken a state in the place of records
 }
 
 // followed is one partition of one log.
@@ -30,16 +34,40 @@ type followed struct {
 // compareEvery is after how many records the reference sums up its state: that takes long. Its verdicts are all compared.
 const compareEvery = 32
 
-// watchRecords must come before the first node starts. The function that it returns compares the last states.
+// watchRecords must come before the first node starts. The function that it returns compares the last states, and looks for orphans.
 func (r *run) watchRecords() (end func()) {
-	w := &records{r, map[dsv.Position]*followed{}, map[dsv.Position][32]byte{}, map[dsv.TxID]int64{}}
+	w := &records{r, map[dsv.Position]*followed{}, map[dsv.Position][32]byte{}, map[dsv.TxID]int64{}, map[dsv.NodeID]bool{}}
+	replica.OnState = func() { w.skipped[thisNode()] = true }
 	replica.OnTxn = func(tx store.Txn) store.Txn { return &counted{Txn: tx} }
 	replica.BeforeRecord, replica.AfterRecord = w.before, w.after
 	return func() {
 		for _, l := range w.logs {
 			w.compare(l)
 		}
+		for _, s := range r.nodes {
+			for p := range dsv.Partition(r.partitions) {
+				r.must(s.replica().View(func(tx store.Txn) error { return w.noOrphans(tx, s.id, p) }))
+			}
+		}
 	}
+}
+
+// noOrphans holds that each shard of a node belongs to a version that is not destroyed (I6). A node that has skipped
+// records cannot tell a refused write from a lost one, and keeps such shards for a month.
+func (w *records) noOrphans(tx store.Txn, node dsv.NodeID, p dsv.Partition) error {
+	versions, _, err := meta.Versions(tx, p, nil, 1_000_000)
+	destroyed := map[string]bool{}
+	for _, v := range versions {
+		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed
+	}
+	return errors.Join(err, replica.EachOfShards(tx, p, func(piece *metapb.State) error {
+		for _, row := range piece.Rows {
+			if gone, known := destroyed[string(row.Key)]; gone || !known && !w.skipped[node] {
+				return fmt.Errorf("I6: %s keeps a shard of %x; of a destroyed version: %v", node, row.Key, gone)
+			}
+		}
+		return nil
+	}))
 }
 
 func logOf(rec commitlog.Record) dsv.Position {

@@ -5,12 +5,16 @@ package sim
 import (
 	"bytes"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"runtime"
+	"slices"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 
@@ -18,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
@@ -25,13 +30,14 @@ import (
 )
 
 // secrecy knows each value, data key and key share from the moment that it is made, and the clients' token. It searches for them
-// in all bytes on the network, and in each record, row and message before its encryption (I13). A node
+// in all bytes on the network, and in each record, row and line of a log (I13). In the messages of package peer a node
 // gets the share of one rank alone, unless it reads for a client (I14).
 type secrecy struct {
 	*run
 	secrets index
 	sealed  int // values so far
 	ranks   map[holding]int
+	masks   map[[32]byte]dsv.ShareSet
 }
 
 // secret is some bytes that must not show.
@@ -46,30 +52,28 @@ type holding struct {
 	value int
 }
 
-// watchSecrecy begins the search in a cluster that serves. The function that it returns searches what nodes and commands have said.
+// watchSecrecy begins the search in a cluster that serves. The function that it returns searches what commands have said.
 func (r *run) watchSecrecy() (end func()) {
-	s := &secrecy{run: r, ranks: map[holding]int{}, secrets: index{words: map[uint64][]*secret{}}}
+	s := &secrecy{run: r, ranks: map[holding]int{}, masks: map[[32]byte]dsv.ShareSet{}, secrets: index{words: map[uint64][]*secret{}}}
 	token, err := auth.ParseToken(r.token.Reveal())
 	r.must(err)
-	s.hide("the token", token.Secret.Reveal())
-	s.hide("the token's key", token.Key().Seed())
-	shard.OnSeal = s.seal
-	shard.OnPart = func(share, weighted []byte) { // the weight is no secret
-		for _, f := range s.secrets.find(share) {
-			if len(s.secrets.find(weighted)) == 0 {
-				s.secrets.add(secret{f.what, weighted, f.value, f.rank})
-			}
-		}
+	for _, b := range [][]byte{r.token.Reveal(), token.Secret.Reveal(), token.Key().Seed()} {
+		s.hide(secret{what: "the token", bytes: b})
 	}
+	shard.OnSeal, shard.OnPart = s.seal, s.help
+	r.logged = func(v slog.Value) { s.public("a line of a log", []byte(v.String())) }
 	r.net.Tap = func(b []byte) { s.public("the network", b) }
 	store.OnPut = func(key, value []byte) { s.public("the key of a row", key); s.public("a row", value) }
 	commitlog.OnAppend = func(p dsv.Partition, body []byte) {
 		s.public("a record", body)
-		r.enemy.overhear(p, body)
+		if rec := meta.Decode(body); rec.GetCommit() != nil && thisNode() != outsider {
+			s.commits(rec.GetCommit())
+			r.enemy.overhear(p, rec)
+		}
 	}
 	replica.OnShard = func(b []byte) { s.gets(thisNode(), b) }
 	wire.OnMessage = func(b []byte, m proto.Message) {
-		if _, reads := m.(*wire.Answer); !reads {
+		if _, reads := m.(*wire.Answer); !reads || slices.ContainsFunc(s.secrets.find(b), func(f *secret) bool { return f.value == 0 }) {
 			s.gets(thisNode(), b)
 		}
 	}
@@ -84,16 +88,16 @@ func (r *run) watchSecrecy() (end func()) {
 }
 
 // overhear gives the enemy a PREPARE and its acknowledgements, as a holder and his friends might have them. He tries
-// to commit it before its coordinator does, with other random bytes.
-func (e *enemy) overhear(p dsv.Partition, body []byte) {
-	if e == nil || !e.active.Load() || thisNode() == outsider || rand.N(4) > 0 {
+// to commit it before its coordinator does, without the random bytes of its id.
+func (e *enemy) overhear(p dsv.Partition, rec *metapb.Record) {
+	if e == nil || !e.active.Load() || rand.N(4) > 0 {
 		return
 	}
-	if rec, rep := meta.Decode(body), e.run.replicaOf(e.id); rec.GetCommit() != nil && rep != nil {
+	if rep := e.run.replicaOf(e.id); rep != nil {
 		defer func(m runtime.Machine) { *here() = m }(*here())
 		*here() = nil
 		rec.GetCommit().Preimage = make([]byte, 32)
-		if body, _ = meta.Encode(rec); rep.Log().Append(p, body, nil) == nil {
+		if body, _ := meta.Encode(rec); rep.Log().Append(p, body, nil) == nil {
 			e.run.done.add("(hostile COMMIT of another's write)")
 		}
 	}
@@ -110,11 +114,44 @@ func thisNode() dsv.NodeID {
 	return outsider
 }
 
-// hide notes a secret, also in the forms in which programs print bytes.
-func (s *secrecy) hide(what string, b []byte) {
-	whole := b[:len(b)/3*3]
-	for _, form := range [][]byte{b, hex.AppendEncode(nil, b), base64.StdEncoding.AppendEncode(nil, whole), base64.URLEncoding.AppendEncode(nil, whole)} {
-		s.secrets.add(secret{what: what, bytes: form})
+// forms are how b may show, also within a longer text: as it is, in hex, in decimal, and in base64 at its three shifts.
+func forms(b []byte) [][]byte {
+	var decimal []byte
+	for _, c := range b {
+		decimal = append(strconv.AppendUint(decimal, uint64(c), 10), ' ')
+	}
+	all := [][]byte{b, hex.AppendEncode(nil, b), bytes.TrimSpace(decimal)}
+	for shift := range min(3, len(b)) {
+		all = append(all, base64.StdEncoding.AppendEncode(nil, b[shift:][:(len(b)-shift)/3*3]))
+	}
+	return all
+}
+
+func (s *secrecy) hide(x secret) {
+	for _, x.bytes = range forms(x.bytes) {
+		s.secrets.add(x)
+	}
+}
+
+// commits holds that no holder could have written this COMMIT: it would commit writes that were answered with 503 (I8).
+func (s *secrecy) commits(c *metapb.Commit) {
+	if bytes.Contains(c.Preimage, make([]byte, 8)) || slices.ContainsFunc(forms(c.Preimage), func(b []byte) bool { return bytes.Contains(c.Prepare, b) }) {
+		s.broken("I8: holders can know the random bytes of a transaction")
+	}
+}
+
+// help sees what a holder gives for a lost shard. Its weight is public, so the mask alone hides its share.
+func (s *secrecy) help(own shard.Shard, weighted, masked []byte, shared map[int][]byte) {
+	var mask [32]byte
+	subtle.XORBytes(mask[:], weighted, masked)
+	if other, used := s.masks[mask]; used && other != own.Set || mask == [32]byte{} {
+		s.broken("I14: %s helps with a lost shard, and has no new mask for its share", thisNode())
+	}
+	s.masks[mask] = own.Set
+	for _, b := range shared {
+		if bytes.Contains(b, make([]byte, 8)) {
+			s.broken("I14: %s makes a mask of zeros", thisNode())
+		}
 	}
 }
 
@@ -127,11 +164,11 @@ func (s *secrecy) seal(value, key []byte, shares [][]byte) {
 		s.broken("I14: k-1 shares give a data key")
 	}
 	s.sealed++
-	s.hide(fmt.Sprintf("the value %q", value), value)
-	s.hide("the SHA-256 of a value", new(sha256.Sum256(value))[:])
-	s.hide("a data key", key)
+	s.hide(secret{what: fmt.Sprintf("the value %q", value), bytes: value})
+	s.hide(secret{what: "the SHA-256 of a value", bytes: new(sha256.Sum256(value))[:]})
+	s.hide(secret{what: "a data key", bytes: key})
 	for rank, share := range shares {
-		s.secrets.add(secret{"a key share", share[:len(key)], s.sealed, rank})
+		s.hide(secret{"a key share", share[:len(key)], s.sealed, rank})
 	}
 }
 

@@ -30,6 +30,9 @@ type enemy struct {
 	active atomic.Bool
 	relays sync.WaitGroup
 
+	mu    sync.Mutex // also of the relays
+	asked [][]byte   // the requests on all his connections
+
 	member ed25519.PrivateKey
 	logKey dsv.Secret
 	read   []commitlog.Record // of the log

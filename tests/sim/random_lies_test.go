@@ -10,13 +10,13 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/wire"
@@ -109,10 +109,8 @@ func (e *enemy) pair(host string) (a, b net.Conn, err error) {
 // relay is what the enemy knows of one connection.
 type relay struct {
 	*enemy
-	mu    sync.Mutex
 	rnd   *rand.Rand
 	kinds map[uint64]byte   // of the requests that wait for an answer
-	asked [][]byte          // all requests, of both sides
 	said  map[byte][][]byte // the answers, by kind
 }
 
@@ -166,7 +164,9 @@ func (l *relay) hear(f frame, hostile bool) []frame {
 		out := l.lie(f)
 		if len(l.asked) > 0 && l.rnd.IntN(5) == 0 { // it asks what it has heard others ask
 			body := pick(l.rnd, l.asked[max(0, len(l.asked)-10):])
-			if l.rnd.IntN(2) == 0 {
+			if stage := new(wire.Stage); body[0] == 1 && l.rnd.IntN(2) == 0 && proto.Unmarshal(body[requestHead:], stage) == nil { // it revokes another's write
+				body = slices.Concat([]byte{2}, body[1:requestHead], wire.Marshal(&wire.Revoke{Txid: meta.ReadPrepare(stage.Prepare).Msg.GetTxid()}))
+			} else if l.rnd.IntN(2) == 0 {
 				body = append(slices.Clone(body[:requestHead]), changed(l.rnd, requests[body[0]], body[requestHead:])...)
 			}
 			out = append(out, frame{frameRequest, ownIDs + l.rnd.Uint64N(ownIDs), body})

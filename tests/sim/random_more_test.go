@@ -17,7 +17,7 @@ import (
 var moreFaults = []fault{
 	{"node's clock steps", 4, (*run).stepNodeClock},
 	{"power cut", 3, (*run).cutPower},
-	{"power cut at a call on a file", 3, (*run).cutPowerAtCall},
+	{"power cut at a call on a file, or crash at a commit", 3, (*run).cutPowerAtCall},
 	{"no descriptor, or no room for a file", 3, (*run).refuseFiles},
 	{"slow disk", 2, (*run).slowDisk},
 	{"disk hangs", 1, (*run).hangDisk},

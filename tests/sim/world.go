@@ -46,6 +46,7 @@ type world struct {
 	full    atomic.Bool             // the broker answers and takes no records
 	deposed atomic.Pointer[[]*slot] // these get to deposedHost when they dial the broker
 	log     *slog.Logger
+	logged  func(slog.Value) // if set, it sees each part of each line, at all levels
 	token   dsv.Secret
 	nodes   []*slot
 	keepers sync.WaitGroup
@@ -75,7 +76,8 @@ func newWorld(t *testing.T, dir string, out io.Writer) *world {
 // build makes the cluster, and returns when all its nodes serve.
 func (w *world) build(t *testing.T, dir string, out io.Writer) {
 	w.t, w.dir, w.lay, w.net = t, dir, setup.Layout{Dir: filepath.Join(dir, "cluster")}, memnet.New()
-	w.log = slog.New(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	w.log = slog.New(slog.NewMultiHandler(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}),
+		slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: w.showLogged})))
 	w.startBroker()
 	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: dsv.Quorum{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
 		Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: w.partitions, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
@@ -100,6 +102,13 @@ func (w *world) build(t *testing.T, dir string, out io.Writer) {
 	for i := range w.nodes {
 		w.ready(i)
 	}
+}
+
+func (w *world) showLogged(_ []string, a slog.Attr) slog.Attr {
+	if w.logged != nil {
+		w.logged(a.Value)
+	}
+	return slog.Attr{}
 }
 
 func (w *world) must(err error) {

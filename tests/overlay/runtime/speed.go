@@ -2,7 +2,7 @@ package main
 
 import "github.com/dsvault/dsv/tests/overlay"
 
-// speed saves work, and changes no result.
+// speed saves work. It changes a result only for a private key that does not fit its public half.
 var speed = []overlay.Edit{
 	// All nodes are in one process. What one has signed, the others need not check, and the two sides of a key exchange get the same.
 	after("crypto/ed25519/ed25519.go", "\tcopy(signature, sig)\n", "answers[[3]string{string(privateKey[32:]), string(message), string(sig)}] = true\n"),
