@@ -69,7 +69,7 @@ func makeRoom(opt Options) (full bool, err error) {
 		return false, nil
 	}
 	need := opt.memTable / 3
-	logs, _ := filepath.Glob(filepath.Join(opt.Dir, "*.mem")) // fails for a bad pattern only
+	logs, unlisted := dataFiles(opt.Dir, ".mem")
 	for _, path := range logs {
 		var st syscall.Stat_t // logs are sparse
 		if err := syscall.Stat(path, &st); err != nil {
@@ -89,7 +89,7 @@ func makeRoom(opt Options) (full bool, err error) {
 	if err == nil && have < need {
 		err = fmt.Errorf("%w: %d bytes free, opening needs %d", ErrDiskFull, have, need)
 	}
-	return have < opt.FreeFloor/2, err
+	return have < opt.FreeFloor/2, errors.Join(unlisted, err)
 }
 
 // CouldOpen reports whether the store in dir would surely have room to open, with so many bytes free.

@@ -18,6 +18,8 @@ import (
 	_ "unsafe" // for go:linkname
 
 	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/fb"
+	"github.com/dgraph-io/ristretto/v2"
 
 	"github.com/dsvault/dsv/tests/disk"
 )
@@ -203,7 +205,7 @@ func TestADamagedIndexIsNotReadAgain(t *testing.T) {
 	for at := info.Size() - 100; at < info.Size()-20; at += 8 { // the index ends before its length and checksum
 		wantErr(t, readDamaged(t, dir, at, func(tx Txn) error {
 			cache := reflect.ValueOf(tx.(*txn).s.db).Elem().FieldByName("indexCache")
-			(*indexCache)(cache.UnsafePointer()).Clear()
+			(*ristretto.Cache[uint64, *fb.TableIndex])(cache.UnsafePointer()).Clear()
 			_, err := tx.Get([]byte("k"))
 			return err
 		}), ErrCorrupt)
@@ -278,5 +280,23 @@ func TestASyncWritesLittle(t *testing.T) {
 	t.Logf("a commit of 500 bytes writes %d", each)
 	if most := 4 * os.Getpagesize(); each > int64(most) {
 		t.Errorf("want at most %d", most)
+	}
+}
+
+// A directory that cannot be listed is not an empty one. A start would skip its checks and syncs, and take an empty log for damage.
+func TestAFailedListingIsAnError(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "no [pattern")
+	must(t, errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "00001.mem"), nil, 0o600)))
+	_, err := verify(badger.DefaultOptions(dir))
+	wantErr(t, err, ErrCorrupt) // it has data and no MANIFEST
+	_, err = verify(badger.DefaultOptions(dir + "/gone"))
+	wantErr(t, err, syscall.ENOENT)
+
+	w, mend := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
+	_, err = makeRoom(Options{Dir: dir, FreeFloor: 1, free: func(string) (int64, error) { return 1 << 30, nil }})
+	all := []error{err, w.dropEmpty(), w.settle(), w.find()}
+	mend()
+	for _, err := range all {
+		wantErr(t, err, syscall.EMFILE)
 	}
 }

@@ -25,13 +25,13 @@ import (
 // and read nonsense.
 func verify(opt badger.Options) (used bool, err error) {
 	defer recovered(&err)
-	files, _ := filepath.Glob(filepath.Join(opt.Dir, "[0-9]*.*")) // tables and logs; fails for a bad pattern only
+	files, unlisted := dataFiles(opt.Dir, ".sst", ".vlog", ".mem")
 	f, err := os.Open(filepath.Join(opt.Dir, badger.ManifestFilename))
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && len(files) > 0:
 		return false, fmt.Errorf("%w: there are data and no %s", ErrCorrupt, badger.ManifestFilename)
 	case missing:
-		return false, nil
+		return false, unlisted
 	case err != nil:
 		return false, err
 	}
@@ -63,11 +63,11 @@ func verify(opt badger.Options) (used bool, err error) {
 			return true, fmt.Errorf("%s: %w", filepath.Base(path), err)
 		}
 	}
-	return true, nil
+	return true, unlisted
 }
 
 // verifyFile checks that the key of a table or log is there, and reads all blocks of a table.
-func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistry, indexes *indexCache) (err error) {
+func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistry, indexes *ristretto.Cache[uint64, *fb.TableIndex]) (err error) {
 	defer recovered(&err)
 	var data []byte
 	if isTable {
@@ -131,8 +131,6 @@ func (t *txn) Verify() error {
 	defer t.leave()
 	return t.s.verifyTables()
 }
-
-type indexCache = ristretto.Cache[uint64, *fb.TableIndex]
 
 // keyOfLog returns the number of the key of a log, or 0 if the log is empty.
 func keyOfLog(path string) (uint64, error) {

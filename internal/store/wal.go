@@ -1,6 +1,7 @@
 package store
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/lists"
 )
 
 // wal syncs Badger's write-ahead logs (see ownSync). Badger itself would sync two files at
@@ -35,17 +37,19 @@ type wal struct {
 	err  error      // of the first sync that failed: the system tells it once only
 }
 
-// logs returns the paths of all logs.
-func (w *wal) logs() []string {
-	values, _ := filepath.Glob(filepath.Join(w.dir, "*.vlog")) // fails for a bad pattern only
-	rows, _ := filepath.Glob(filepath.Join(w.dir, "*.mem"))
-	return append(values, rows...)
+// dataFiles returns the paths of Badger's numbered files with these extensions. filepath.Glob would hide an error of the listing.
+func dataFiles(dir string, extensions ...string) ([]string, error) {
+	entries, err := os.ReadDir(dir)
+	return lists.Pick(entries, func(e fs.DirEntry) (string, bool) {
+		return filepath.Join(dir, e.Name()), '0' <= e.Name()[0] && e.Name()[0] <= '9' && slices.Contains(extensions, filepath.Ext(e.Name()))
+	}), err
 }
 
 // dropEmpty removes the empty logs that a killed process can leave: Badger would take them for
 // damage. Badger must not be open, since it empties each log itself before it removes it.
-func (w *wal) dropEmpty() (err error) {
-	for _, path := range w.logs() {
+func (w *wal) dropEmpty() error {
+	logs, err := dataFiles(w.dir, ".vlog", ".mem")
+	for _, path := range logs {
 		if st, e := os.Stat(path); e == nil && st.Size() == 0 {
 			err = errors.Join(err, os.Remove(path))
 		}
@@ -55,7 +59,8 @@ func (w *wal) dropEmpty() (err error) {
 
 // settle syncs all logs. A process that was killed can leave some that are not synced.
 func (w *wal) settle() error {
-	for _, path := range w.logs() {
+	logs, err := dataFiles(w.dir, ".vlog", ".mem")
+	for _, path := range logs {
 		f, err := os.Open(path)
 		if err == nil {
 			err = errors.Join(w.fsync(f), f.Close())
@@ -64,7 +69,7 @@ func (w *wal) settle() error {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 // find opens the newest log.
@@ -72,12 +77,9 @@ func (w *wal) find() error {
 	if !ownSync {
 		return nil
 	}
-	if err := w.settle(); err != nil {
-		return err
-	}
-	logs, _ := filepath.Glob(filepath.Join(w.dir, "*.mem"))
-	if len(logs) == 0 {
-		return fmt.Errorf("%s cannot be listed: look at the limit of open files", w.dir) // Badger has just begun a log
+	logs, err := dataFiles(w.dir, ".mem")
+	if err = cmp.Or(err, w.settle()); err != nil || len(logs) == 0 {
+		return cmp.Or(err, ErrGone) // Badger has just begun a log
 	}
 	return w.use(slices.MaxFunc(logs, func(a, b string) int { return logID(a) - logID(b) }))
 }
