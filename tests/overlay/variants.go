@@ -17,7 +17,7 @@ var Variants = []Variant{
 	// Writes.
 
 	// A holder acknowledges a shard that is not on its disk yet.
-	{Name: "ack-before-sync", Seed: 17, Exact: true, Edits: []Edit{
+	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
 		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
@@ -51,7 +51,7 @@ var Variants = []Variant{
 	{Name: "own-clock-decides", Seed: 1, Edits: []Edit{
 		{"internal/replica/apply.go", "AppendTime: rec.AppendTime", "AppendTime: time.Now().UnixMicro()"}}},
 	// The effect of records is committed first, and the position in a second transaction.
-	{Name: "position-apart-from-effect", Seed: 1, Exact: true, Edits: []Edit{
+	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
 		{"internal/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
 		{"internal/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
 			if via.Txn, err = r.cfg.Store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
@@ -140,15 +140,15 @@ var Variants = []Variant{
 	// Disks and logs.
 
 	// A merge deletes the old tables though it could not make a new one, as in Badger's release.
-	{Name: "merge-ignores-failure", Seed: 1, Exact: true, Edits: []Edit{
+	{Name: "merge-ignores-failure", Seed: 69, Exact: true, Edits: []Edit{
 		{"third_party/badger/levels.go", "cd.failed.Store(&err)", ""}}},
 	// MANIFEST names a table that is not synced.
 	{Name: "table-not-synced", Seed: 1, Exact: true, Edits: []Edit{
 		{"third_party/badger/table/table.go", "err = mf.Fd.Sync()", ""}}},
 	// A failed sync of a write-ahead log counts as a good one.
-	{Name: "failed-sync-counts", Seed: 1, Exact: true, Edits: []Edit{
+	{Name: "failed-sync-counts", Seed: 81, Exact: true, Edits: []Edit{
 		{"internal/store/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},
 	// The nodes go on in hidden topics that show again, while the operator makes a new log of what they had.
-	{Name: "rebuild-without-leaving", Seed: 1, Exact: true, Edits: []Edit{
+	{Name: "rebuild-without-leaving", Seed: 225, Exact: true, Edits: []Edit{
 		{"internal/setup/reports.go", "lists.AtOnce(nodes, func(i int, n *reported) {\n\t\tvar now", "lists.AtOnce(nodes[:0], func(i int, n *reported) {\n\t\tvar now"}}},
 }

@@ -129,7 +129,8 @@ type run struct {
 	filling []*slot       // no more shards may be lost until these have theirs
 	command bool          // one of the operator is under way
 	calm    bool          // no node may be off
-	fullAt  time.Time     // when a disk was last seen full
+	fullAt  time.Time     // when a full disk last got room
+	fullNow int           // disks
 	enemy   *enemy        // nil if all nodes are honest
 	seen    seen
 
@@ -265,17 +266,13 @@ const followsLog = "it starts again to follow it"
 
 // names reports whether an error tells the operator of this cause, and does not call his store damaged.
 func names(err error, cause syscall.Errno) bool {
-	said := strings.ReplaceAll(err.Error(), "look at the limit of open files", syscall.EMFILE.Error())
-	return cause != 0 && strings.Contains(said, cause.Error()) && !errors.Is(err, store.ErrCorrupt)
+	return cause != 0 && strings.Contains(err.Error(), cause.Error()) && !errors.Is(err, store.ErrCorrupt)
 }
 
 // supervise does for nodes that have ended what dsvnode and systemd do. An honest member may end only
 // to follow another log (I16), or for an error of its machine, which it must name.
 func (r *run) supervise() {
 	for _, s := range slices.Concat(r.nodes, r.ghosts) {
-		if s.full {
-			r.fullAt = time.Now()
-		}
 		n := s.get()
 		if n == nil {
 			continue
