@@ -26,10 +26,7 @@ func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "ro
 // backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
 func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, rescue.RestoreFile) }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
+func exists(path string) bool { _, err := os.Stat(path); return err == nil }
 
 // openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
 func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badger, err error) {
@@ -106,6 +103,9 @@ func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
 	entries, err := os.ReadDir(n.storeDir())
+	if opt.Known == nil && len(entries) > 0 { // RootCheck takes a file that cannot be read for none
+		_, err = os.ReadFile(n.sharesFile())
+	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}

@@ -78,7 +78,7 @@ func engineError(err error) error {
 	text, _, _ := strings.Cut(err.Error(), "\n") // the rest sends to Badger's manual, which is no help here
 	has := func(part string) bool { return strings.Contains(text, part) }
 	for _, e := range []error{syscall.ENOSPC, syscall.EACCES, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EROFS, syscall.EAGAIN,
-		syscall.EDQUOT, syscall.EFBIG, syscall.EPERM, syscall.ENOLCK, syscall.ENODEV, syscall.ENOTSUP, syscall.ESTALE} {
+		syscall.EDQUOT, syscall.EFBIG, syscall.EPERM, syscall.ENOLCK, syscall.ENODEV, syscall.ENOTSUP, syscall.ESTALE, syscall.EIO, syscall.ENXIO, syscall.ENOTCONN, syscall.ETIMEDOUT} {
 		if has(e.Error()) { // Badger flattens its causes
 			return fmt.Errorf("%w: %w", e, err)
 		}

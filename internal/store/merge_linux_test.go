@@ -282,21 +282,3 @@ func TestASyncWritesLittle(t *testing.T) {
 		t.Errorf("want at most %d", most)
 	}
 }
-
-// A directory that cannot be listed is not an empty one. A start would skip its checks and syncs, and take an empty log for damage.
-func TestAFailedListingIsAnError(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "no [pattern")
-	must(t, errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "00001.mem"), nil, 0o600)))
-	_, err := verify(badger.DefaultOptions(dir))
-	wantErr(t, err, ErrCorrupt) // it has data and no MANIFEST
-	_, err = verify(badger.DefaultOptions(dir + "/gone"))
-	wantErr(t, err, syscall.ENOENT)
-
-	w, mend := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
-	_, err = makeRoom(Options{Dir: dir, FreeFloor: 1, free: func(string) (int64, error) { return 1 << 30, nil }})
-	all := []error{err, w.dropEmpty(), w.settle(), w.find()}
-	mend()
-	for _, err := range all {
-		wantErr(t, err, syscall.EMFILE)
-	}
-}

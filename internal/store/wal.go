@@ -79,7 +79,7 @@ func (w *wal) find() error {
 	}
 	logs, err := dataFiles(w.dir, ".mem")
 	if err = cmp.Or(err, w.settle()); err != nil || len(logs) == 0 {
-		return cmp.Or(err, ErrGone) // Badger has just begun a log
+		return cmp.Or(err, errors.New("the log that Badger has just begun is gone"))
 	}
 	return w.use(slices.MaxFunc(logs, func(a, b string) int { return logID(a) - logID(b) }))
 }

@@ -1,0 +1,28 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"syscall"
+	"testing"
+)
+
+// Without root.check only the people's shares tell which key opens the store. If they cannot be read, the node must not
+// take another key from the keepers: it would write shares of that one over them.
+func TestUnreadableSharesStopAStart(t *testing.T) {
+	n := new(Node)
+	n.cfg.Node.DataDir = t.TempDir()
+	if err := os.MkdirAll(filepath.Join(n.storeDir(), "something"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.obtainOptions(); err != nil {
+		t.Errorf("without shares: %v", err)
+	}
+	if err := os.Mkdir(n.sharesFile(), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := n.obtainOptions(); !errors.Is(err, syscall.EISDIR) {
+		t.Errorf("with shares that cannot be read: %v", err)
+	}
+}
