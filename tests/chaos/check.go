@@ -26,12 +26,12 @@ func (r *run) check(ctx context.Context, took time.Duration) error {
 	if err := errors.Join(err, r.load.history.Check(*patience)); err != nil {
 		return err
 	}
+	if err := r.compareDigests(ctx); err != nil {
+		return err
+	}
 	learned, err := r.readBack(ctx)
 	if err == nil {
-		err = r.noOrphans(ctx)
-	}
-	if err == nil {
-		err = r.compareDigests(ctx)
+		err = r.noOrphans(ctx) // last: its restarts could mend what the other checks look for
 	}
 	if err != nil {
 		return err
@@ -96,10 +96,20 @@ func (r *run) whole(ctx context.Context) error {
 	return nil
 }
 
-// noOrphans holds each node to one shard for each version that was read back. A node counts its rows only when it starts.
+// noOrphans holds each node to one shard for each version. A node counts its rows only when it starts.
 func (r *run) noOrphans(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, *patience)
 	defer cancel()
+	versions := r.tally.counts()[readBack]
+	for _, p := range r.fillers {
+		if err := cluster.Within(ctx, *patience, func() error {
+			out, err := history.Ask(ctx, r.at[0], p, history.Input{Kind: history.Get})
+			versions += int(out.Version)
+			return err
+		}); err != nil {
+			return err
+		}
+	}
 	for i := range nodes {
 		if err := errors.Join(r.allRun(), r.end(ctx, i, false), r.c.Node(i).Start()); err != nil {
 			return err
@@ -109,7 +119,7 @@ func (r *run) noOrphans(ctx context.Context) error {
 		return err
 	}
 	_, own, err := r.status(ctx, 0) // all have as many
-	if versions := r.tally.counts()[readBack]; err == nil && own.Shards != int64(versions) {
+	if err == nil && own.Shards != int64(versions) {
 		err = fmt.Errorf("each node has %d shards, and there are %d versions", own.Shards, versions)
 	}
 	return err
@@ -133,6 +143,7 @@ func (r *run) compareDigests(ctx context.Context) error {
 		for n := 0; meta.PartitionOf(p.NS, partitions) != at.Partition; n++ {
 			p = mustPath(fmt.Sprint("digest/", n), fmt.Sprint("KEY-", node))
 		}
+		r.fillers = append(r.fillers, p)
 		wg.Go(func() {
 			for left := digestEvery - at.Applied%digestEvery; left > 0 && errs[i] == nil; left -= nodes {
 				errs[i] = cluster.Within(ctx, *patience, func() error {

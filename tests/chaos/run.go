@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/tests/cluster"
@@ -32,6 +33,7 @@ type run struct {
 	at      []*client.Client // at[i] speaks to node i alone and tries nothing twice
 	load    *load
 	settled *history.Recorder
+	fillers []dsv.Path // what compareDigests has written
 
 	began    time.Time
 	timeline *os.File

@@ -34,10 +34,11 @@ import (
 // gets the share of one rank alone, unless it reads for a client (I14).
 type secrecy struct {
 	*run
-	secrets index
-	sealed  int // values so far
-	ranks   map[holding]int
-	masks   map[[32]byte]dsv.ShareSet
+	secrets  index
+	searched map[string]bool // kinds of places
+	sealed   int             // values so far
+	ranks    map[holding]int
+	masks    map[[32]byte]dsv.ShareSet
 }
 
 // secret is some bytes that must not show.
@@ -54,7 +55,7 @@ type holding struct {
 
 // watchSecrecy begins the search in a cluster that serves. The function that it returns searches what commands have said.
 func (r *run) watchSecrecy() (end func()) {
-	s := &secrecy{run: r, ranks: map[holding]int{}, masks: map[[32]byte]dsv.ShareSet{}, secrets: index{words: map[uint64][]*secret{}}}
+	s := &secrecy{run: r, searched: map[string]bool{}, ranks: map[holding]int{}, masks: map[[32]byte]dsv.ShareSet{}, secrets: index{words: map[uint64][]*secret{}}}
 	token, err := auth.ParseToken(r.token.Reveal())
 	r.must(err)
 	for _, b := range [][]byte{r.token.Reveal(), token.Secret.Reveal(), token.Key().Seed()} {
@@ -81,8 +82,8 @@ func (r *run) watchSecrecy() (end func()) {
 		r.enemy.hears = func(b []byte) { s.gets(r.enemy.id, b) }
 	}
 	return func() {
-		if s.public("the output", r.story.b.Bytes()); len(s.ranks) < r.quorum.W {
-			r.broken("the search for secrets has not even found the shares at their holders")
+		if s.public("the output", r.story.b.Bytes()); len(s.ranks) < r.quorum.W || !s.searched["the network"] || !s.searched["a record"] {
+			r.broken("the search for secrets is blind: it has found %d shares at their holders, and has seen %v", len(s.ranks), s.searched)
 		}
 	}
 }
@@ -109,7 +110,7 @@ const outsider = "somebody who is no node"
 // thisNode is the one that this goroutine belongs to.
 func thisNode() dsv.NodeID {
 	if m, ok := (*here()).(*machine); ok {
-		return m.runs
+		return m.nodeID
 	}
 	return outsider
 }
@@ -174,6 +175,7 @@ func (s *secrecy) seal(value, key []byte, shares [][]byte) {
 
 // public searches bytes in which no secret may be.
 func (s *secrecy) public(where string, b []byte) {
+	s.searched[where] = true
 	for _, f := range s.secrets.find(b) {
 		s.broken("I13: %s has %s", where, f.what)
 	}

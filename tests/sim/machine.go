@@ -15,8 +15,8 @@ var exact bool
 
 // machine is the wall clock and the disk of a node. They have an effect only if exact is true.
 type machine struct {
-	runs dsv.NodeID
-	skew time.Duration // by so much its clock is ahead
+	nodeID dsv.NodeID
+	skew   time.Duration // by so much its clock is ahead
 
 	dir string // its data directory
 	files
@@ -48,7 +48,7 @@ var mounted = map[string]*machine{}
 // powerOn prepares the machine for a new process.
 func (m *machine) powerOn(id dsv.NodeID, data string) {
 	if exact {
-		m.runs = id
+		m.nodeID = id
 		m.off, m.synced, m.refused, mounted[data] = false, map[string]int64{}, 0, m
 		if m.dir != data {
 			m.dir = data

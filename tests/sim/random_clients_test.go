@@ -142,7 +142,7 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 		got.answer = history.Refused(e.Code)
 	case e.Kind == dsv.KindUnknownOutcome:
 		got.answer, got.operation = history.Maybe, e.Operation
-	case e.Kind == dsv.KindUnavailable, e.Kind == dsv.KindTooMany, e.Kind == dsv.KindDiskFull && (r.fullNow > 0 || time.Since(r.fullAt) < limit+5*time.Second):
+	case e.Kind == dsv.KindUnavailable, e.Kind == dsv.KindTooMany, e.Kind == dsv.KindDiskFull && (r.fullDisks > 0 || time.Since(r.fullAt) < limit+5*time.Second):
 		got.answer = history.Nothing
 	case r.enemy != nil && (e.Kind == dsv.KindDenied || e.Kind == dsv.KindUnauthenticated || e.Kind == dsv.KindDiskFull): // see docs/THREATS.md
 		got.answer = history.Nothing

@@ -157,8 +157,8 @@ func (r *run) fillDisk(rnd *rand.Rand) (what string) {
 	d := aWhile(rnd)
 	for range pick(rnd, []int{1, 1, 1, 2, 20}) {
 		if s := pick(rnd, r.nodes); !s.full {
-			s.full, r.fullNow = true, r.fullNow+1
-			r.after(d, func() { s.full, r.fullNow, r.fullAt = false, r.fullNow-1, time.Now() })
+			s.full, r.fullDisks = true, r.fullDisks+1
+			r.after(d, func() { s.full, r.fullDisks, r.fullAt = false, r.fullDisks-1, time.Now() })
 			what += string(s.id) + " "
 		}
 	}

@@ -122,17 +122,17 @@ type run struct {
 	ctx     context.Context // ends with the run
 	cancel  context.CancelFunc
 
-	todo    []func() bool // each is called again and again, until it says that it is done
-	mending bool          // all faults end now
-	ghosts  []*slot       // processes that go on though they were removed or replaced
-	slots   int           // made so far
-	filling []*slot       // no more shards may be lost until these have theirs
-	command bool          // one of the operator is under way
-	calm    bool          // no node may be off
-	fullAt  time.Time     // when a full disk last got room
-	fullNow int           // disks
-	enemy   *enemy        // nil if all nodes are honest
-	seen    seen
+	todo      []func() bool // each is called again and again, until it says that it is done
+	mending   bool          // all faults end now
+	ghosts    []*slot       // processes that go on though they were removed or replaced
+	slots     int           // made so far
+	filling   []*slot       // no more shards may be lost until these have theirs
+	command   bool          // one of the operator is under way
+	calm      bool          // no node may be off
+	fullAt    time.Time     // when a full disk last got room
+	fullDisks int
+	enemy     *enemy // nil if all nodes are honest
+	seen      seen
 
 	lastChecks []func()
 

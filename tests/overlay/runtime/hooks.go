@@ -22,14 +22,14 @@ var hooks = []overlay.Edit{
 
 	before("internal/replica/apply.go", "// entry is a record of the log", `var (
 		OnShard      = func([]byte) {}
-		OnState      = func() {}
+		OnDropState = func() {}
 		OnTxn        = func(tx store.Txn) store.Txn { return tx }
 		BeforeRecord = func(tx store.Txn, logScope string, rec commitlog.Record) {}
 		AfterRecord  = func(store.Txn, commitlog.Record, meta.Effects) {}
 	)
 
 	`),
-	after("internal/replica/state.go", "func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {\n", "OnState()\n"),
+	after("internal/replica/state.go", "func DropState(ctx context.Context, st store.Store, p dsv.Partition) error {\n", "OnDropState()\n"),
 	after("internal/replica/rows.go", "rank int, shard []byte) []byte {\n", "OnShard(shard)\n"),
 	before("internal/replica/apply.go", "\tout := &applied{confs: map[dsv.Partition]meta.Config{}}\n", "tx = OnTxn(tx)\n"),
 	after("internal/replica/apply.go", "\t\tnewest[rec.Partition] = rec.Record\n", "BeforeRecord(tx, r.cfg.Log.Scope, rec.Record)\n"),

@@ -4,7 +4,7 @@ import "github.com/dsvault/dsv/tests/overlay"
 
 // speed saves work. It changes a result only for a private key that does not fit its public half.
 var speed = []overlay.Edit{
-	// All nodes are in one process. What one has signed, the others need not check, and the two sides of a key exchange get the same.
+	// All nodes are in one process, in which one goroutine runs at a time. What one has signed, the others need not check, and the two sides of a key exchange get the same.
 	after("crypto/ed25519/ed25519.go", "\tcopy(signature, sig)\n", "answers[[3]string{string(privateKey[32:]), string(message), string(sig)}] = true\n"),
 	edit("crypto/ecdsa/ecdsa.go", "hash []byte) ([]byte, error) {\n\tif boring.Enabled", `hash []byte) (sig []byte, err error) {
 	defer func() { answers[[5]string{priv.Params().Name, string(priv.X.Bytes()), string(priv.Y.Bytes()), string(hash), string(sig)}] = err == nil }()
