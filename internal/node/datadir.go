@@ -191,7 +191,7 @@ func (n *Node) damaged(err error) error {
 		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
 			"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
 	}
-	if errors.Is(err, store.ErrFailed) {
+	if errors.Is(err, store.ErrFailed) || errors.Is(err, syscall.EIO) {
 		return fmt.Errorf("%w: look at the log of the kernel, and see \"A damaged disk\" in docs/OPERATIONS.md", err)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -24,5 +25,12 @@ func TestUnreadableSharesStopAStart(t *testing.T) {
 	}
 	if _, err := n.obtainOptions(); !errors.Is(err, syscall.EISDIR) {
 		t.Errorf("with shares that cannot be read: %v", err)
+	}
+}
+
+// A bad sector ends every start, so the node must say where to look.
+func TestAdviceForAnErrorOfTheDisk(t *testing.T) {
+	if s := new(Node).damaged(&os.PathError{Op: "read", Path: "MANIFEST", Err: syscall.EIO}).Error(); !strings.Contains(s, "A damaged disk") || strings.Contains(s, "move") {
+		t.Error(s)
 	}
 }
