@@ -51,6 +51,9 @@ func (e *enemy) begin() {
 	r.net.DelayBoth("enemy", brokerHost, time.Millisecond) // else time stands still while a client asks again and again
 	e.active.Store(true)
 	r.say("%s is hostile", e.id)
+	if r.seed%8 == 6 {
+		e.gossip()
+	}
 	r.wg.Go(func() {
 		rnd := r.random(2)
 		for i := 0; e.active.Load() && r.ctx.Err() == nil; i++ {
