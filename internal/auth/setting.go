@@ -2,7 +2,6 @@ package auth
 
 import (
 	"crypto/ed25519"
-	"crypto/sha256"
 	"encoding/base64"
 	"encoding/binary"
 	"slices"
@@ -11,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 )
@@ -107,6 +107,5 @@ func SignedByAny(keys [][]byte, scope string, s *metapb.Setting) bool {
 }
 
 func signed(s *metapb.Setting) [][]byte {
-	sum := sha256.Sum256(s.GetValue())
-	return [][]byte{[]byte(s.GetType()), []byte(s.GetId()), binary.BigEndian.AppendUint64(nil, s.GetRevision()), []byte(s.GetAuthor()), sum[:]}
+	return [][]byte{[]byte(s.GetType()), []byte(s.GetId()), binary.BigEndian.AppendUint64(nil, s.GetRevision()), []byte(s.GetAuthor()), crypt.Sum(s.GetValue())}
 }

@@ -65,9 +65,6 @@ func StartBroker(cfg BrokerConfig) (*Broker, error) {
 		return nil, errors.New("commitlog: a broker needs either a data directory or to be told to keep nothing")
 	}
 	n := max(cfg.Brokers, 1)
-	if n > 1 && (cfg.Listen != "" || cfg.Advertise != "") {
-		return nil, errors.New("commitlog: several brokers in one choose their addresses themselves")
-	}
 	if cfg.NetListen == nil {
 		cfg.NetListen = net.Listen
 	}

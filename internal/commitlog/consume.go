@@ -86,14 +86,6 @@ type reading struct {
 // the log any more comes out of Poll as diverged. If a place is in another topic,
 // the log is Gone. Start can be called once.
 func (l *Log) Start(from map[dsv.Partition]Cursor) error {
-	for p, cur := range from {
-		if _, _, ok := l.cfg.topic(p); !ok {
-			return fmt.Errorf("%w: %d", ErrPartition, p)
-		}
-		if cur.Next < Oldest {
-			return fmt.Errorf("commitlog: start of partition %d at offset %d", p, cur.Next)
-		}
-	}
 	c := &l.consumer
 	c.mu.Lock()
 	defer c.mu.Unlock()

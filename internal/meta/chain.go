@@ -104,13 +104,10 @@ func Fingerprints(all []*metapb.Config) (out []string) {
 }
 
 // WriteChain returns what ReadChain reads.
-func WriteChain(all []*metapb.Config) (out [][]byte, err error) {
+func WriteChain(all []*metapb.Config) (out [][]byte) {
 	for _, c := range all {
-		b, err := proto.Marshal(c)
-		if err != nil {
-			return nil, err
-		}
+		b, _ := proto.Marshal(c) // it has only bytes
 		out = append(out, b)
 	}
-	return out, nil
+	return out
 }

@@ -234,6 +234,3 @@ func (s Size) String() string {
 	}
 	return strconv.FormatInt(int64(s), 10)
 }
-
-// MarshalYAML writes String.
-func (s Size) MarshalYAML() (any, error) { return s.String(), nil }

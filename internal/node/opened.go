@@ -36,10 +36,8 @@ func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
 func (n *Node) Replica() *replica.Replica { return n.parts().rep }
 
 func (o *opened) close(log *slog.Logger) (err error) {
-	if o.repair != nil {
+	if o.repair != nil { // both are made together
 		o.repair.Close()
-	}
-	if o.runner != nil {
 		o.runner.Close()
 	}
 	if o.rep != nil {

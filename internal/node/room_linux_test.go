@@ -99,7 +99,7 @@ func giveBackup(t *testing.T, cfg *Config) {
 	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
 		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
 	first, _ := conf.Sign(operator, meta.Config{})
-	configs, _ := meta.WriteChain([]*metapb.Config{first})
+	configs := meta.WriteChain([]*metapb.Config{first})
 	cfg.Cluster.ID = conf.ClusterID
 	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
 	if err != nil {

@@ -15,8 +15,7 @@ import (
 // Somebody without any key lays a file where backups lie: a true header, and tiny parts. --incremental indexes it.
 func TestIndexOfAnUnsignedFileIsSmall(t *testing.T) {
 	c := core.New(t, core.Options{})
-	list, err := meta.WriteChain(configs(c, c.Nodes[0].Store))
-	c.Must(err)
+	list := meta.WriteChain(configs(c, c.Nodes[0].Store))
 	head, _ := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: c.Config().ClusterID, Node: "n1", Configs: list})
 	file := append(binary.BigEndian.AppendUint32(nil, uint32(len(head))), head...)
 	for i := range 500_000 {

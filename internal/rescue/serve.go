@@ -242,9 +242,7 @@ func (s *Source) Report() (r Report, err error) {
 		if err != nil {
 			return err
 		}
-		if r.Configs, err = meta.WriteChain(configs); err != nil {
-			return err
-		}
+		r.Configs = meta.WriteChain(configs)
 		if r.Whole && s.Config != nil { // the store may show a CONFIG that has given it ranks since
 			r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
 		}

@@ -16,8 +16,7 @@ func judged(c *core.Cluster, n *core.Node) (verdict error) {
 	view(c, n.Store, func(tx store.Txn) error {
 		configs, err := replica.Configs(tx)
 		c.Must(err)
-		list, err := meta.WriteChain(configs)
-		c.Must(err)
+		list := meta.WriteChain(configs)
 		_, now, err := meta.ReadChain(list, c.Config().ClusterID)
 		c.Must(err)
 		sums, err := replica.StateSums(tx, 0, replica.GoOn)

@@ -51,11 +51,7 @@ func continues(all, first []*metapb.Config) bool {
 
 // remember stores what known returns.
 func (r *Runner) remember(all []*metapb.Config) error {
-	list, err := meta.WriteChain(all)
-	text, err2 := json.MarshalIndent(list, "", " ")
-	if err := errors.Join(err, err2); err != nil {
-		return err
-	}
+	text, _ := json.MarshalIndent(meta.WriteChain(all), "", " ") // it has only bytes
 	return identity.WriteWhole(r.lay.known(), text, 0o600)
 }
 

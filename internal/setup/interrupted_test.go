@@ -159,7 +159,7 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 	next.Generation, next.Places = 1, slices.Repeat([]meta.Place{{Next: 1}}, next.Partitions+1)
 	pb, err := next.Sign(key, closed)
 	noFault(t, err)
-	later, _ := meta.WriteChain(append(all, pb))
+	later := meta.WriteChain(append(all, pb))
 	goesOn := func(honest, telling int) bool {
 		var nodes []*reported
 		for i := range honest + telling {

@@ -122,14 +122,13 @@ func TestNothingUnsignedStaysInAConfig(t *testing.T) {
 	r := commandIn(t, l, io.Discard)
 	all, _, err := r.known()
 	noFault(t, err)
-	want, err := meta.WriteChain(all)
-	noFault(t, err)
+	want := meta.WriteChain(all)
 	padded := func(with ...byte) []*reported {
 		return []*reported{{Report: rescue.Report{Configs: [][]byte{append(bytes.Clone(want[0]), with...)}}}}
 	}
 	all, _, err = newestChain(padded(0x78, 1), r.t.Cluster.ID) // field 15 = 1
 	noFault(t, err)
-	if got, _ := meta.WriteChain(all); !bytes.Equal(got[0], want[0]) {
+	if got := meta.WriteChain(all); !bytes.Equal(got[0], want[0]) {
 		t.Error("the field stays")
 	}
 	if _, _, err = newestChain(padded(bytes.Repeat([]byte{0x78, 1}, meta.MaxRecord)...), r.t.Cluster.ID); err == nil {

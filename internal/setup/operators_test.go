@@ -320,7 +320,7 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	}
 	all, his, _ := meta.ReadChain(node.Configs, r.t.Cluster.ID)
 	pb, _ := his.Sign(stolen, his)
-	node.Configs, _ = meta.WriteChain(append(all, pb))
+	node.Configs = meta.WriteChain(append(all, pb))
 	if _, _, err := r.closedChain([]*reported{node}, key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("with a CONFIG of the replaced key: %v", err)
 	}

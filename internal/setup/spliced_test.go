@@ -95,7 +95,7 @@ func TestRestoreSeesSplicedHistories(t *testing.T) {
 	for _, all := range [][]*metapb.Config{his, ours, ours} {
 		var b Backup
 		b.ClusterID, b.Node = first.ClusterID, "n1"
-		b.Configs, _ = meta.WriteChain(all)
+		b.Configs = meta.WriteChain(all)
 		r.Restore = append(r.Restore, b)
 	}
 	if err := r.sameConfigs(); err == nil {

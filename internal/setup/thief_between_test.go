@@ -61,7 +61,7 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 	after, err := people.ReadCluster(l.PeopleCluster())
 	noFault(t, err)
 	proves := func(all ...*metapb.Config) bool {
-		list, _ := meta.WriteChain(all)
+		list := meta.WriteChain(all)
 		return after.Fingerprint == "" || rescue.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
 	}
 	if _, now, _ := r.known(); now.Sum == fork.Sum {
@@ -72,7 +72,7 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 	after, _ = people.ReadCluster(l.PeopleCluster())
 	t.Log("true backups fit:", proves(ours...))
 	nodes := nodeOfTheFirstDay(r)
-	nodes[0].Configs, _ = meta.WriteChain(ours)
+	nodes[0].Configs = meta.WriteChain(ours)
 	_, _, err = commandIn(t, l, out).closedChain(nodes, key)
 	t.Log("log rebuild with nodes that read the true one:", err)
 }

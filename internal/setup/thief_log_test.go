@@ -79,8 +79,7 @@ func judge(t *testing.T, l Layout, before *people.Cluster, ours, his []*metapb.C
 	after, err := people.ReadCluster(l.PeopleCluster())
 	noFault(t, err)
 	proves := func(all []*metapb.Config) bool {
-		list, err := meta.WriteChain(all)
-		noFault(t, err)
+		list := meta.WriteChain(all)
 		return rescue.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
 	}
 	if after.Fingerprint != before.Fingerprint {

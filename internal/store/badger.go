@@ -16,6 +16,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/table"
+	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/disk"
 )
 
@@ -135,10 +136,7 @@ func openLocked(opt Options) (s *Badger, err error) {
 // the process.
 func OpenMemory() *Badger {
 	opt := Options{memTable: memTableSize, Logger: slog.New(slog.DiscardHandler)}
-	db, err := openEngine(badgerOptions(opt, nil).WithInMemory(true))
-	if err != nil {
-		panic("store: open in memory: " + err.Error())
-	}
+	db := crypt.Must(openEngine(badgerOptions(opt, nil).WithInMemory(true)))
 	s := newBadger(db, opt)
 	s.wal, s.unlock, s.unpin = &wal{}, func() error { return nil }, func() {}
 	s.whole.Store(true)
