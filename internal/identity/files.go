@@ -2,6 +2,7 @@ package identity
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/x509"
@@ -13,6 +14,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/google/renameio/v2"
@@ -34,8 +36,8 @@ func NewKey() dsv.Secret {
 	return dsv.SecretOf(b)
 }
 
-// WriteKeyFile writes a shared key into a new file of mode 0600. It refuses to
-// overwrite and any length but KeySize.
+// WriteKeyFile writes a shared key into a new file of mode 0600, whole or not at all. It refuses to
+// overwrite and any length but KeySize. The caller must be the only one who writes there.
 func WriteKeyFile(path string, key dsv.Secret) error {
 	if key.Len() != KeySize {
 		return fmt.Errorf("identity: key file %s: the key has %d bytes, want %d", path, key.Len(), KeySize)
@@ -43,7 +45,12 @@ func WriteKeyFile(path string, key dsv.Secret) error {
 	line := base64.StdEncoding.AppendEncode(nil, key.Reveal())
 	line = append(line, '\n')
 	defer clear(line)
-	return WriteNew(path, line, 0o600)
+	return WriteIf(path, line, 0o600, func() error {
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			return cmp.Or(err, fs.ErrExist)
+		}
+		return nil
+	})
 }
 
 // ReadKeyFile reads what WriteKeyFile wrote. The error says which file and
@@ -113,6 +120,7 @@ func WriteWhole(path string, data []byte, mode fs.FileMode) error {
 // WriteIf is WriteWhole unless may returns an error; nil allows it. It asks when the new file lies beside the old one. So it
 // replaces no file that may has not seen: if a disk is mounted there later, the renaming fails.
 func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error {
+	dropPending(path)
 	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(mode), renameio.IgnoreUmask(), renameio.WithTempDir(filepath.Dir(path)))
 	if err != nil {
 		return cannotWrite(path, err)
@@ -127,7 +135,17 @@ func WriteIf(path string, data []byte, mode fs.FileMode, may func() error) error
 	return cannotWrite(path, err)
 }
 
-// WriteNew makes a file that did not exist, whole and on disk, or none.
+// dropPending removes the hidden files that killed writers of path have left. They may hold keys, and nobody would look for them.
+func dropPending(path string) {
+	entries, _ := os.ReadDir(filepath.Dir(path))
+	for _, e := range entries {
+		if n, ok := strings.CutPrefix(e.Name(), "."+filepath.Base(path)); ok && len(n) >= 15 && strings.Trim(n, "0123456789") == "" { // as renameio names nearly all of them; a date is shorter
+			_ = os.Remove(filepath.Join(filepath.Dir(path), e.Name()))
+		}
+	}
+}
+
+// WriteNew makes a file that did not exist, and syncs it. A crash can leave it empty.
 func WriteNew(path string, data []byte, mode fs.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/renameio/v2"
+
 	"github.com/dsvault/dsv"
 )
 
@@ -147,5 +149,26 @@ func TestKeyFile(t *testing.T) {
 		} else if len(s) > 8 && strings.Contains(err.Error(), line[:8]) {
 			t.Errorf("%s: the error tells of the key: %v", name, err)
 		}
+	}
+}
+
+// A writer is killed before its file has its name. The next one removes what is left, and nothing else.
+func TestAKilledWriterLeavesNoKey(t *testing.T) {
+	dir := t.TempDir()
+	path := filepath.Join(dir, "ca.key")
+	killed, err := renameio.NewPendingFile(path, renameio.WithTempDir(dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer killed.Close()
+	others := []string{".ca.key", ".ca.key20260131", ".ca.key20260131120000", ".ca.key.before-the-change", ".tls.key1234567890123456789"}
+	for _, name := range append(others, "ca.key") {
+		if err := WriteWhole(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	left, _ := os.ReadDir(dir)
+	if _, err := os.Stat(killed.Name()); err == nil && len(filepath.Base(killed.Name())) >= len(".ca.key")+15 || len(left) < len(others)+1 {
+		t.Errorf("these are left: %v", left)
 	}
 }

@@ -256,7 +256,7 @@ func readStored(l Layout) (*Topology, error) {
 			return nil
 		case err != nil:
 			return local(path, err)
-		case e.IsDir() || path == filepath.Join(l.Dir, lockFile):
+		case e.IsDir() || path == filepath.Join(l.Dir, lockFile) || strings.HasPrefix(e.Name(), "."+topologyFile): // of a run that was killed
 			return nil
 		}
 		return conflict(l.Dir, "holds files but no "+topologyFile+": use an empty directory, or that of a cluster made by init")
