@@ -85,9 +85,9 @@ func (n *Node) takeShares(opt *keeper.ObtainOptions) error {
 	if err := identity.WriteWhole(n.sharesFile(), h.Shares, 0o600); err != nil {
 		return err
 	}
-	opt.Known = people.RootCheck(n.sharesFile())
+	opt.Known, err = people.RootCheck(n.sharesFile())
 	n.gate.Wait(opt.Known)
-	return nil
+	return err
 }
 
 // obtainOptions returns what the data directory says of the root key.
@@ -103,9 +103,6 @@ func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
 	entries, err := os.ReadDir(n.storeDir())
-	if opt.Known == nil && len(entries) > 0 { // RootCheck takes a file that cannot be read for none
-		_, err = os.ReadFile(n.sharesFile())
-	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
@@ -113,14 +110,17 @@ func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
 	if opt.Known == nil && !opt.NewDirectory {
 		// Else the keepers could give it another key, and the people would get shares of that
 		// one in place of the only ones that open the store.
-		opt.Known = people.RootCheck(n.sharesFile())
+		opt.Known, err = people.RootCheck(n.sharesFile())
+		return opt, err
 	}
-	if old, err := keeper.ReadCheck(filepath.Join(n.retiredDir(), filepath.Base(n.checkFile()))); err == nil && opt.New() {
-		opt.Retired = &old
-	} else if opt.New() {
-		opt.Retired = people.RootCheck(filepath.Join(n.retiredDir(), filepath.Base(n.sharesFile())))
+	if !opt.New() {
+		return opt, nil
 	}
-	return opt, nil
+	old, err := keeper.ReadCheck(filepath.Join(n.retiredDir(), filepath.Base(n.checkFile())))
+	if opt.Retired = &old; err != nil {
+		opt.Retired, err = people.RootCheck(filepath.Join(n.retiredDir(), filepath.Base(n.sharesFile())))
+	}
+	return opt, err
 }
 
 // remember stores the check of the root key for the next start, unless it is the known one.

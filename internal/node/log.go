@@ -63,7 +63,7 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	n.seal("looking where the log begins; after a change of members it can take minutes until they have confirmed a state there")
 	for told := ""; ; {
 		err = n.withRoom(ctx, func() (err error) { g, err = rescue.Follow(ctx, st, n.logClient, n.log); return err })
-		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) {
+		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed) {
 			return g, err
 		}
 		if has && g.Whole && (errors.Is(err, rescue.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)) { // it serves what it has, and looks again later

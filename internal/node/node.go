@@ -268,7 +268,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	}
 	generation, err := n.generation(ctx, o.store)
 	if err != nil {
-		return err
+		return n.damaged(err)
 	}
 	if o.log, err = commitlog.New(n.logConfig(generation)); err != nil {
 		return err

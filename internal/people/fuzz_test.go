@@ -110,7 +110,8 @@ func FuzzShares(f *testing.F) {
 			t.Fatal(err)
 		}
 		g := &Gate{File: path, Cluster: clusterID, Keepers: keepers, Log: slog.New(slog.DiscardHandler)}
-		g.Wait(RootCheck(path))
+		check, _ := RootCheck(path)
+		g.Wait(check)
 		for ; len(said) >= idSize+shareSize; said = said[idSize+shareSize:] {
 			a := g.answer(said[:idSize], said[idSize:][:shareSize])
 			if !a.Sealed {

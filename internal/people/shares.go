@@ -128,14 +128,18 @@ func InForce(path string, root *keeper.Root) string {
 	return summary(list[0].Need, ids)
 }
 
+var errUnreadable = errors.New("this node cannot read its file")
+
 // RootCheck returns the check of the root key that the shares in a file are of, nil if there is
-// none. It has no generation: the key may have got a newer one.
-func RootCheck(path string) *keeper.Check {
-	list, _ := readShares(path)
-	if len(list) == 0 {
-		return nil
+// none. It has no generation: the key may have got a newer one. It fails if the file is there and cannot be read.
+func RootCheck(path string) (*keeper.Check, error) {
+	list, err := readShares(path)
+	if len(list) > 0 {
+		return &keeper.Check{Value: [32]byte(list[0].Check)}, nil
+	} else if errors.Is(err, errUnreadable) {
+		return nil, err
 	}
-	return &keeper.Check{Value: [32]byte(list[0].Check)}
+	return nil, nil
 }
 
 // readShares reads the lines of a file that are not damaged. An error says why some or
@@ -146,7 +150,7 @@ func readShares(path string) (list []Share, err error) {
 		return nil, errors.New("this node has no shares for people: if it ran before, its disk is not mounted, or it is getting a new root key")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("this node cannot read its file %s: %w", filepath.Base(path), errors.Unwrap(err))
+		return nil, fmt.Errorf("%w %s: %w", errUnreadable, filepath.Base(path), errors.Unwrap(err))
 	}
 	for line := range bytes.Lines(text) {
 		want, line, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))

@@ -50,7 +50,9 @@ func dataFiles(dir string, extensions ...string) ([]string, error) {
 func (w *wal) dropEmpty() error {
 	logs, err := dataFiles(w.dir, ".vlog", ".mem")
 	for _, path := range logs {
-		if st, e := os.Stat(path); e == nil && st.Size() == 0 {
+		if st, e := os.Stat(path); e != nil {
+			return e
+		} else if st.Size() == 0 {
 			err = errors.Join(err, os.Remove(path))
 		}
 	}
