@@ -14,6 +14,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -46,6 +47,7 @@ type Options struct {
 	KeepLog    time.Duration // log.keep; 0 is its default
 	Kafka      int           // real Kafka brokers; 0 is the embedded broker
 	Heap       string
+	Java       []string      // more flags for the JVMs of the brokers
 	Env        []string      // of the nodes
 	Drain      time.Duration // api.drain of the nodes
 	// Front, where set, is told of each port that processes use among
@@ -55,6 +57,8 @@ type Options struct {
 	Front func(what, dialled, listens string) error
 	// Machine, where set, gives "n1", "k1", "b1" and so on machines of their own.
 	Machine kafka.Machine
+	// Run, where set, runs each dsvctl of Start, and returns what it has printed. Start then waits for no node.
+	Run func(*exec.Cmd) ([]byte, error)
 }
 
 // Cluster is a running one.
@@ -144,7 +148,7 @@ func (c *Cluster) start(ctx context.Context) error {
 	if err := c.init(ctx, "init"); err != nil {
 		return err
 	}
-	if err := c.startAll(); err != nil {
+	if err := c.startAll(); err != nil || c.opt.Run != nil {
 		return err
 	}
 	return c.WaitAll(ctx)
@@ -155,7 +159,7 @@ func (c *Cluster) carryBackups(ctx context.Context) error {
 	for i, n := range c.topo.Nodes {
 		if _, line, ok := strings.Cut(c.told, fmt.Sprintf("   %s  dsvctl ", n.ID)); ok { // as dsvctl restore has printed it
 			line, _, _ = strings.Cut(line, " DATA_DIR")
-			if out, err := c.Ctl(ctx, append(strings.Fields(line), c.DataDir(i))...).CombinedOutput(); err != nil {
+			if out, err := c.run(ctx, append(strings.Fields(line), c.DataDir(i))); err != nil {
 				return fmt.Errorf("dsvctl backup get: %w\n%s", err, out)
 			}
 		}
@@ -206,7 +210,7 @@ func (c *Cluster) setDrain(id dsv.NodeID) error {
 // plan takes free ports and describes the processes.
 func (c *Cluster) plan() error {
 	brokers := max(c.opt.Kafka, 1)
-	ports, err := dev.FreePorts(5*c.opt.Nodes + 2*c.opt.Keepers + 30)
+	ports, err := dev.FreePorts(5*c.opt.Nodes + 2*c.opt.Keepers + 2)
 	if err != nil {
 		return err
 	}

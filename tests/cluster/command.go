@@ -34,10 +34,17 @@ func (c *Cluster) Ctl(ctx context.Context, args ...string) *exec.Cmd {
 
 // init runs `dsvctl init` or `dsvctl restore` on the directory of the cluster.
 func (c *Cluster) init(ctx context.Context, verb string, args ...string) error {
-	out, err := c.Ctl(ctx, append([]string{verb, "--dir", c.lay.Dir}, args...)...).CombinedOutput()
+	out, err := c.run(ctx, append([]string{verb, "--dir", c.lay.Dir}, args...))
 	if err != nil {
 		return fmt.Errorf("dsvctl %s: %w\n%s", verb, err, out)
 	}
 	c.told += string(out)
 	return nil
+}
+
+func (c *Cluster) run(ctx context.Context, args []string) ([]byte, error) {
+	if c.opt.Run != nil {
+		return c.opt.Run(c.Ctl(ctx, args...))
+	}
+	return c.Ctl(ctx, args...).CombinedOutput()
 }

@@ -15,19 +15,25 @@ import (
 // Newcomer returns what `dsvctl member` is told of a new node on this machine, and starts the node as soon as it
 // has its files.
 func (c *Cluster) Newcomer(id dsv.NodeID) (argument string, start func(context.Context) error, err error) {
-	port, err := freeBlock(3)
-	if err != nil {
-		return "", nil, err
-	}
-	n := setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: port, Peer: port + 1, Gossip: port + 2}, DataDir: filepath.Join(c.lay.Node(id), "data")}
-	p := c.process(string(id), c.opt.Env, "serve", "--config", c.lay.NodeConfig(id))
-	return fmt.Sprintf("%s=127.0.0.1:%d", id, port), func(ctx context.Context) error {
+	argument, err = c.Admit(id)
+	p := c.nodes[len(c.nodes)-1]
+	return argument, func(ctx context.Context) error {
 		if err := Within(ctx, time.Minute, func() error { _, err := os.Stat(c.lay.NodeConfig(id)); return err }); err != nil {
 			return err
 		}
-		c.topo.Nodes, c.nodes = append(c.topo.Nodes, n), append(c.nodes, p)
 		return p.Start()
-	}, nil
+	}, err
+}
+
+// Admit is Newcomer for a caller who starts the node himself. It is the last node from now on.
+func (c *Cluster) Admit(id dsv.NodeID) (argument string, err error) {
+	port, err := freeBlock(3)
+	if err != nil {
+		return "", err
+	}
+	n := setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: port, Peer: port + 1, Gossip: port + 2}, DataDir: filepath.Join(c.lay.Node(id), "data")}
+	c.topo.Nodes, c.nodes = append(c.topo.Nodes, n), append(c.nodes, c.process(string(id), c.opt.Env, "serve", "--config", c.lay.NodeConfig(id)))
+	return fmt.Sprintf("%s=127.0.0.1:%d", id, port), nil
 }
 
 // Leave ends the process of a node that was removed, and forgets it.

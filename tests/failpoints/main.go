@@ -26,6 +26,7 @@ var (
 	only     = flag.String("run", "", "only the cases whose name, point/role/action, matches this regular expression")
 	short    = flag.Bool("short", false, "only some cases that wait for no transaction to expire, on two clusters")
 	clusters = flag.Int("clusters", 5, "how many work at once; each plays one case after the other")
+	verbose  = flag.Bool("v", false, "print each step of a procedure that was hit")
 	variant  = flag.String("variant", "", "build this wrong variant of tests/overlay in: the run should fail")
 	patience = flag.Duration("patience", time.Minute, "for how long anything is waited for")
 )
@@ -57,6 +58,21 @@ func trials(match *regexp.Regexp) (list []trial) {
 	return list
 }
 
+// sweeps returns the cases of procedures that match, those that sleep first. For dsvctl, which runs alone, a panic is
+// no more than an exit or an error, and nothing of it expires.
+func sweeps(match *regexp.Regexp) (list []sweep) {
+	for _, action := range []string{"sleep", "exit", "panic", "drop"} {
+		for _, p := range procedures {
+			for role := range strings.FieldsSeq(p.roles) {
+				if w := (sweep{p, role, action}); match.MatchString(w.String()) && (role != "operator" || action == "exit" || action == "drop") {
+					list = append(list, w)
+				}
+			}
+		}
+	}
+	return list
+}
+
 func main() {
 	if flag.Parse(); *short {
 		*only, *clusters = few, 2
@@ -74,8 +90,9 @@ func run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	list, began := trials(match), time.Now()
-	if len(list) == 0 {
+	list, long, began := trials(match), sweeps(match), time.Now()
+	cases := len(list) + len(long)
+	if cases == 0 {
 		return errors.New("no case matches -run")
 	}
 	dir, err := os.MkdirTemp("", "dsv-failpoints-")
@@ -95,9 +112,19 @@ func run(ctx context.Context) error {
 	}
 	close(queue)
 	var passed atomic.Int64
+	var begun atomic.Int64
 	var wg sync.WaitGroup
 	for range *clusters {
 		wg.Go(func() {
+			for i := begun.Add(1); int(i) <= len(long) && ctx.Err() == nil; i = begun.Add(1) {
+				w, began := long[i-1], time.Now()
+				if faults, err := w.play(ctx, dir, bin); err == nil {
+					passed.Add(1)
+					fmt.Printf("ok     %-30v %4.0f s  %d faults\n", w, time.Since(began).Seconds(), faults)
+				} else if ctx.Err() == nil {
+					fmt.Printf("FAILED %v: %v\n", w, err)
+				}
+			}
 			for len(queue) > 0 && ctx.Err() == nil { // a case that fails spoils its cluster
 				if err := work(ctx, dir, bin, queue, &passed); err != nil && ctx.Err() == nil {
 					fmt.Println("FAILED", err)
@@ -106,8 +133,8 @@ func run(ctx context.Context) error {
 		})
 	}
 	wg.Wait()
-	fmt.Printf("%d of %d cases passed in %.0f s\n", passed.Load(), len(list), time.Since(began).Seconds())
-	if int(passed.Load()) < len(list) {
+	fmt.Printf("%d of %d cases passed in %.0f s\n", passed.Load(), cases, time.Since(began).Seconds())
+	if int(passed.Load()) < cases {
 		return errors.New("not all have passed")
 	}
 	return nil
@@ -119,15 +146,19 @@ func build(ctx context.Context, bin string) error {
 	if err := errors.Join(err1, err2, os.Mkdir(bin, 0o700)); err != nil {
 		return err
 	}
-	list := edits(slices.Concat(coordinator, others))
+	var list []overlay.Edit
 	for _, v := range wrong {
 		list = append(list, v.Edits...)
+	}
+	list, err := product(root, list)
+	if err != nil {
+		return err
 	}
 	changed, err := overlay.Write(root, bin, list)
 	if err != nil {
 		return err
 	}
-	return cluster.Build(ctx, bin, changed, "-ldflags=-s")
+	return cluster.Build(ctx, bin, changed, "-ldflags=-w")
 }
 
 // work plays cases on one cluster until none is left or one fails.

@@ -37,16 +37,21 @@ func start(ctx context.Context, dir, bin string) (*stage, error) {
 		return nil, err
 	}
 	s := &stage{Cluster: c}
-	token, err := c.Token()
-	for i := 0; i < c.Nodes() && err == nil; i++ {
-		s.at = append(s.at, nil)
-		s.at[i], err = client.New(client.Config{Endpoints: []string{c.Endpoint(i)}, Token: token, CAFile: c.Layout().CACert(),
-			Once: true, Timeout: 2 * fail.Sleep, AttemptTimeout: 2 * fail.Sleep})
-	}
-	if err != nil {
+	if err := s.connect(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return s, nil
+}
+
+// connect makes a client for each node of today.
+func (s *stage) connect() error {
+	token, err := s.Token()
+	s.at = make([]*client.Client, s.Nodes())
+	for i := 0; i < s.Nodes() && err == nil; i++ {
+		s.at[i], err = client.New(client.Config{Endpoints: []string{s.Endpoint(i)}, Token: token, CAFile: s.Layout().CACert(),
+			Once: true, Timeout: 2 * fail.Sleep, AttemptTimeout: 2 * fail.Sleep})
+	}
+	return err
 }
 
 // play writes one secret before the hit, into it, while it lasts, and after it. Then it checks.
@@ -179,8 +184,12 @@ func (s *stage) write(ctx context.Context, node int) error {
 	if err := s.WaitReady(limited, node); err != nil {
 		return err
 	}
+	return s.put(ctx, s.at[node])
+}
+
+func (s *stage) put(ctx context.Context, cl *client.Client) error {
 	value := strings.Repeat(rand.Text(), 3)
-	w, err := s.at[node].Put(ctx, s.path, dsv.SecretOf([]byte(value)), nil)
+	w, err := cl.Put(ctx, s.path, dsv.SecretOf([]byte(value)), nil)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.writes = append(s.writes, write{value, w.Version, err})

@@ -1,7 +1,7 @@
 package main
 
 import (
-	"path"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv/tests/overlay"
@@ -73,23 +73,21 @@ var others = []point{
 // stops has the points where "drop" is a store that fails. The node must end by itself then.
 var stops = map[string]bool{"before-sync": true, "after-apply": true}
 
-// edits puts in the points. All lines keep their numbers.
-func edits(points []point) []overlay.Edit {
+// edits puts in these points.
+func edits() []overlay.Edit {
 	list := []overlay.Edit{
 		// Five versions are cleared in three steps.
 		{File: "internal/replica/decide.go", Old: "const clearAtOnce = 1000", New: "const clearAtOnce = 2"},
+		// A checkpoint whose writer has ended is given up sooner.
+		{File: "internal/replica/checkpoint.go", Old: "markAgain = 5 * time.Minute", New: "markAgain = 10 * time.Second"},
+		// Hundreds of nodes need less room.
+		{File: "internal/node/config.go", Old: "BallastBytes: 64 << 20", New: "BallastBytes: 1 << 20"},
 		// A node shows its newest digest, and not that of each 256th record.
 		{File: "internal/coordinator/status.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
 	}
-	imports := map[string]bool{}
-	for _, p := range points {
-		file, clause := "internal/"+p.file, "package "+path.Dir(p.file)
-		if !imports[file] {
-			list = append(list, overlay.Edit{File: file, Old: clause + "\n", New: clause + "; import \"github.com/dsvault/dsv/tests/failpoints/fail\"\n"})
-		}
-		imports[file] = true
+	for _, p := range slices.Concat(coordinator, others) {
 		code := strings.NewReplacer("@", p.anchor, "HIT", `fail.Hit("`+p.name+`")`).Replace(p.code)
-		list = append(list, overlay.Edit{File: file, Old: p.anchor, New: code})
+		list = append(list, overlay.Edit{File: "internal/" + p.file, Old: p.anchor, New: code})
 	}
 	return list
 }

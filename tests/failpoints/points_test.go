@@ -21,7 +21,11 @@ func TestEveryPointApplies(t *testing.T) {
 		}
 		seen[p.name] = true
 	}
-	files, err := overlay.Apply("../..", edits(points))
+	list, err := product("../..", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	files, err := overlay.Apply("../..", list)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,8 +25,12 @@ func Hit(point string) bool {
 	if err != nil || os.Remove(file) != nil { // of two goroutines only one removes it
 		return false
 	}
+	return act(string(name))
+}
+
+func act(name string) (drop bool) {
 	fmt.Fprintf(os.Stderr, "hit %s\n", name)
-	action := path.Base(string(name))
+	action := path.Base(name)
 	switch action {
 	case "exit":
 		os.Exit(9)

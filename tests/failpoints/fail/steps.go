@@ -1,0 +1,109 @@
+package fail
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+// Env names the folder that arms the steps of one cluster. It has a link for each process that is armed: "dsvctl",
+// "n1" and so on. The link leads to a folder that is named after the action, and has a file for each step that was hit.
+const Env = "FAIL_STEPS"
+
+var (
+	mu     sync.Mutex
+	passed = map[string]int{} // how often this process has come to each step while it was armed
+)
+
+// ofAWrite matches the steps that have points of their own.
+var ofAWrite = regexp.MustCompile(` (txn/|replica/(stage|decide)\.go)`)
+
+// Step stands before a durable action, and reports whether that is to fail. A step is known by the calls that
+// lead to it and by what it writes. The first two times count as two steps, so that loops are cut as well.
+// Each is hit once, by the first process that comes there.
+func Step(writes ...string) bool {
+	who := filepath.Base(os.Args[0])
+	if who != "dsvctl" {
+		who = filepath.Base(filepath.Dir(os.Args[len(os.Args)-1]))
+	}
+	hits, err := os.Readlink(filepath.Join(os.Getenv(Env), who))
+	if err != nil {
+		return false
+	}
+	var fresh []string
+	calls := callers()
+	if ofAWrite.MatchString(calls) {
+		return false
+	}
+	for _, what := range writes {
+		mu.Lock()
+		passed[what+calls]++
+		name := fmt.Sprintf("%s #%d", what, min(passed[what+calls], 2))
+		mu.Unlock()
+		if os.Symlink(name+calls, filepath.Join(hits, fmt.Sprintf("%.12x", sha256.Sum256([]byte(name+calls))))) == nil {
+			fresh = append(fresh, name)
+		}
+	}
+	return len(fresh) > 0 && act(strings.Join(fresh, ", ")+calls+" /"+filepath.Base(hits))
+}
+
+// callers are the lines of the product on the stack.
+func callers() (list string) {
+	pcs := make([]uintptr, 64)
+	for frames, more := runtime.CallersFrames(pcs[:runtime.Callers(3, pcs)]), true; more; {
+		var f runtime.Frame
+		if f, more = frames.Next(); strings.Contains(f.Function, "/dsv/internal/") || strings.HasPrefix(f.Function, "main.") {
+			list += fmt.Sprintf(" %s/%s:%d", path.Base(path.Dir(f.File)), path.Base(f.File), f.Line)
+		}
+	}
+	return list
+}
+
+// Commit is Step for a transaction of the store. Each kind of row is a step.
+func Commit(rows map[string][]byte) bool {
+	var kinds []string
+	seen := map[string]bool{}
+	for key := range rows {
+		kind := key[:min(2, len(key))]
+		if key[0] == 'm' && len(key) > 3 { // the partition comes before the kind
+			kind = "m" + key[3:4]
+		}
+		if !seen[kind] {
+			seen[kind], kinds = true, append(kinds, fmt.Sprintf("rows %q", kind))
+		}
+	}
+	return Step(kinds...)
+}
+
+// Do is a step that changes a file. If it is dropped, it fails as on a bad disk.
+func Do(op string, f func() error) error {
+	if Step(op) {
+		return &fs.PathError{Op: op, Path: "(a fail point)", Err: syscall.EIO}
+	}
+	return f()
+}
+
+// These stand for the functions of package os.
+
+func Rename(from, to string) error { return Do("rename", func() error { return os.Rename(from, to) }) }
+func Remove(name string) error     { return Do("remove", func() error { return os.Remove(name) }) }
+func RemoveAll(name string) error  { return Do("remove", func() error { return os.RemoveAll(name) }) }
+
+func Mkdir(name string, mode fs.FileMode) error {
+	return Do("mkdir", func() error { return os.Mkdir(name, mode) })
+}
+
+func MkdirAll(name string, mode fs.FileMode) error {
+	if _, err := os.Stat(name); err == nil { // it changes nothing
+		return os.MkdirAll(name, mode)
+	}
+	return Do("mkdir", func() error { return os.MkdirAll(name, mode) })
+}

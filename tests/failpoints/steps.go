@@ -1,0 +1,67 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/dsvault/dsv/tests/overlay"
+)
+
+// The points of points.go follow a write. All other work gets a point before each durable action, which
+// no list has to name: see fail.Step.
+
+// durable are the actions that are no plain call of package os.
+var durable = []overlay.Edit{
+	{File: "internal/store/txn.go", Old: "\tat := t.at + 1\n", New: "\tat := t.at + 1; if fail.Commit(t.wrote) { return 0, t.s.fail(fail.Err) }\n"},
+	{File: "internal/commitlog/append.go", Old: "case l.Silent(p):", New: `case l.Silent(p), fail.Step("append"):`},
+	stepBefore("commitlog/init.go", "resp, err := adm.CreateTopic(", "topic", "fail.Err"),
+	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic", "fail.Err"),
+	stepBefore("commitlog/verify.go", "answers, err := l.adm.DeleteRecords(", "trim", "fail.Err"),
+	{File: "internal/keeper/link.go", Old: "req, err := http.", New: `if method != "GET" && fail.Step("keeper") { return answer{}, fail.Err }; req, err := http.`},
+	{File: "internal/identity/files.go", Old: "\t_, err = f.Write(data)\n", New: "\terr = fail.Do(\"write\", func() error { _, err := f.Write(data); return err })\n"},
+}
+
+func stepBefore(file, anchor, what, result string) overlay.Edit {
+	return overlay.Edit{File: "internal/" + file, Old: anchor, New: `if fail.Step("` + what + `") { return ` + result + " }; " + anchor}
+}
+
+var (
+	osCall   = regexp.MustCompile(`\bos\.((?:Rename|Remove|RemoveAll|Mkdir|MkdirAll)\()`)
+	fileCall = regexp.MustCompile(`([\w.]+\.(Sync|CloseAtomicallyReplace))\(\)`)
+	failCall = regexp.MustCompile(`[^.]\bfail\.[A-Z]\w*\(`)
+	clause   = regexp.MustCompile(`(?m)^package \w+$`)
+)
+
+// product returns the edits that put all points into the product, after some others. All lines keep their numbers.
+func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
+	changed, err := overlay.Apply(root, append(append(edits(), durable...), first...))
+	internal, err1 := filepath.Glob(filepath.Join(root, "internal/*/*.go"))
+	mains, err2 := filepath.Glob(filepath.Join(root, "cmd/*/*.go"))
+	if err := errors.Join(err, err1, err2); err != nil {
+		return nil, err
+	}
+	for _, path := range append(internal, mains...) {
+		old, err1 := os.ReadFile(path)
+		file, err2 := filepath.Rel(root, path)
+		if err := errors.Join(err1, err2); err != nil {
+			return nil, err
+		}
+		text, ok := changed[path]
+		if !ok {
+			text = string(old)
+		}
+		if osCall.MatchString(text) {
+			text = osCall.ReplaceAllString(text, "fail.$1") + "var _ os.File\n"
+		}
+		if text = fileCall.ReplaceAllString(text, `fail.Do("$2", $1)`); failCall.MatchString(text) {
+			text = clause.ReplaceAllString(text, `$0; import "github.com/dsvault/dsv/tests/failpoints/fail"`)
+		}
+		if text != string(old) && !strings.HasSuffix(path, "_test.go") {
+			list = append(list, overlay.Edit{File: file, Old: string(old), New: text})
+		}
+	}
+	return list, nil
+}
