@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/tests/cluster"
 )
 
 // each does something to some nodes.
@@ -115,6 +116,18 @@ func (r *run) killBroker(ctx context.Context, f fault) error {
 func (r *run) pauseBroker(ctx context.Context, f fault) error {
 	f.Nodes = []int{1 + f.rand().IntN(r.Kafka)}
 	return during(ctx, f, r.c.Kafka().Pause, r.c.Kafka().Resume)
+}
+
+// moveLeaders gives each partition another leader, with no broker going down. A broker that is cut off or
+// behind cannot lead, so it tries until one has moved.
+func (r *run) moveLeaders(ctx context.Context, _ fault) error {
+	return cluster.Within(ctx, *patience, func() error {
+		moved, err := r.c.Kafka().MoveLeaders(ctx)
+		if r.tally.add("leaders moved", moved); moved > 0 {
+			return nil
+		}
+		return errors.Join(errors.New("no leader has moved"), err)
+	})
 }
 
 func (f fault) hits(who string) bool { return slices.Contains(names(f.Nodes), who) }

@@ -27,7 +27,7 @@ import (
 var (
 	runs    = flag.Int("runs", 1, "clusters to break, one after the other")
 	seed    = flag.Uint64("seed", 0, "of the first run, and the next runs count up; 0 draws one")
-	length  = flag.Duration("length", 2*time.Minute, "time in which faults begin")
+	length  = flag.Duration("length", 3*time.Minute, "time in which faults begin")
 	longest = flag.Duration("longest", 90*time.Second, "that one fault lasts at most")
 	only    = flag.String("faults", "", "kinds of faults, with commas; none is all that the cluster allows")
 	flips   = flag.Int("flips", 0, "only damage files, until so many single bits are flipped")

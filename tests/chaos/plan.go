@@ -123,6 +123,7 @@ var kinds = []kind{
 	{"log-pause", logLane, []int{0}, (*run).pauseLog, nil},
 	{"broker-kill", logLane, []int{0}, (*run).killBroker, hasBrokers},
 	{"broker-pause", logLane, []int{0}, (*run).pauseBroker, hasBrokers},
+	{"leader-move", logLane, []int{0}, (*run).moveLeaders, hasBrokers},
 }
 
 // kindOf has no name if there is no such kind.
