@@ -29,7 +29,7 @@ func (n *Node) movingDir() string  { return n.retiredDir() + ".part" }
 var errNewKey = errors.New("an administrator has asked for a new root key: this node starts again with an empty store")
 
 // rotate begins the change. mustRun tells why the cluster cannot do without this node now.
-func (n *Node) rotate(mustRun func() []string) (err error) {
+func (n *Node) rotate(mustRun func() []string) error {
 	refuse := func(why ...string) error {
 		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s keeps its root key: %s", n.cfg.Node.ID, strings.Join(why, "; ")))
 	}
@@ -40,7 +40,8 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	if exists(n.retiredDir()) || n.rotating.Swap(true) {
 		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
-	defer func() { n.rotating.Store(err == nil) }()
+	undo := func() { _ = os.Remove(n.movingDir()); n.rotating.Store(false) }
+	defer func() { undo() }() // also after a panic, which ends only the request
 	why := mustRun()
 	if !n.Replica().Whole() {
 		why = append(why, "it does not have all its shards yet")
@@ -65,9 +66,9 @@ func (n *Node) rotate(mustRun func() []string) (err error) {
 	}
 	// The check may be lost or damaged by now. Without it the next start would take the old key back from the keepers.
 	if err := errors.Join(keeper.WriteCheck(n.checkFile(), n.root.Check(), nil), os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
-		_ = os.Remove(n.movingDir())
 		return refuse(err.Error())
 	}
+	undo = func() {}
 	n.wg.Go(func() {
 		n.Drain()
 		n.fail(errNewKey)
