@@ -38,22 +38,19 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 	if err := s.CheckWrite(ns, op, m); err != nil {
 		return dsv.Written{}, err
 	}
-	path := dsv.Path{NS: ns, Key: op.Key}
 	out, _, err := c.run(ctx, s, c.request(s, ns, []dsv.Op{op}, m), true)
 	if err != nil || len(out) == 0 {
-		return dsv.Written{}, withOp(err, string(op.Kind), path.String())
+		return dsv.Written{}, withOp(err, string(op.Kind), dsv.Path{NS: ns, Key: op.Key}.String())
 	}
 	return out[0], nil
 }
 
 // Batch does all operations or none, at one point in the order: either writes
 // or gets. Values are not compared with the current ones.
-func (c *Coordinator) Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (dsv.BatchResult, error) {
+func (c *Coordinator) Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return dsv.BatchResult{}, err
 	}
-	var out dsv.BatchResult
-	var err error
 	if ops[0].Kind == dsv.OpGet {
 		out, err = c.batchGet(ctx, s, ns, ops)
 	} else {

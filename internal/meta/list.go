@@ -83,8 +83,7 @@ func NextNamespace(tx store.Txn, p dsv.Partition, prefix, after string) (dsv.Nam
 // destroyed ones too, in key order. after is nil for the first page, then the next of the page
 // before; next is nil on the last page.
 func Versions(tx store.Txn, p dsv.Partition, after []byte, limit int) (vs []Version, next []byte, err error) {
-	page := store.Page{Limit: limit, After: after}
-	items, more, err := tx.Scan(rowKey(p, kindVersion, 0), page)
+	items, more, err := tx.Scan(rowKey(p, kindVersion, 0), store.Page{Limit: limit, After: after})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -44,16 +44,14 @@ type Prepare struct {
 // ReadPrepare reads a PREPARE. Ask Void whether it is one. The caller must not change b
 // afterwards.
 func ReadPrepare(b []byte) *Prepare {
-	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare)}
+	p := &Prepare{Bytes: b, Msg: new(metapb.Prepare), void: VoidMalformed}
 	if proto.Unmarshal(b, p.Msg) != nil || unknown(p.Msg) {
-		p.void = VoidMalformed
 		return p
 	}
 	p.Digest = sha256.Sum256(b)
 	tx, err := dsv.TxIDFromBytes(p.Msg.GetTxid())
 	ns, err2 := dsv.ParseNamespace(p.Msg.GetNamespace())
 	if err != nil || err2 != nil || !validTexts(p.Msg) {
-		p.void = VoidMalformed
 		return p
 	}
 	p.Tx, p.NS, p.void = tx, ns, cmp.Or(p.readOps(), p.readChecks())
