@@ -169,7 +169,7 @@ func (n *Node) withRoom(ctx context.Context, f func() error) error {
 		if err == nil {
 			err = f()
 		}
-		if !errors.Is(err, store.ErrDiskFull) && !errors.Is(err, syscall.ENOSPC) {
+		if errors.Is(err, store.ErrFailed) || !errors.Is(err, store.ErrDiskFull) && !errors.Is(err, syscall.ENOSPC) { // room does not mend a store that has failed
 			return err
 		}
 		n.log.Error("the disk is full; the node starts once there is room", "err", err)

@@ -264,7 +264,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	}
 	source, err := n.copies(ctx, o)
 	if err != nil {
-		return err
+		return n.damaged(err)
 	}
 	generation, err := n.generation(ctx, o.store)
 	if err != nil {

@@ -1,12 +1,16 @@
 package node
 
 import (
+	"context"
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // Without root.check only the people's shares tell which key opens the store. If they cannot be read, the node must not
@@ -32,5 +36,15 @@ func TestUnreadableSharesStopAStart(t *testing.T) {
 func TestAdviceForAnErrorOfTheDisk(t *testing.T) {
 	if s := new(Node).damaged(&os.PathError{Op: "read", Path: "MANIFEST", Err: syscall.EIO}).Error(); !strings.Contains(s, "A damaged disk") || strings.Contains(s, "move") {
 		t.Error(s)
+	}
+}
+
+// A thin volume tells only at a sync that it is full. The store then stays failed, also when there is room again.
+func TestAFailedStoreWaitsForNoRoom(t *testing.T) {
+	failed := errors.Join(store.ErrFailed, syscall.ENOSPC)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := (&Node{log: slog.New(slog.DiscardHandler)}).withRoom(ctx, func() error { return failed }); err != failed {
+		t.Error(err)
 	}
 }

@@ -170,10 +170,10 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 		return conflict(o.dir, err.Error()+"; dsvctl certs renew makes new certificates")
 	}
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
-	if err == nil && slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) {
+	if err != nil || slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) { // an error: a killed run has left two keys
 		return r.issue(ca, o)
 	}
-	return err
+	return nil
 }
 
 func hostOf(address string) string {

@@ -87,7 +87,7 @@ func (t *Topology) config() (*metapb.Config, meta.Config, error) {
 func (r *Runner) found() (err error) {
 	restoring := len(r.Restore) > 0
 	if r.t.Cluster.ID != "" && !restoring {
-		return nil
+		return r.rememberFirst() // the run before may not have come so far
 	} else if exists(r.lay.known()) {
 		return conflict(r.lay.Topology(), "lacks the id of the cluster that was made in this directory: bring the file back from a copy")
 	}
@@ -111,8 +111,15 @@ func (r *Runner) found() (err error) {
 	} else if err := r.writeTopology(); err != nil {
 		return err
 	}
-	first, _, _ := r.t.config()                // Found has just made it
-	return r.remember([]*metapb.Config{first}) // so that it knows the nodes when their folders have left
+	return r.rememberFirst()
+}
+
+// rememberFirst lets a new directory know the nodes when their folders have left. It is new until it has the people's keys.
+func (r *Runner) rememberFirst() error {
+	if first, _, err := r.t.config(); err == nil && exists(r.lay.OperatorKey(1)) && !slices.ContainsFunc([]string{r.lay.known(), r.lay.People(), r.lay.progress()}, exists) {
+		return r.remember([]*metapb.Config{first})
+	}
+	return nil
 }
 
 // tellOperators says where the operator's keys belong that still lie here.

@@ -90,10 +90,6 @@ func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 			}
 		}
 	})
-	if patience && len(r.following(nodes)) > 0 { // an earlier run may have made a log, which the others follow too by now
-		r.ask(ctx, nodes, false)
-		return
-	}
 	for _, n := range nodes {
 		if n.err != nil {
 			r.say("%s  %v", n.ID, n.err)

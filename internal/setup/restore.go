@@ -150,7 +150,7 @@ func (r *Runner) restoredWith(word string) bool {
 func (r *Runner) allBackups(have []*reported) error {
 	for _, id := range r.t.members() {
 		if r.restoredWith(string(id)) && !slices.ContainsFunc(have, func(n *reported) bool { return n.ID == id && n.Restored }) {
-			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was done: give it the backup, start and unseal it, and run this again. If it has refused the key above, use one that was in force in all the backups. "+
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was done: give it the backup, start and unseal it (with the new keys, if it was open once), and run this again. If it has refused the key above, use one that was in force in all the backups. "+
 				"With --newest the command goes on without it, and the secrets may be older than dsvctl restore has said. "+
 				"With --trust, name the older backups too then: else the newest versions have too few shards")
 		}

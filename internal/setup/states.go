@@ -393,6 +393,6 @@ func (r *Runner) sameLog(have []*reported) error {
 	if err != nil || ahead == 0 {
 		return err
 	}
-	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s tells of a later log than %s and this directory. If that log was ever in use, start more nodes that have followed it, "+
+	return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("%s tells of a later log than %s and this directory. If a run that broke off has just made it, the others follow it within a minute: wait, and run this again. Else, if that log was ever in use, start more nodes that have followed it, "+
 		"or stop those that have not. If it was not, %[1]s may be in foreign hands: stop it. Then run this again", ids(have[:ahead]), ids(have[ahead:])))
 }
