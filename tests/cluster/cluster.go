@@ -210,7 +210,11 @@ func (c *Cluster) setDrain(id dsv.NodeID) error {
 // plan takes free ports and describes the processes.
 func (c *Cluster) plan() error {
 	brokers := max(c.opt.Kafka, 1)
-	ports, err := dev.FreePorts(5*c.opt.Nodes + 2*c.opt.Keepers + 2)
+	count := 3*c.opt.Nodes + c.opt.Keepers + 1 // no more: this process never frees one
+	if c.opt.Front != nil {
+		count *= 2
+	}
+	ports, err := dev.FreePorts(count)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (w sweep) String() string { return w.name + "/" + w.role + "/" + w.action }
 func (w sweep) play(ctx context.Context, dir, bin string) (faults int, err error) {
 	dir = filepath.Join(dir, strings.ReplaceAll(w.String(), "/", "."))
 	for {
-		j := &job{sweep: w, stage: new(stage), dir: filepath.Join(dir, "cluster"), hits: filepath.Join(dir, w.action)}
+		j := &job{sweep: w, stage: new(stage), holds: func() {}, dir: filepath.Join(dir, "cluster"), hits: filepath.Join(dir, w.action)}
 		j.options = cluster.Options{Dir: j.path("site"), Logs: j.dir, Bin: bin, Partitions: 2, KeepLog: w.keep, Env: []string{fail.Env + "=" + j.dir, "GOMAXPROCS=1"}, Run: j.repeat}
 		if err := j.run(ctx); err != nil {
 			return faults, fmt.Errorf("%w\n       see %s", err, j.dir)
@@ -63,6 +63,7 @@ type job struct {
 	dir, hits string
 	options   cluster.Options
 	people    [2]string // who open the nodes in the end
+	holds     func()    // checks the effect of the procedure once more
 	ctx       context.Context
 	fail      context.CancelCauseFunc
 	progress  atomic.Int64
@@ -309,15 +310,21 @@ func (j *job) verdict() {
 		j.store(1)
 		j.shards = 0
 		j.must(j.check(j.ctx))
+		j.holds()
 	}
 	j.sign("log", "upgrade") // the directory still fits the cluster
 	j.must(filepath.WalkDir(j.Layout().Dir, func(path string, e fs.DirEntry, _ error) error {
-		// One of tls.key may stay beside it until the next renewal.
+		// One of tls.key may stay until the next renewal, and one beside a file of --out for good (docs/THREATS.md).
 		if name := e.Name(); hidden.MatchString(name) && !strings.HasPrefix(name, ".tls.key") {
 			return fmt.Errorf("%s is left: a hidden copy of a key", path)
 		}
 		return nil
 	}))
+	for line := range strings.Lines(j.said("n?")) {
+		if (strings.Contains(line, "handler panicked") || strings.Contains(line, "panic serving")) && !strings.Contains(line, "fail.act") {
+			j.must(fmt.Errorf("a request has panicked, and not at a fail point: %s", line))
+		}
+	}
 	if j.count("*", "\npanic: ") > j.count("*", "\npanic: at a fail point") || j.count("*", "\nfatal error: ") > 0 {
 		j.must(errors.New("a process has crashed, and not at a fail point"))
 	} else if j.count("*", "data damaged") > 0 {

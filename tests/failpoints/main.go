@@ -25,14 +25,14 @@ import (
 var (
 	only     = flag.String("run", "", "only the cases whose name, point/role/action, matches this regular expression")
 	short    = flag.Bool("short", false, "only some cases that wait for no transaction to expire, on two clusters")
-	clusters = flag.Int("clusters", 5, "how many work at once; each plays one case after the other")
+	clusters = flag.Int("clusters", 4, "how many work at once, beside those of procedures that sleep; each plays one case after the other")
 	verbose  = flag.Bool("v", false, "print each step of a procedure that was hit")
 	variant  = flag.String("variant", "", "build this wrong variant of tests/overlay in: the run should fail")
 	patience = flag.Duration("patience", time.Minute, "for how long anything is waited for")
 )
 
 // few are the cases of -short.
-const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-answer/.*/drop|(before-sync|before-apply|amid-clear|before-refill|after-join)/holder/exit|after-apply/gateway/panic`
+const few = `after-commit/.*/(panic|drop)|before-decision/.*/exit|before-answer/.*/drop|(before-sync|before-apply|amid-clear|before-refill|after-join)/holder/exit|after-apply/gateway/panic|init/operator/exit|rebuild/holder/drop`
 
 // trial is one case: a point of one node, and what happens there.
 type trial struct {
@@ -58,10 +58,10 @@ func trials(match *regexp.Regexp) (list []trial) {
 	return list
 }
 
-// sweeps returns the cases of procedures that match, those that sleep first. For dsvctl, which runs alone, a panic is
+// sweeps returns the cases of procedures that match. For dsvctl, which runs alone, a panic is
 // no more than an exit or an error, and nothing of it expires.
 func sweeps(match *regexp.Regexp) (list []sweep) {
-	for _, action := range []string{"sleep", "exit", "panic", "drop"} {
+	for _, action := range []string{"sleep", "drop", "exit", "panic"} {
 		for _, p := range procedures {
 			for role := range strings.FieldsSeq(p.roles) {
 				if w := (sweep{p, role, action}); match.MatchString(w.String()) && (role != "operator" || action == "exit" || action == "drop") {
@@ -112,19 +112,21 @@ func run(ctx context.Context) error {
 	}
 	close(queue)
 	var passed atomic.Int64
-	var begun atomic.Int64
 	var wg sync.WaitGroup
-	for range *clusters {
+	seats := map[bool]chan struct{}{false: make(chan struct{}, *clusters), true: make(chan struct{}, *clusters+2)} // who sleeps needs little
+	for sleeps, seat := range seats {
 		wg.Go(func() {
-			for i := begun.Add(1); int(i) <= len(long) && ctx.Err() == nil; i = begun.Add(1) {
-				w, began := long[i-1], time.Now()
-				if faults, err := w.play(ctx, dir, bin); err == nil {
-					passed.Add(1)
-					fmt.Printf("ok     %-30v %4.0f s  %d faults\n", w, time.Since(began).Seconds(), faults)
-				} else if ctx.Err() == nil {
-					fmt.Printf("FAILED %v: %v\n", w, err)
+			for _, w := range long {
+				if (w.action == "sleep") == sleeps && ctx.Err() == nil {
+					seat <- struct{}{}
+					wg.Go(func() { w.report(ctx, dir, bin, &passed); <-seat })
 				}
 			}
+		})
+	}
+	wg.Wait()
+	for range *clusters {
+		wg.Go(func() {
 			for len(queue) > 0 && ctx.Err() == nil { // a case that fails spoils its cluster
 				if err := work(ctx, dir, bin, queue, &passed); err != nil && ctx.Err() == nil {
 					fmt.Println("FAILED", err)
@@ -138,6 +140,16 @@ func run(ctx context.Context) error {
 		return errors.New("not all have passed")
 	}
 	return nil
+}
+
+func (w sweep) report(ctx context.Context, dir, bin string, passed *atomic.Int64) {
+	began := time.Now()
+	if faults, err := w.play(ctx, dir, bin); err == nil {
+		passed.Add(1)
+		fmt.Printf("ok     %-30v %4.0f s  %d faults\n", w, time.Since(began).Seconds(), faults)
+	} else if ctx.Err() == nil {
+		fmt.Printf("FAILED %v: %v\n", w, err)
+	}
 }
 
 func build(ctx context.Context, bin string) error {

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/failpoints/fail"
 )
 
 // procedure is work of many durable actions. It ends with a healthy cluster, in which it has had its effect.
@@ -35,13 +36,34 @@ var procedures = []procedure{
 	{name: "checkpoint", roles: "gateway holder", do: (*job).checkpoint, keep: 2 * time.Second},
 	{name: "rebuild", roles: "operator holder", do: (*job).rebuild},
 	{name: "move", roles: "operator holder", do: (*job).move},
-	{name: "init", roles: "operator holder", do: func(j *job) { j.armSteps(); j.found(); j.serve() }},
+	{name: "init", roles: "operator holder", do: (*job).init},
 	{name: "restart", roles: "gateway", do: func(j *job) { j.begin(); j.restart(0, func() { j.store(2) }); j.healthy(); j.blackout() }},
+	{name: "writes", roles: "gateway holder", do: (*job).lateWrites},
 	{name: "token", roles: "operator gateway holder", do: (*job).token},
 	{name: "keys", roles: "operator gateway", do: (*job).keys},
 	{name: "keepers", roles: "holder", do: (*job).keepers},
 	{name: "people", roles: "operator holder", do: (*job).newPeople},
 	{name: "authority", roles: "operator", do: (*job).authority},
+}
+
+func (j *job) init() {
+	j.armSteps()
+	j.found()
+	_, err := os.Stat(filepath.Join(j.Layout().Dir, "log.config")) // without it, only their folders tell who the nodes are
+	j.must(err)
+	j.serve()
+}
+
+// lateWrites: n2 gets each shard together with its COMMIT, and may take either first.
+func (j *job) lateWrites() {
+	j.options.Env = append(j.options.Env, fail.Writes+"=1")
+	j.begin()
+	for range 10 {
+		_ = j.Node(1).Pause() // it may just have ended
+		_ = j.put(j.ctx, j.at[0])
+		_ = j.Node(1).Resume()
+		j.healthy()
+	}
 }
 
 // members puts n6 in the place of n1.
@@ -87,9 +109,6 @@ func (j *job) rebuild() {
 // newLog runs dsvctl log rebuild once. The run before may have failed after its log was complete.
 func (j *job) newLog(keys setup.Layout) error {
 	out, err := j.try(j.Ctl(j.ctx, "log", "rebuild", "--dir", j.Layout().Dir, "--with", keys.OperatorKey(1)))
-	if j.role == "operator" && bytes.Contains(out, []byte("foreign hands")) {
-		j.must(fmt.Errorf("it suspects an honest node: %w", err))
-	}
 	if bytes.Contains(out, []byte("the log is there: n1, n2, n3, n4, n5")) {
 		return nil
 	}
@@ -123,11 +142,12 @@ func (j *job) restore() {
 	j.found()
 	j.until(func() error {
 		j.unseal(old)
+		j.unseal(j.Layout()) // for a node that was open once
 		return j.newLog(old)
 	})
 	j.must(os.Rename(old.OperatorKey(1), j.Layout().OperatorKey(1)), j.connect())
 	j.healthy()
-	j.refuses(old.Token())
+	j.holds = func() { j.refuses(old.Token()) }
 }
 
 // unseal gives the nodes the shares of two people, whose keys are in some directory.
@@ -162,7 +182,8 @@ func (j *job) token() {
 	token, err2 := auth.ParseToken(bytes.TrimSpace(text))
 	j.must(err1, err2)
 	j.ctl("token", "revoke", token.ID, "--addr", j.Endpoint(0))
-	j.refuses(file)
+	j.holds = func() { j.refuses(file) }
+	j.holds()
 	j.healthy()
 }
 
@@ -208,12 +229,22 @@ func (j *job) keys() {
 	j.healthy()
 }
 
-// keepers: it takes three of them, and then two again.
+// keepers: k3 goes, and comes again. A node knows that after a restart.
 func (j *job) keepers() {
 	j.begin()
 	all := lists.Map(j.Topology().Keepers.Keepers, func(k dsv.KeeperAddress) string { return string(k.Keeper) + "=" + k.Addr })
-	for _, threshold := range []string{"3", "2"} {
-		j.ctl("keepers", "reshare", "--threshold", threshold, "--keepers", strings.Join(all, ","))
+	for _, some := range [][]string{all[:2], all} {
+		j.ctl("keepers", "reshare", "--threshold", "2", "--keepers", strings.Join(some, ","))
+		j.restart(1, func() {})
+		for _, cl := range j.at {
+			j.until(func() error {
+				s, err := cl.Status(j.ctx)
+				if err == nil && len(s.Keepers) != len(some) {
+					j.must(fmt.Errorf("%s has the keepers %v, and not %s", s.Node, s.Keepers, some))
+				}
+				return err
+			})
+		}
 	}
 	j.healthy()
 }

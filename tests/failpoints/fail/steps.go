@@ -23,7 +23,9 @@ var (
 	passed = map[string]int{} // how often this process has come to each step while it was armed
 )
 
-// ofAWrite matches the steps that have points of their own.
+// Writes is set if the steps of a write are hit too. One procedure is enough for these.
+const Writes = "FAIL_WRITES"
+
 var ofAWrite = regexp.MustCompile(` (txn/|replica/(stage|decide)\.go)`)
 
 // Step stands before a durable action, and reports whether that is to fail. A step is known by the calls that
@@ -40,7 +42,7 @@ func Step(writes ...string) bool {
 	}
 	var fresh []string
 	calls := callers()
-	if ofAWrite.MatchString(calls) {
+	if os.Getenv(Writes) == "" && ofAWrite.MatchString(calls) {
 		return false
 	}
 	for _, what := range writes {
