@@ -63,8 +63,8 @@ sim: ## random faults and a hostile node on simulated time; SEEDS=20 runs that m
 		-seed $(or $(SEED),1) -seeds $(or $(SEEDS),$(if $(SEED),1,20)) -length 90s $(SIMFLAGS)
 
 .PHONY: chaos
-chaos: ## real processes are broken at random under load (root); RUNS=3, SEED=7, KAFKA=1 or 3
-	go run ./tests/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),0) $(CHAOSFLAGS)
+chaos: ## real processes are broken at random under load (root, JDK 17, Maven); RUNS=3, SEED=7, KAFKA=3, or 0 for the embedded broker
+	go run ./tests/chaos -runs $(or $(RUNS),1) -seed $(or $(SEED),0) -kafka $(or $(KAFKA),1) -disks $(CHAOSFLAGS)
 
 .PHONY: damage
 damage: ## files of nodes are damaged under load until FLIPS=20 bits are flipped

@@ -83,7 +83,8 @@ func (l *load) ask(ctx context.Context, r *rand.Rand, c, n int, usual map[histor
 	k, old := l.draw(r)
 	in := history.Random(r, k.path.String())
 	l.writing.Add(1) // before readOnly is read, so that who has set it misses no write
-	for (old || l.readOnly.Load()) && !reads(in) {
+	// Each fifth client only reads. Else all would soon wait for writes, and nobody would read while these cannot be done.
+	for (old || c%5 == 4 || l.readOnly.Load()) && !reads(in) {
 		in = history.Random(r, in.Key)
 	}
 	if reads(in) {

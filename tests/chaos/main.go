@@ -31,7 +31,7 @@ var (
 	longest = flag.Duration("longest", 90*time.Second, "that one fault lasts at most")
 	only    = flag.String("faults", "", "kinds of faults, with commas; none is all that the cluster allows")
 	flips   = flag.Int("flips", 0, "only damage files, until so many single bits are flipped")
-	clients = flag.Int("clients", 16, "that ask at the same time")
+	clients = flag.Int("clients", 20, "that ask at the same time")
 	brokers = flag.Int("kafka", 0, "brokers of a real Apache Kafka (JDK 17, Maven); 0 is the embedded broker")
 	disks   = flag.Bool("disks", false, "give each node a small disk of its own, to be filled and frozen (loop devices)")
 	repro   = flag.String("repro", "", "folder of a failed run, whose plan is played again")
