@@ -35,8 +35,7 @@ var glued = regexp.MustCompile(`\w(secret|urlencode)\([\w./:@-]+( *\|[^)]*)?\)`)
 
 // Glued lists what looks like a reference and is text, because a letter, digit or _ stands
 // before it. In single quotes it is meant.
-func (f *File) Glued() []dsv.Fault {
-	var out []dsv.Fault
+func (f *File) Glued() (out []dsv.Fault) {
 	for _, it := range f.items {
 		if m := glued.Find(it.value.of(f.text)); m != nil && it.quote != '\'' && !it.literal {
 			out = append(out, invalid(it.line, it.name, fmt.Sprintf("is not filled in: %s stands after a letter or digit, where it is text. Write X=%[1]s in a line above, and ${X} here", m[1:])))

@@ -206,9 +206,8 @@ func (it *item) own(f *File) reading {
 var opens = regexp.MustCompile("(\\$[{(]?|`)$")
 
 // swallowed lists the references that stand inside an expansion, or would become one.
-func (it *item) swallowed(f *File) []Ref {
+func (it *item) swallowed(f *File) (out []Ref) {
 	read, filled := it.fill(f, func(n int) []byte { return it.refs[n].at.of(f.text) })
-	var out []Ref
 	active := read.active
 	for n, s := range filled {
 		for len(active) > 0 && active[0].to <= s.from {

@@ -176,8 +176,7 @@ func (f *File) namesOther(it *item, raw []byte) bool {
 // TwoWays lists the values, but for those in references, that readers take in two ways,
 // unless the reader of to gets what it makes of the line by itself. Detail names both
 // ways, and the one that it gets.
-func (f *File) TwoWays(to Dialect) []dsv.Fault {
-	var out []dsv.Fault
+func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 	d := to.of()
 	for _, it := range f.items {
 		if it.alone || it.literal {

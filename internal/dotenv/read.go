@@ -23,9 +23,7 @@ func (g grammar) entries(text []byte) ([]entry, []dsv.Fault) {
 
 // readDocker reads as `docker run --env-file` does: see opts/file.go and
 // pkg/kvfile of docker/cli.
-func readDocker(text []byte) ([]entry, []dsv.Fault) {
-	var out []entry
-	var faults []dsv.Fault
+func readDocker(text []byte) (out []entry, faults []dsv.Fault) {
 	text = bytes.TrimPrefix(text, []byte(bom))
 	number := 0
 	for line := range bytes.Lines(text) {
