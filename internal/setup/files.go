@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"errors"
@@ -169,8 +170,10 @@ func (r *Runner) identity(ca *identity.CA, o owner) error {
 	if _, err := identity.Load(f); err != nil {
 		return conflict(o.dir, err.Error()+"; dsvctl certs renew makes new certificates")
 	}
+	keys, _ := os.ReadFile(f.Key) // a killed run can leave two, which Kafka refuses
+	defer clear(keys)
 	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
-	if err != nil || slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) { // an error: a killed run has left two keys
+	if err != nil || bytes.Count(keys, []byte("BEGIN PRIVATE KEY")) > 1 || slices.ContainsFunc(o.hosts, func(h string) bool { return pair.Leaf.VerifyHostname(h) != nil }) {
 		return r.issue(ca, o)
 	}
 	return nil
