@@ -50,7 +50,7 @@ func (f fault) String() string {
 		s += fmt.Sprintf(" (%s %s after %s)", f.Damage.How, f.Damage.Files, map[bool]string{true: "a kill", false: "a stop"}[f.Damage.Kill])
 	}
 	s = strings.Join(append([]string{s}, names(f.Nodes)...), " ")
-	if f.For > 0 {
+	if f.For > 0 && f.Kind != "leader-move" {
 		s += fmt.Sprint(" for ", f.For)
 	}
 	return s

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -27,6 +28,7 @@ type Process struct {
 	cmd  *exec.Cmd
 	done chan struct{}
 	err  error
+	from int64 // the size of out at the last start
 }
 
 // Start starts the process; it must not run.
@@ -41,6 +43,7 @@ func (p *Process) Start() error {
 		return err
 	}
 	defer func() { _ = out.Close() }()
+	p.from, _ = out.Seek(0, io.SeekEnd)
 	cmd := exec.Command(p.path, p.args...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = p.dir, out, out
 	cmd.Env = append(os.Environ(), p.env...)
@@ -171,6 +174,14 @@ func (p *Process) Exited() <-chan struct{} {
 func (p *Process) Said(words string) bool {
 	b, _ := os.ReadFile(p.out)
 	return bytes.Contains(b, []byte(words))
+}
+
+// SinceStart is what it has printed since its last start.
+func (p *Process) SinceStart() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	b, _ := os.ReadFile(p.out)
+	return string(b[min(p.from, int64(len(b))):])
 }
 
 // Output is the end of what it has printed.

@@ -46,7 +46,7 @@ func (s *stage) check(ctx context.Context) error {
 		switch e := dsv.AsError(w.err); {
 		case w.err == nil && (version == 0 || version != w.version):
 			return fmt.Errorf("version %d was acknowledged, and its value is version %d", w.version, version)
-		case w.err == nil, w.String() == "none" && e.Kind == dsv.KindUnknownOutcome, w.String() == "500": // a panic, or an error that no real step returns
+		case w.err == nil, w.String() == "none" && e.Kind == dsv.KindUnknownOutcome, w.String() == "500" && !s.no500:
 		case e.Kind == dsv.KindUnknownOutcome:
 			if err := within(ctx, func() error { return s.settled(ctx, e.Operation, version) }); err != nil {
 				return err

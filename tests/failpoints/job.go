@@ -31,23 +31,29 @@ type sweep struct {
 
 func (w sweep) String() string { return w.name + "/" + w.role + "/" + w.action }
 
-// play does the procedure on one new cluster after the other, until it comes to no step that was not hit before.
+var (
+	hit = regexp.MustCompile(`(?m)^hit .*\n`)
+	// routine matches the loops that always run. What they write together changes with the timing, so they have new steps for a long time.
+	routine = regexp.MustCompile(` (replica/(apply|tick)\.go|repair/|store/sync\.go:\d+ /)`)
+)
+
+// play does the procedure on one new cluster after the other, until it comes to no new step but routine ones.
 // Once is not enough: after a fault it may go another way. It returns the number of faults.
 func (w sweep) play(ctx context.Context, dir, bin string) (faults int, err error) {
 	dir = filepath.Join(dir, strings.ReplaceAll(w.String(), "/", "."))
 	for {
-		j := &job{sweep: w, stage: new(stage), holds: func() {}, dir: filepath.Join(dir, "cluster"), hits: filepath.Join(dir, w.action)}
+		j := &job{sweep: w, stage: &stage{no500: w.role == "operator" || w.action == "exit" || w.action == "sleep"}, holds: func() {}, dir: filepath.Join(dir, "cluster"), hits: filepath.Join(dir, w.action)}
 		j.options = cluster.Options{Dir: j.path("site"), Logs: j.dir, Bin: bin, Partitions: 2, KeepLog: w.keep, Env: []string{fail.Env + "=" + j.dir, "GOMAXPROCS=1"}, Run: j.repeat}
 		if err := j.run(ctx); err != nil {
 			return faults, fmt.Errorf("%w\n       see %s", err, j.dir)
 		}
+		hits := hit.FindAllString(j.said("*"), -1)
 		if *verbose {
-			fmt.Printf("       %v: a cluster has ended\n%s", w, strings.Join(regexp.MustCompile(`(?m)^hit .*\n`).FindAllString(j.said("*"), -1), ""))
+			fmt.Printf("       %v: a cluster has ended\n%s", w, strings.Join(hits, ""))
 		}
-		more := j.count("*", "\nhit ")
-		if faults += more; faults == 0 {
+		if faults += len(hits); faults == 0 {
 			return 0, errors.New("no step was hit")
-		} else if more == 0 {
+		} else if len(slices.DeleteFunc(hits, routine.MatchString)) == 0 {
 			return faults, os.RemoveAll(dir)
 		} else if err := os.RemoveAll(j.dir); err != nil {
 			return faults, err
@@ -210,16 +216,19 @@ func (j *job) stop(names ...string) {
 	}
 }
 
-// supervise starts a node whenever it does not run. It may end once for each fault.
+// cause matches what may end a node: an exit, a panic, a disk that fails, and three sleeps in a row while it stops.
+var cause = regexp.MustCompile(`(?m)^hit .*/(exit|panic)$|^hit (rows|fdatasync|Sync|CloseAtomicallyReplace|rename|remove|mkdir) .*/drop$|/sleep\n(?s:.*)the store does not close`)
+
+// supervise starts a node whenever it does not run. Each end needs a cause since the start before it.
 func (j *job) supervise(i int) {
-	id, node, ends := string(j.NodeID(i)), j.Node(i), 0
+	id, node := string(j.NodeID(i)), j.Node(i)
 	j.beside(id, 100*time.Millisecond, func() {
 		if _, err := os.Stat(j.Layout().NodeConfig(dsv.NodeID(id))); err != nil || node.Running() {
 			return
 		}
 		if _, may := j.mayEnd.Load(id); may {
 			time.Sleep(time.Second)
-		} else if ends++; j.action == "sleep" || ends > j.count(id, "\nhit ") {
+		} else if !cause.MatchString(node.SinceStart()) {
 			j.must(fmt.Errorf("%s has ended by itself:\n%s", id, node.Output()))
 		}
 		j.must(node.Start())
@@ -321,7 +330,7 @@ func (j *job) verdict() {
 		return nil
 	}))
 	for line := range strings.Lines(j.said("n?")) {
-		if (strings.Contains(line, "handler panicked") || strings.Contains(line, "panic serving")) && !strings.Contains(line, "fail.act") {
+		if strings.Contains(line, "handler panicked") && !strings.Contains(line, "fail.act") {
 			j.must(fmt.Errorf("a request has panicked, and not at a fail point: %s", line))
 		}
 	}

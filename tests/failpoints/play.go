@@ -23,6 +23,7 @@ type stage struct {
 	shards int64            // that each node has of the cases before
 
 	// Of the case that runs:
+	no500  bool // else a request may panic, or get an error that no real step returns
 	path   dsv.Path
 	armed  []func() error // each says if its point is not hit yet
 	mu     sync.Mutex
@@ -58,7 +59,7 @@ func (s *stage) connect() error {
 func (s *stage) play(ctx context.Context, t trial) (err error) {
 	victim := map[string]int{"gateway": 0, "holder": 1}[t.role]
 	node := s.Node(victim)
-	s.armed, s.writes = nil, nil
+	s.armed, s.writes, s.no500 = nil, nil, t.action == "exit" || t.action == "sleep"
 	if s.path, err = dsv.ParsePath(t.String(), "KEY"); err != nil {
 		return err
 	}

@@ -21,7 +21,7 @@ var durable = []overlay.Edit{
 	stepBefore("commitlog/init.go", "resp, err := adm.CreateTopic(", "topic", "fail.Err"),
 	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic", "fail.Err"),
 	stepBefore("commitlog/verify.go", "answers, err := l.adm.DeleteRecords(", "trim", "fail.Err"),
-	{File: "internal/keeper/link.go", Old: "req, err := http.", New: `if method != "GET" && fail.Step("keeper") { return answer{}, fail.Err }; req, err := http.`},
+	{File: "internal/keeper/link.go", Old: "req, err := http.", New: `if method != "GET" && method != "HEAD" && fail.Step(fmt.Sprint("keeper ", l.Keeper, " gets ", len(share), " bytes")) { return answer{}, fail.Err }; req, err := http.`},
 	{File: "internal/identity/files.go", Old: "\t_, err = f.Write(data)\n", New: "\terr = fail.Do(\"write\", func() error { _, err := f.Write(data); return err })\n"},
 }
 
