@@ -216,8 +216,9 @@ func (j *job) stop(names ...string) {
 	}
 }
 
-// cause matches what may end a node: an exit, a panic, a disk that fails, and three sleeps in a row while it stops.
-var cause = regexp.MustCompile(`(?m)^hit .*/(exit|panic)$|^hit (rows|fdatasync|Sync|CloseAtomicallyReplace|rename|remove|mkdir) .*/drop$|/sleep\n(?s:.*)the store does not close`)
+// cause matches what may end a node: an exit, a panic, a disk that fails, three sleeps in a row while it stops, and five
+// failed attempts to give a keeper its first share.
+var cause = regexp.MustCompile(`(?m)^hit .*/(exit|panic)$|^hit (rows|fdatasync|Sync|CloseAtomicallyReplace|rename|remove|mkdir) .*/drop$|/sleep\n(?s:.*)the store does not close|^hit keeper (?s:.*)cannot make one without all of its keepers`)
 
 // supervise starts a node whenever it does not run. Each end needs a cause since the start before it.
 func (j *job) supervise(i int) {
