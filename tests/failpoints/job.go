@@ -119,6 +119,7 @@ func (j *job) watch() {
 
 // await asks until f has nothing to say, or the job has failed.
 func (j *job) await(f func() error) error {
+	j.progress.Add(1)
 	defer j.progress.Add(1)
 	j.waitsFor.Store(new(errors.New("a command does not end")))
 	for {
@@ -218,7 +219,7 @@ func (j *job) stop(names ...string) {
 
 // cause matches what may end a node: an exit, a panic, a disk that fails, three sleeps in a row while it stops, and five
 // failed attempts to give a keeper its first share.
-var cause = regexp.MustCompile(`(?m)^hit .*/(exit|panic)$|^hit (rows|fdatasync|Sync|CloseAtomicallyReplace|rename|remove|mkdir) .*/drop$|/sleep\n(?s:.*)the store does not close|^hit keeper (?s:.*)cannot make one without all of its keepers`)
+var cause = regexp.MustCompile(`(?m)^hit .*/exit$|^panic: at a fail point|^hit (rows|fdatasync|Sync|CloseAtomicallyReplace|rename|remove|mkdir) .*/drop$|/sleep\n(?s:.*)the store does not close|^hit keeper (?s:.*)cannot make one without all of its keepers`)
 
 // supervise starts a node whenever it does not run. Each end needs a cause since the start before it.
 func (j *job) supervise(i int) {
@@ -246,15 +247,18 @@ func (j *job) found() {
 	}
 }
 
-// serve waits for a new cluster, and writes its first versions. One more comes every two seconds.
+// serve waits for a new cluster, and writes its first versions. More come all the time.
 func (j *job) serve() {
 	var err error
 	j.stage.path, err = dsv.ParsePath("steps", "KEY")
 	j.must(err, j.connect())
 	j.store(3)
 	j.healthy()
-	cl := j.at[4]
-	j.beside("writer", 2*time.Second, func() { _ = j.put(j.ctx, cl) })
+	cl, pause := j.at[4], 2*time.Second
+	if j.action == "sleep" {
+		pause = fail.Sleep / 2
+	}
+	j.beside("writer", pause, func() { _ = j.put(j.ctx, cl) })
 }
 
 // begin is how most procedures begin.
@@ -300,7 +304,7 @@ func (j *job) blackout() {
 	j.healthy()
 }
 
-var hidden = regexp.MustCompile(`^\..*(\.key|token|\.shares)`)
+var hidden = regexp.MustCompile(`^\..*(key|token|\.shares)`)
 
 // verdict checks all answers, before and after a blackout. So it also checks the files of the nodes and of the people.
 func (j *job) verdict() {
@@ -319,6 +323,7 @@ func (j *job) verdict() {
 		before()
 		j.store(1)
 		j.shards = 0
+		j.waitsFor.Store(nil) // check has its own limits
 		j.must(j.check(j.ctx))
 		j.holds()
 	}

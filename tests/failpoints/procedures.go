@@ -22,7 +22,7 @@ import (
 // procedure is work of many durable actions. It ends with a healthy cluster, in which it has had its effect.
 type procedure struct {
 	name  string
-	roles string // that do durable actions in it
+	roles string // that are hit. Where all nodes do the same, one role stands for both
 	do    func(*job)
 	keep  time.Duration // log.keep
 }
@@ -31,8 +31,8 @@ var procedures = []procedure{
 	{name: "restore", roles: "operator holder", do: (*job).restore},
 	{name: "rotate", roles: "gateway holder", do: (*job).rotate},
 	{name: "replace", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW") }},
-	{name: "add-remove", roles: "operator gateway", do: func(j *job) { j.members("add NEW", "remove n1") }},
-	{name: "stolen", roles: "operator holder", do: func(j *job) { j.members("replace n1 NEW --stolen") }},
+	{name: "add-remove", roles: "operator gateway holder", do: func(j *job) { j.members("add NEW", "remove n1") }},
+	{name: "stolen", roles: "operator gateway holder", do: func(j *job) { j.members("replace n1 NEW --stolen") }},
 	{name: "checkpoint", roles: "gateway holder", do: (*job).checkpoint, keep: 2 * time.Second},
 	{name: "rebuild", roles: "operator holder", do: (*job).rebuild},
 	{name: "move", roles: "operator holder", do: (*job).move},
@@ -40,7 +40,7 @@ var procedures = []procedure{
 	{name: "restart", roles: "gateway", do: func(j *job) { j.begin(); j.restart(0, func() { j.store(2) }); j.healthy(); j.blackout() }},
 	{name: "writes", roles: "gateway holder", do: (*job).lateWrites},
 	{name: "token", roles: "operator gateway holder", do: (*job).token},
-	{name: "keys", roles: "operator gateway", do: (*job).keys},
+	{name: "keys", roles: "operator gateway holder", do: (*job).keys},
 	{name: "keepers", roles: "holder", do: (*job).keepers},
 	{name: "people", roles: "operator holder", do: (*job).newPeople},
 	{name: "authority", roles: "operator", do: (*job).authority},
