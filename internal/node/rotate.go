@@ -40,7 +40,7 @@ func (n *Node) rotate(mustRun func() []string) error {
 	if exists(n.retiredDir()) || n.rotating.Swap(true) {
 		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
-	undo := func() { _ = os.Remove(n.movingDir()); n.rotating.Store(false) }
+	undo := func() { defer n.rotating.Store(false); _ = os.Remove(n.movingDir()) }
 	defer func() { undo() }() // also after a panic, which ends only the request
 	why := mustRun()
 	if !n.Replica().Whole() {

@@ -120,7 +120,16 @@ func (j *job) move() {
 	old, err := j.MoveLog(j.ctx)
 	j.must(err)
 	defer old.Kill()
-	j.sign("log", "move", "--brokers", j.Topology().Log.Brokers[0])
+	move := []string{"log", "move", "--brokers", j.Topology().Log.Brokers[0], "--dir", j.Layout().Dir, "--with", j.Layout().OperatorKey(1)}
+	var trust []string
+	j.until(func() error {
+		out, err := j.try(j.Ctl(j.ctx, append(move, trust...)...))
+		if j.role != "operator" && bytes.Contains(out, []byte("--trust NODE,NODE")) { // several nodes have restarted with the new brokers
+			trust = []string{"--trust", "n1,n2,n3,n4,n5"}
+			fmt.Printf("       %v: the command asks for --trust\n", j.sweep)
+		}
+		return err
+	})
 	j.must(old.Kill())
 	j.store(1)
 	j.healthy()
