@@ -59,7 +59,7 @@ func trials(match *regexp.Regexp) (list []trial) {
 }
 
 // sweeps returns the cases of procedures that match. For dsvctl, which runs alone, a panic is
-// no more than an exit or an error, and nothing of it expires.
+// no more than an exit or an error. It does not sleep, so its own time limits are not tested.
 func sweeps(match *regexp.Regexp) (list []sweep) {
 	for _, action := range []string{"sleep", "drop", "exit", "panic"} {
 		for _, p := range procedures {
@@ -170,7 +170,7 @@ func build(ctx context.Context, bin string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.Build(ctx, bin, changed, "-ldflags=-w")
+	return cluster.Build(ctx, bin, changed, "-ldflags=-s")
 }
 
 // work plays cases on one cluster until none is left or one fails.
