@@ -197,6 +197,11 @@ type Token struct {
 	Created   Time     `json:"created"`
 	CreatedBy string   `json:"created_by"`
 	Expires   Time     `json:"expires"`
+
+	// Text is always empty.
+	//
+	// Deprecated: Nodes never see the text of a new token. Get it from dsvctl token create.
+	Text Secret `json:"-"`
 }
 
 // SettingApplied says where a setting does not hold yet.

@@ -99,6 +99,12 @@ type PartitionStatus struct {
 	T         Time      `json:"t"`       // log clock
 	Digest    string    `json:"digest"`
 	Diverged  string    `json:"diverged,omitempty"` // why it stopped
+
+	// Pending counts the undecided transactions in the log. It is always 0, because a
+	// transaction reaches the log only with its decision.
+	//
+	// Deprecated: [MemberStatus.Staged] counts the shards that wait for a decision.
+	Pending int `json:"pending"`
 }
 
 // Millis is a duration in milliseconds.
