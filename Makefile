@@ -17,6 +17,15 @@ TOOL := go tool -modfile=tools/go.mod
 # `make build` compiled. The race detector alone needs cgo.
 export CGO_ENABLED ?= 0
 
+# Every target builds with the patched Badger, and so does each go command that a test starts.
+ifneq ($(filter-out help image,$(MAKECMDGOALS)),)
+PATCHED := $(shell third_party/badger.sh)
+ifeq ($(PATCHED),)
+$(error third_party/badger.sh could not patch Badger)
+endif
+export GOFLAGS := $(filter-out -modfile=%,$(shell go env GOFLAGS)) $(PATCHED)
+endif
+
 .DEFAULT_GOAL := help
 
 .PHONY: help
@@ -140,19 +149,17 @@ kafka-down: ## stop what kafka-up started
 	$(KAFKACTL) down
 
 .PHONY: lint
-lint: ## gofmt, go vet, staticcheck; the copy of Badger is its release with the patch
-	dir=$$(mktemp -d); trap 'rm -rf "$$dir"' EXIT; third_party/badger.sh "$$dir/b" && diff -r "$$dir/b" third_party/badger
+lint: ## gofmt, go vet, staticcheck
 	@files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$files" ]; then echo "gofmt would change:"; echo "$$files"; exit 1; fi
 	go vet ./...
-	cd tools && go vet ./...
+	cd tools && GOFLAGS= go vet ./...
 	$(TOOL) staticcheck ./...
 
 .PHONY: generate
-generate: ## Go code of the .proto files, the copy of Badger, docs/API.md, and the reference in docs/OPERATIONS.md
-	rm -rf third_party/badger && third_party/badger.sh third_party/badger
-	cd tools && go run ./protogen ../internal/meta/metapb meta.proto
-	cd tools && go run ./protogen ../internal/wire wire.proto
+generate: ## Go code of the .proto files, and the generated pages in docs/reference
+	cd tools && GOFLAGS= go run ./protogen ../internal/meta/metapb meta.proto
+	cd tools && GOFLAGS= go run ./protogen ../internal/wire wire.proto
 	go test -count=1 -run TestReference ./internal/node ./internal/api -update
 
 .PHONY: dist

@@ -96,6 +96,3 @@ require (
 	golang.org/x/text v0.42.0 // indirect
 	golang.org/x/tools v0.50.0 // indirect
 )
-
-// The release loses rows when a merge fails: see docs/decisions/0030-badger-is-patched.md.
-replace github.com/dgraph-io/badger/v4 => ./third_party/badger

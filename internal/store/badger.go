@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/disk"
 )
@@ -43,7 +42,7 @@ type Badger struct {
 	rested   time.Time             // the next sync comes then; set by the one under way
 	durable  uint64                // the newest commit known to be on the disk
 	failed   atomic.Pointer[error] // why nothing begins any more
-	harmless atomic.Uint64         // the tables were sound after so many table.BadBlocks
+	harmless atomic.Uint64         // the tables were sound after so many badBlocks
 	late     atomic.Int32          // see watch
 	soon     atomic.Bool           // a sync is due within SyncWithin
 
@@ -152,7 +151,7 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	s.synced = sync.NewCond(&s.syncing)
-	s.harmless.Store(table.BadBlocks.Load())
+	s.harmless.Store(badBlocks(db))
 	return s
 }
 

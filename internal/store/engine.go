@@ -31,7 +31,7 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 	o.DetectConflicts = false                        // one transaction writes at a time
 	o.Compression = options.None                     // shards are random bytes
 	o.EncryptionKey = key
-	o.EncryptionKeyRotationDuration = 100 * 365 * 24 * time.Hour // a torn append to KEYREGISTRY would cost the store, and old keys stay there anyway
+	o.EncryptionKeyRotationDuration = dataKeyLifetime()
 	o.ExternalMagicVersion = formatVersion
 	o.MetricsEnabled = false
 	o.Logger = logger{opt.Logger}
@@ -48,6 +48,13 @@ func badgerOptions(opt Options, key []byte) badger.Options {
 	o.ValueThreshold = min(valueThreshold, opt.memTable/10)
 	o.ValueLogFileSize = 64 << 20
 	return o
+}
+
+// dataKeyLifetime is so long that Badger never adds a second data key: a torn append to KEYREGISTRY would
+// cost the store, and the old keys stay in that file anyway. It must not reach back to 1970, though. Badger dates
+// the absent key of a new store to that year, would take it for valid, and would encrypt nothing.
+func dataKeyLifetime() time.Duration {
+	return time.Since(time.Unix(0, 0)) / 2
 }
 
 // formatVersion grows when rows that older versions wrote cannot be read any more.

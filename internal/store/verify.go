@@ -105,7 +105,7 @@ func (s *Badger) read(do func() error) error {
 		known := s.harmless.Load()
 		if err := mayPanic(do); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
 			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", ErrCorrupt, err))
-		} else if table.BadBlocks.Load() == known {
+		} else if badBlocks(s.db) == known {
 			return nil
 		} else if err := s.verifyTables(); err != nil {
 			return err
@@ -114,7 +114,7 @@ func (s *Badger) read(do func() error) error {
 }
 
 func (s *Badger) verifyTables() error {
-	seen := table.BadBlocks.Load()
+	seen := badBlocks(s.db)
 	if mayPanic(s.db.VerifyChecksum) != nil {
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
 	}

@@ -18,7 +18,7 @@ func TestEveryVariantApplies(t *testing.T) {
 		}
 		seen[v.Name] = true
 		for _, e := range v.Edits {
-			if !strings.HasPrefix(e.File, "internal/") && !strings.HasPrefix(e.File, "third_party/") || strings.HasSuffix(e.File, "_test.go") || e.Old == e.New {
+			if !strings.HasPrefix(e.File, "internal/") && !strings.HasPrefix(e.File, ".build/badger/") || strings.HasSuffix(e.File, "_test.go") || e.Old == e.New {
 				t.Errorf("%s does not change the product in %s", v.Name, e.File)
 			}
 		}

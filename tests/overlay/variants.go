@@ -141,10 +141,10 @@ var Variants = []Variant{
 
 	// A merge deletes the old tables though it could not make a new one, as in Badger's release.
 	{Name: "merge-ignores-failure", Seed: 69, Exact: true, Edits: []Edit{
-		{"third_party/badger/levels.go", "cd.failed.Store(&err)", ""}}},
+		{".build/badger/levels.go", "cd.failed.Store(&err)", ""}}},
 	// MANIFEST names a table that is not synced.
 	{Name: "table-not-synced", Seed: 1, Exact: true, Edits: []Edit{
-		{"third_party/badger/table/table.go", "err = mf.Fd.Sync()", ""}}},
+		{".build/badger/table/table.go", "err = mf.Fd.Sync()", ""}}},
 	// A failed sync of a write-ahead log counts as a good one.
 	{Name: "failed-sync-counts", Seed: 81, Exact: true, Edits: []Edit{
 		{"internal/store/sync.go", "err := s.wal.sync()", "_, err := s.wal.sync(), error(nil)"}}},

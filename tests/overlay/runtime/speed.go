@@ -46,14 +46,14 @@ var lessWork = []overlay.Edit{
 	after("internal/people/key.go", "// some keys fail only here\n", "goodKeys[string(p.Public)] = err == nil\n"),
 
 	// Badger looks for work twenty times a second.
-	edit("third_party/badger/levels.go", "time.NewTicker(50 * time.Millisecond)", "time.NewTicker(250 * time.Millisecond)"),
+	edit(".build/badger/levels.go", "time.NewTicker(50 * time.Millisecond)", "time.NewTicker(250 * time.Millisecond)"),
 
 	// It takes long to clear megabytes at each start of a node and for each table, and a run writes far less.
-	after("third_party/badger/skl/arena.go", "\t\"sync/atomic\"\n", "\"syscall\"\n"),
-	edit("third_party/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
+	after(".build/badger/skl/arena.go", "\t\"sync/atomic\"\n", "\"syscall\"\n"),
+	edit(".build/badger/skl/arena.go", "out := &Arena{buf: make([]byte, n)}", `buf, err := syscall.Mmap(-1, 0, int(n), syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_PRIVATE|syscall.MAP_ANON|syscall.MAP_NORESERVE)
 	y.Check(err)
 	out := &Arena{buf: buf}`),
-	edit("third_party/badger/table/builder.go", "sz := 2 * int(opts.TableSize)", "sz := 64 << 10"),
+	edit(".build/badger/table/builder.go", "sz := 2 * int(opts.TableSize)", "sz := 64 << 10"),
 	edit("internal/store/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
-	edit("third_party/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
+	edit(".build/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
 }

@@ -1,0 +1,24 @@
+package store
+
+import "github.com/dgraph-io/badger/v4"
+
+// badBlockCounter is a method that third_party/badger.patch adds to Badger.
+type badBlockCounter interface {
+	BadBlocks() uint64
+}
+
+// Patched reports whether this program was built with third_party/badger.patch, as the Makefile builds it.
+// The unpatched release reads and writes the same files, but can lose rows when the disk fails or fills up.
+func Patched() bool {
+	_, ok := any((*badger.DB)(nil)).(badBlockCounter)
+	return ok
+}
+
+// badBlocks returns how many blocks of tables this process could not read. Without the patch it is always 0.
+func badBlocks(db *badger.DB) uint64 {
+	counter, ok := any(db).(badBlockCounter)
+	if !ok {
+		return 0
+	}
+	return counter.BadBlocks()
+}
