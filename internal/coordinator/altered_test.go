@@ -16,7 +16,6 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -32,7 +31,7 @@ func TestAlteredRows(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		n.Stop()
 		alter := func(key []byte, row proto.Message, change func()) (was, is []byte) {
-			c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) (err error) {
+			c.Must(store.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) (err error) {
 				was, err = tx.Get(key)
 				c.Must(errors.Join(err, proto.Unmarshal(was, row)))
 				change()
@@ -43,7 +42,7 @@ func TestAlteredRows(t *testing.T) {
 		}
 		token, version := new(metapb.Token), new(metapb.VersionRow)
 		was, is := alter([]byte("d"+auth.TokenType+":"+id), token, func() { token.Prefixes = []string{"app"} })
-		c.Must(replica.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+		c.Must(store.Transact(ctx, n.Store, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
 			return core.ForgeSettingsDigest(tx, 't', was, is)
 		}))
 		n.Start()

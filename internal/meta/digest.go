@@ -73,7 +73,7 @@ func DigestOf(tx store.Txn, p dsv.Partition) ([32]byte, error) {
 	}
 	sum := headDigest(p, m.head)
 	head := string(headKey(p))
-	err = Scan(tx, Prefix(p), func(it store.Row) error {
+	err = store.Scan(tx, Prefix(p), func(it store.Row) error {
 		if string(it.Key) != head {
 			sum.add(hashRow(it.Key, it.Value))
 		}

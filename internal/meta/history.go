@@ -105,7 +105,7 @@ func intervalsOf(tx store.Txn, p dsv.Partition, path dsv.Path, n uint64, row *me
 	out := make([]Interval, 0, 1+row.GetEarlier())
 	if row.GetEarlier() > 0 {
 		prefix := intervalPrefix(p, path, n)
-		err := scan(tx, prefix, store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+		err := store.Walk(tx, prefix, store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
 			iv, err := unmarshal[metapb.Interval](it)
 			out = append(out, Interval{iv.GetFromUs(), iv.GetToUs(), iv.GetUndeletedBy(), iv.GetDeletedBy()})
 			return true, err
@@ -176,7 +176,7 @@ func History(tx store.Txn, p dsv.Partition, path dsv.Path, count func(Version) e
 	if err != nil || !ok {
 		return nil, err
 	}
-	err = scan(tx, versionPrefix(p, path), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+	err = store.Walk(tx, versionPrefix(p, path), store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
 		v, err := versionOfRow(s, tx, p, it)
 		if versions = append(versions, v); err == nil && count != nil {
 			err = count(v)

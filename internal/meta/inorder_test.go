@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // countedTxn counts the rows that are read.
@@ -25,7 +26,7 @@ func (c *countedTxn) Scan(prefix []byte, p store.Page) ([]store.Row, bool, error
 
 // In any order the answers are those of the store. Neighbours are read at once, and others one by one.
 func TestInOrder(t *testing.T) {
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	defer st.Close()
 	tx, err := st.Begin(t.Context(), store.ReadWrite)
 	if err != nil {
@@ -46,9 +47,9 @@ func TestInOrder(t *testing.T) {
 		at               func(int) int
 	}{
 		"neighbours": {rows + 9, 2, rows, func(i int) int { return i }},
-		"far apart":  {40, 80, 2 * readAhead, func(i int) int { return 100 * i }},
+		"far apart":  {40, 80, 2 * store.WindowRows, func(i int) int { return 100 * i }},
 		"backwards":  {rows, 2 * rows, 2 * rows, func(i int) int { return rows - i }},
-		"at random":  {rows, 2 * rows, 2 * rows * readAhead / worthIt, func(int) int { return rand.IntN(rows + 9) }},
+		"at random":  {rows, 2 * rows, 2 * rows * store.WindowRows / store.MinHits, func(int) int { return rand.IntN(rows + 9) }},
 	} {
 		counted := &countedTxn{Txn: tx}
 		ordered := InOrder(counted)

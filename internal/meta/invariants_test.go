@@ -43,7 +43,7 @@ type audit struct {
 }
 
 func (a *audit) rows(kind byte, visit func(store.Row) error) error {
-	return scan(a.tx, rowKey(a.p, kind, 0), store.Page{Limit: scanPage}, func(it store.Row) (bool, error) {
+	return store.Walk(a.tx, rowKey(a.p, kind, 0), store.Page{Limit: store.PageRows}, func(it store.Row) (bool, error) {
 		return true, visit(it)
 	})
 }

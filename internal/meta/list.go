@@ -29,9 +29,9 @@ type ListQuery struct {
 // means that another page follows: ask again after the last key.
 func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool, err error) {
 	base := secretPrefix(p, q.NS, len(q.Prefix))
-	page := store.Page{Limit: scanPage}
+	page := store.Page{Limit: store.PageRows}
 	if q.Limit > 0 {
-		page.Limit = min(q.Limit+1, scanPage)
+		page.Limit = min(q.Limit+1, store.PageRows)
 	}
 	if q.After != "" {
 		page.After = append(secretPrefix(p, q.NS, len(q.After)), q.After...)
@@ -40,7 +40,7 @@ func List(tx store.Txn, p dsv.Partition, q ListQuery) (names []Listed, more bool
 	if err != nil {
 		return nil, false, err
 	}
-	err = scan(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
+	err = store.Walk(tx, append(base, q.Prefix...), page, func(it store.Row) (bool, error) {
 		row, err := unmarshal[metapb.SecretRow](it)
 		if err != nil {
 			return false, err

@@ -122,7 +122,7 @@ func TestPartitionsInOneStoreAreStrangers(t *testing.T) {
 	})
 	// Deleting Prefix leaves the other.
 	a.write(func(tx store.Txn) {
-		if err := Scan(tx, Prefix(b.p), func(row store.Row) error { _, err := tx.Delete(row.Key); return err }); err != nil {
+		if err := store.Scan(tx, Prefix(b.p), func(row store.Row) error { _, err := tx.Delete(row.Key); return err }); err != nil {
 			t.Fatal(err)
 		}
 		if h := must(ReadHead(tx, b.p))(t); h.Offset != -1 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 var seeds = flag.Uint64("seeds", 40, "random logs to run through machine and twin")
@@ -74,7 +75,7 @@ func check(log []Input, reached map[string]int) (err error) {
 	if len(log) == 0 {
 		return nil
 	}
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	defer st.Close()
 	r := &run{st: st, w: newTwin(log[0].Partition), decided: map[dsv.TxID]bool{}, reached: reached}
 	defer func() {
@@ -132,7 +133,7 @@ func (r *run) step(in Input) {
 
 // replay applies the log again, encoded and decoded, split otherwise.
 func (r *run) replay(log []Input) {
-	again := store.OpenMemory()
+	again := badger.OpenMemory()
 	defer again.Close()
 	rest := rand.New(rand.NewPCG(uint64(len(log)), 1))
 	for len(log) > 0 {

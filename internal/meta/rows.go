@@ -12,9 +12,6 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// scanPage is how many rows a walk reads at a time.
-const scanPage = 256
-
 // ErrCorrupt says that a row is not one that this package wrote. The partition has
 // to be rebuilt from the log.
 var ErrCorrupt = errors.New("meta: damaged row")
@@ -42,30 +39,6 @@ func unmarshal[T any, P message[T]](it store.Row) (P, error) {
 		return row, corrupt(it.Key, err)
 	}
 	return row, nil
-}
-
-// Scan calls visit with every row under prefix, until it returns an error.
-func Scan(tx store.Txn, prefix []byte, visit func(store.Row) error) error {
-	return scan(tx, prefix, store.Page{Limit: scanPage, Bytes: 1 << 20}, func(it store.Row) (bool, error) { return true, visit(it) })
-}
-
-// scan walks the rows under prefix, page by page, until visit returns false.
-func scan(tx store.Txn, prefix []byte, page store.Page, visit func(store.Row) (bool, error)) error {
-	for {
-		items, more, err := tx.Scan(prefix, page)
-		if err != nil {
-			return err
-		}
-		for _, it := range items {
-			if more, err := visit(it); err != nil || !more {
-				return err
-			}
-		}
-		if !more || len(items) == 0 {
-			return nil
-		}
-		page.After, page.From = items[len(items)-1].Key, nil
-	}
 }
 
 // machine is one partition of a Run: its head, the current record and the effects

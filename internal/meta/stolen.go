@@ -67,7 +67,7 @@ func ListExposed(tx store.Txn, p dsv.Partition, k int, clean int64) (out []Expos
 	if theft = slices.Max(t); theft == clean {
 		return nil, theft, nil
 	}
-	err = Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
+	err = store.Scan(tx, rowKey(p, kindSecret, 0), func(it store.Row) error {
 		row, err := unmarshal[metapb.SecretRow](it)
 		if err != nil {
 			return err

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // second and start are log time in µs; start is the append time of CONFIG.
@@ -26,7 +27,7 @@ const (
 
 // newStore is an empty store.
 func newStore(t testing.TB) store.Store {
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	t.Cleanup(func() {
 		if err := st.Close(); err != nil {
 			t.Error(err)

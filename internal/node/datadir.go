@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // A node has its store and the check of its root key in its data directory.
@@ -29,15 +30,22 @@ func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, re
 func exists(path string) bool { _, err := os.Stat(path); return err == nil }
 
 // openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
-func (n *Node) openStore(ctx context.Context, root *keeper.Root) (st *store.Badger, err error) {
+func (n *Node) openStore(ctx context.Context, root *keeper.Root) (store.Backend, error) {
 	if n.world.Memory {
-		return store.OpenMemory(), nil
+		return badger.OpenMemory(), nil
 	}
-	opt := store.Options{Dir: n.storeDir(), EncryptionKey: root.Derive("store"), Logger: n.log,
+	opt := badger.Options{Dir: n.storeDir(), EncryptionKey: root.Derive("store"), Logger: n.log,
 		FreeFloor: int64(n.cfg.Limits.FreeFloorBytes), Ballast: int64(n.cfg.Limits.BallastBytes)}
 	defer opt.EncryptionKey.Wipe()
-	err = n.withRoom(ctx, func() (err error) { st, err = store.OpenBadger(opt); return err })
-	return st, err
+	var st *badger.Store
+	err := n.withRoom(ctx, func() (err error) {
+		st, err = badger.Open(opt)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return st, nil
 }
 
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from

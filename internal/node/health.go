@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/sleep"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -131,7 +131,7 @@ func (n *Node) refusal() string {
 		return "has a fault in its configuration, or in another file that it needs: its log says which. Mend that before it restarts"
 	case n.staleKeepers() && !n.reshared():
 		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"
-	case floor > 0 && free >= 0 && !store.CouldOpen(n.storeDir(), free):
+	case floor > 0 && free >= 0 && !badger.CouldOpen(n.storeDir(), free):
 		return "has no room to open its store again: free bytes or inodes on its disk before it restarts"
 	}
 	return ""

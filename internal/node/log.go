@@ -46,7 +46,7 @@ func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
 // state, so the node waits for it.
 func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Generation, err error) {
 	has := false
-	err = replica.View(ctx, st, func(tx store.Txn) (err error) {
+	err = store.View(ctx, st, func(tx store.Txn) (err error) {
 		if g, err = replica.ReadGeneration(tx); err == nil {
 			_, has, err = meta.ReadConfig(tx, commitlog.Control)
 		}

@@ -18,7 +18,7 @@ import (
 type opened struct {
 	rowKey, backupKey dsv.Secret
 
-	store  *store.Badger
+	store  store.Backend
 	log    *commitlog.Log
 	rep    *replica.Replica
 	runner *txn.Runner

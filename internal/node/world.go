@@ -5,7 +5,6 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"runtime/debug"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -76,19 +75,4 @@ func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {
 		return given, nil
 	}
 	return identity.ReadKeyFile(path)
-}
-
-// Software returns the name and the revision of this build.
-func Software() string {
-	if info, ok := debug.ReadBuildInfo(); ok {
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-				return "dsv " + s.Value[:12]
-			}
-		}
-		if v := info.Main.Version; v != "" && v != "(devel)" {
-			return "dsv " + v
-		}
-	}
-	return "dsv devel"
 }

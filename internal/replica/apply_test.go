@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -58,7 +59,7 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 			last.Stage(1, 2, 3, 4)
 			off = last.Commit()
 		}
-		s := &small{Store: store.OpenMemory(), limit: 8 << 10}
+		s := &small{Store: badger.OpenMemory(), limit: 8 << 10}
 		n := c.Nodes[0]
 		n.Store = s
 		n.Start()

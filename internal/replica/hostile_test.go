@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // reader is a replica of n1 that is handed its records instead of reading a log.
@@ -49,7 +49,7 @@ func newReader(t testing.TB) *reader {
 		t.Fatal(err)
 	}
 	r.first = &metapb.Record{Body: &metapb.Record_Config{Config: config}}
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	r.rep, err = New(Config{Node: "n1", ClusterID: r.conf.ClusterID, Quorum: r.conf.Q, Partitions: 1,
 		Store: st, Log: new(commitlog.Log), RowKey: dsv.SecretOf(make([]byte, 32)), MemberKey: dsv.SecretOf(seed), Clean: true})

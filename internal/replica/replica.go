@@ -246,7 +246,7 @@ func (r *Replica) fail(err error) {
 
 // View runs f on a snapshot of the newest applied state.
 func (r *Replica) View(f func(store.Txn) error) error {
-	return r.storeError(View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
+	return r.storeError(store.View(context.Background(), r.cfg.Store, f)) // reading waits for nobody
 }
 
 // Read is Replica.View for an f with a result.
@@ -259,7 +259,7 @@ func Read[T any](r *Replica, f func(store.Txn) (T, error)) (v T, err error) {
 // when all that f wrote and read is on the disk. ctx only limits the wait for the
 // transaction to begin.
 func (r *Replica) change(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
-	return r.storeError(Transact(ctx, r.cfg.Store, mode, withSync, f))
+	return r.storeError(store.Transact(ctx, r.cfg.Store, mode, withSync, f))
 }
 
 // sync returns when all that is committed is on the disk.
@@ -272,7 +272,7 @@ func (r *Replica) sync(ctx context.Context) error {
 // shards are looked at anyway.
 func (r *Replica) changeShards(ctx context.Context, mode store.Mode, commit func(store.Txn) error, f func(tx store.Txn, out *applied) error) error {
 	out := &applied{}
-	err := Transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
+	err := store.Transact(ctx, r.cfg.Store, mode, commit, func(tx store.Txn) error { return f(tx, out) })
 	if err == nil {
 		r.publish(out)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/crypt"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
@@ -139,7 +138,7 @@ func readStaged(tx store.Txn, t dsv.TxID) (*staged, error) {
 
 // eachStaged calls visit with every row 'x'.
 func eachStaged(tx store.Txn, visit func(dsv.TxID, *staged) error) error {
-	return meta.Scan(tx, []byte("rx"), func(row store.Row) error {
+	return store.Scan(tx, []byte("rx"), func(row store.Row) error {
 		t, err1 := dsv.TxIDFromBytes(row.Key[2:])
 		s, err2 := decodeStaged(row.Value)
 		if err1 != nil || err2 != nil {

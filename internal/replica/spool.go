@@ -18,7 +18,7 @@ var spoolPrefix = []byte{'r', 'z'}
 
 // Spool stores piece number n of a state. Number 0 is nil, and stands for dropping the state before it.
 func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, piece *metapb.State) error {
-	return Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+	return store.Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 		return putMessage(tx, binary.BigEndian.AppendUint32(partKey('z', p), n), piece)
 	})
 }
@@ -33,7 +33,7 @@ func DropSpool(ctx context.Context, st store.Store) error {
 func Unspool(ctx context.Context, st store.Store, log int) (done bool, err error) {
 	var rows []store.Row
 	for page, more := (store.Page{Limit: 1}), true; more; page.After = rows[0].Key {
-		if err = View(ctx, st, func(tx store.Txn) (err error) { rows, more, err = tx.Scan(spoolPrefix, page); return err }); err != nil || len(rows) == 0 {
+		if err = store.View(ctx, st, func(tx store.Txn) (err error) { rows, more, err = tx.Scan(spoolPrefix, page); return err }); err != nil || len(rows) == 0 {
 			return false, err
 		}
 		p, piece := dsv.Partition(binary.BigEndian.Uint16(rows[0].Key[2:])), new(metapb.State)

@@ -140,7 +140,7 @@ func EachOfCopy(tx store.Txn, each func(*metapb.State) error) error {
 // eachUndamaged is eachPiece without the shards that are known to be damaged.
 func eachUndamaged(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
 	damaged := map[string]bool{}
-	err := meta.Scan(tx, []byte("rh"), func(row store.Row) error {
+	err := store.Scan(tx, []byte("rh"), func(row store.Row) error {
 		if h, err := decodeHole(row.Key, row.Value); err == nil && h.State == ShardDamaged { // a damaged note must not stop a backup
 			damaged[string(shardKey(h.Set))] = true
 		}
@@ -193,7 +193,7 @@ func EachOfState(tx store.Txn, p dsv.Partition, sums [][]byte, each func(*metapb
 func eachPiece(tx store.Txn, prefixes [][]byte, each func(*metapb.State) error) error {
 	piece, size := new(metapb.State), 0
 	for _, prefix := range prefixes {
-		err := meta.Scan(tx, prefix, func(r store.Row) error {
+		err := store.Scan(tx, prefix, func(r store.Row) error {
 			if size > 0 && size+len(r.Key)+len(r.Value) > stateBytes {
 				if err := each(piece); err != nil {
 					return err
@@ -245,7 +245,7 @@ func DropCopy(ctx context.Context, st store.Store) error { return drop(ctx, st, 
 func drop(ctx context.Context, st store.Store, prefixes [][]byte) error {
 	for _, prefix := range prefixes {
 		for more := true; more; {
-			err := Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
+			err := store.Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) error {
 				rows, m, err := tx.Scan(prefix, store.Page{Limit: 1024})
 				more = m
 				for _, r := range rows {
@@ -306,7 +306,7 @@ func AddRows(ctx context.Context, st store.Store, piece *metapb.State) error {
 }
 
 func addRows(ctx context.Context, st store.Store, piece *metapb.State, prefixes [][]byte) error {
-	return Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) (err error) {
+	return store.Transact(ctx, st, store.ReadWriteReserve, noSync, func(tx store.Txn) (err error) {
 		for _, r := range piece.GetRows() {
 			if err == nil && under(prefixes, r.GetKey()) {
 				err = tx.Put(r.GetKey(), r.GetValue())
@@ -349,32 +349,14 @@ func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bo
 	} else if g.Restored {
 		row[4] = 'r'
 	}
-	return Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
+	return store.Transact(ctx, st, store.ReadWriteReserve, withSync, func(tx store.Txn) error {
 		was, err := ReadGeneration(tx)
 		if err != nil || was.Number != g.Number { // else these rows may prove that Kafka has lost records
-			err = meta.Scan(tx, []byte{'r', 'e'}, func(row store.Row) error { _, err := tx.Delete(row.Key); return err })
+			err = store.Scan(tx, []byte{'r', 'e'}, func(row store.Row) error { _, err := tx.Delete(row.Key); return err })
 		}
 		if err == nil && recheck {
 			err = tx.Put(uncheckedKey, []byte{1})
 		}
 		return errors.Join(err, tx.Put(generationKey, row))
 	})
-}
-
-// Transact runs f in a transaction and commits it, unless f returns an error.
-func Transact(ctx context.Context, st store.Store, mode store.Mode, commit, f func(store.Txn) error) error {
-	tx, err := st.Begin(ctx, mode)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = tx.Abort() }()
-	if err := f(tx); err != nil {
-		return err
-	}
-	return commit(tx)
-}
-
-// View runs f on a snapshot.
-func View(ctx context.Context, st store.Store, f func(store.Txn) error) error {
-	return Transact(ctx, st, store.ReadOnly, func(store.Txn) error { return nil }, f)
 }

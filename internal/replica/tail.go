@@ -95,7 +95,7 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 	}()
 	var back int64
 	for _, in := range records {
-		if err := Transact(ctx, st, store.ReadWrite, noSync, func(tx store.Txn) error {
+		if err := store.Transact(ctx, st, store.ReadWrite, noSync, func(tx store.Txn) error {
 			conf, _, err := meta.ReadConfig(tx, in.Partition)
 			head, err2 := meta.ReadHead(tx, in.Partition)
 			switch back += max(0, head.At-meta.AppendTime(in.AppendTime)); {
@@ -119,7 +119,7 @@ func Replay(ctx context.Context, st store.Store, records []meta.Input) (err erro
 // CatchUp applies the CONFIGs that the state in a store has missed, because a new log lost them before they were
 // read. No later log could bring them: the CONFIG that begins a log counts only there. configs are all that have counted.
 func CatchUp(ctx context.Context, st store.Store, p dsv.Partition, configs []*metapb.Config) error {
-	return Transact(ctx, st, store.ReadWrite, noSync, func(tx store.Txn) error {
+	return store.Transact(ctx, st, store.ReadWrite, noSync, func(tx store.Txn) error {
 		now, _, err := meta.ReadConfig(tx, p)
 		head, err2 := meta.ReadHead(tx, p)
 		if err = errors.Join(err, err2); err != nil {

@@ -40,7 +40,7 @@ func (rows tokenRows) find(tx store.Txn, id string) (*metapb.Token, error) {
 
 // each calls visit with all tokens in the order of their ids, until it returns an error.
 func (rows tokenRows) each(tx store.Txn, visit func(*metapb.Token) error) error {
-	return meta.Scan(tx, []byte(rows), func(row store.Row) error {
+	return store.Scan(tx, []byte(rows), func(row store.Row) error {
 		t, err := decodeToken(row.Value)
 		if err != nil {
 			return err

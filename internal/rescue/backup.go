@@ -113,7 +113,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 	h := Header{Format: backupFormat, Cluster: s.Backup.Cluster, ClusterID: s.ClusterID, Node: s.Backup.Node, Time: time.Now().UTC()}
 	for h.Behind = s.Fresh != nil && !s.Fresh(true); ; time.Sleep(50 * time.Millisecond) {
 		done := false
-		err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+		err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 			h.Lacks, err = replica.Lacks(tx)
 			h.Unsure = s.Whole != nil && !s.Whole()
 			current := s.Current == nil || s.Current()
@@ -258,7 +258,7 @@ func unseal(path string, key dsv.Secret, each func(*metapb.State) error) (Header
 
 // Restore puts a backup into a store. The store then waits for a log that was made anew (see Follow).
 func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) error {
-	if err := replica.View(ctx, st, func(tx store.Txn) error {
+	if err := store.View(ctx, st, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
 		_, has, err2 := meta.ReadConfig(tx, commitlog.Control)
 		if err = errors.Join(err, err2); err == nil && has && !g.Restored {
@@ -281,5 +281,5 @@ func Restore(ctx context.Context, path string, st store.Store, key dsv.Secret) e
 	if _, err := unseal(path, key, func(rows *metapb.State) error { return replica.AddRows(ctx, st, rows) }); err != nil {
 		return err
 	}
-	return replica.Transact(ctx, st, store.ReadOnly, store.Txn.Commit, func(store.Txn) error { return nil }) // the caller deletes the file: all rows must be on the disk
+	return store.Transact(ctx, st, store.ReadOnly, store.Txn.Commit, func(store.Txn) error { return nil }) // the caller deletes the file: all rows must be on the disk
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -36,7 +35,7 @@ func TestAStateLeavesWhatOtherPartitionsHaveRead(t *testing.T) {
 	trimming(t, func(c *core.Cluster) {
 		away := c.Nodes[3]
 		behindATrim(c, away)
-		c.Must(replica.View(ctx, away.Store, func(tx store.Txn) error {
+		c.Must(store.View(ctx, away.Store, func(tx store.Txn) error {
 			if rows, _, err := tx.Scan([]byte("re"), store.Page{}); err != nil || len(rows) != 2 || rows[0].Key[2] != 0xff {
 				t.Errorf("want the two rows of the control topic, got %q, %v", rows, err)
 			}

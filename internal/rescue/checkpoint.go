@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -30,7 +29,7 @@ func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv
 		return nil, err
 	}
 	lacks := map[dsv.Partition]commitlog.Span{}
-	return lacks, replica.View(ctx, st, func(tx store.Txn) error {
+	return lacks, store.View(ctx, st, func(tx store.Txn) error {
 		for p := range dsv.Partition(cfg.Partitions) {
 			if next, err := nextIn(l, tx, p); err != nil {
 				return err
@@ -62,7 +61,7 @@ func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, er
 		return false, err
 	}
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
-	if err := replica.View(ctx, st, func(tx store.Txn) (err error) { _, t.known, err = configs(tx); return err }); err != nil {
+	if err := store.View(ctx, st, func(tx store.Txn) (err error) { _, t.known, err = configs(tx); return err }); err != nil {
 		return false, err
 	}
 	c, err := readControl(ctx, cfg, t.known)
@@ -130,7 +129,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 			return false, nil
 		}
 		if compare {
-			if err := replica.View(ctx, t.st, func(tx store.Txn) error { return keepsChanges(tx, p, changes[p]) }); err != nil {
+			if err := store.View(ctx, t.st, func(tx store.Txn) error { return keepsChanges(tx, p, changes[p]) }); err != nil {
 				return false, err
 			}
 		}
@@ -153,7 +152,7 @@ func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[d
 // keepsChanges refuses a state that lacks a change which the store has. No record takes one back. But k owners
 // confirm whatever the brokers have shown them, and these can leave records out or put them in another order.
 func keepsChanges(tx store.Txn, p dsv.Partition, state *meta.Diff) error {
-	return meta.Scan(tx, meta.Prefix(p), func(r store.Row) error {
+	return store.Scan(tx, meta.Prefix(p), func(r store.Row) error {
 		if state.Lacks(&metapb.State{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}) != nil {
 			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: run dsvctl log rebuild --close", ErrNoState, p)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
@@ -84,7 +85,7 @@ func TestTrimmedLog(t *testing.T) {
 
 func storeOf(n *core.Node) store.Store {
 	if n.Store == nil {
-		n.Store = store.OpenMemory()
+		n.Store = badger.OpenMemory()
 	}
 	return n.Store
 }
@@ -121,7 +122,7 @@ func TestForgedCheckpoint(t *testing.T) {
 		confirm(sums[0], now, a, liar)
 		write(oldPieces)
 		write(pieces)
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		_, err := rescue.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler))
 		c.Must(err)
@@ -160,7 +161,7 @@ func TestLargeCheckpoint(t *testing.T) {
 		for _, n := range []*core.Node{a, b} {
 			c.Append(0, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: n.Confirm(0, now, sums[0])}})
 		}
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		done := make(chan error, 1)
 		begin := func() {
@@ -265,7 +266,7 @@ func TestAnHeirBeginsWithACheckpoint(t *testing.T) {
 func TestNoCheckpoint(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		if behind, err := rescue.Behind(ctx, st, logConfig(c)); behind || err == nil {
 			t.Errorf("a node could begin: %v", err)

@@ -18,7 +18,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -227,7 +227,7 @@ func TestFirstStateIsTrimmedMeanwhile(t *testing.T) {
 			}
 		})
 		trim := atLog(func() { c.Must(m.Trim(ctx, 0, c.AppendAs(m.Log, 0, tick))) })
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		_, err := rescue.Follow(limited, st, logConfig(c), slog.New(slog.NewTextHandler(trim, nil)))
 		stop()
 		wg.Wait()

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -53,7 +54,7 @@ func forge(c *core.Cluster, st store.Store, p dsv.Partition, key []byte, row pro
 	head := new(metapb.HeadRow)
 	edit(append(meta.Prefix(p), 'h'), head, func() {
 		sum := make([]byte, sha256.Size)
-		c.Must(meta.Scan(tx, meta.Prefix(p), func(r store.Row) error {
+		c.Must(store.Scan(tx, meta.Prefix(p), func(r store.Row) error {
 			if r.Key[3] != 'h' {
 				h, carry := sha256.Sum256(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(r.Key))), r.Key, r.Value)), 0
 				for i := range sum {
@@ -70,7 +71,7 @@ func forge(c *core.Cluster, st store.Store, p dsv.Partition, key []byte, row pro
 
 // copyOf returns a store with the state of a node.
 func copyOf(c *core.Cluster, n *core.Node) store.Store {
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	c.T.Cleanup(func() { _ = st.Close() })
 	n.View(func(tx store.Txn) error {
 		return replica.EachOfCopy(tx, func(rows *metapb.State) error { return replica.AddRows(ctx, st, rows) })

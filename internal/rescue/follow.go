@@ -177,7 +177,7 @@ func Read(ctx context.Context, l *commitlog.Log, patience time.Duration, each fu
 // error.
 func Follow(ctx context.Context, st store.Store, cfg commitlog.Config, log *slog.Logger) (replica.Generation, error) {
 	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
-	if err := replica.View(ctx, st, func(tx store.Txn) (err error) {
+	if err := store.View(ctx, st, func(tx store.Txn) (err error) {
 		if t.now, err = replica.ReadGeneration(tx); err == nil {
 			t.own, t.known, err = configs(tx)
 		}
@@ -282,7 +282,7 @@ func (t *taking) plan(cfg commitlog.Config) error {
 			place = c.made.Places[i]
 		}
 		begin, need := spans[i].Begin, t.settings && p == commitlog.Control
-		if err := replica.View(t.ctx, t.st, func(tx store.Txn) error {
+		if err := store.View(t.ctx, t.st, func(tx store.Txn) error {
 			if follows {
 				next, err := nextIn(l, tx, p)
 				need = need || !t.settings && p != commitlog.Control && next < begin

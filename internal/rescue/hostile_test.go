@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/core"
@@ -263,7 +264,7 @@ func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
 	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
 	c.Must(err)
 	defer l.Close()
-	closed := store.OpenMemory()
+	closed := badger.OpenMemory()
 	c.Must(closed.Close())
 	go func() {
 		if conn, err := l.Accept(); err == nil {

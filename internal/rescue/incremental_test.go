@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -60,7 +61,7 @@ func sourceOf(st store.Store, conf meta.Config) rescue.Source {
 
 // twoBackups returns a store and two backups of it. Between them rows came, changed and went.
 func twoBackups(t *testing.T) (st store.Store, older, newer []byte) {
-	st = store.OpenMemory()
+	st = badger.OpenMemory()
 	t.Cleanup(func() { st.Close() })
 	conf, signed := alone(t)
 	s := sourceOf(st, conf)
@@ -96,7 +97,7 @@ func shardRows(t *testing.T, st store.Store) []store.Row {
 }
 
 func restored(t *testing.T, backup []byte) ([]store.Row, error) {
-	st, path := store.OpenMemory(), filepath.Join(t.TempDir(), "b")
+	st, path := badger.OpenMemory(), filepath.Join(t.TempDir(), "b")
 	defer st.Close()
 	must(t, os.WriteFile(path, backup, 0o600))
 	err := rescue.Restore(ctx, path, st, backupKey)

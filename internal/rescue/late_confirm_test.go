@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -70,7 +71,7 @@ func TestALateConfirmHidesNoState(t *testing.T) {
 			write(c, "K", fmt.Sprint(time.Now()), n1)
 			time.Sleep(8 * time.Second)
 		}
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		_, err = rescue.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler))
 		if err != nil {

@@ -8,13 +8,14 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
 // backUp returns a store for each node, as it is when the node has read a backup of now.
 func backUp(c *core.Cluster) (copies []store.Store) {
 	for _, n := range c.Nodes {
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		c.Must(replica.SetGeneration(ctx, st, replica.Generation{Restored: true}, true))
 		n.View(func(tx store.Txn) error {
 			return replica.EachOfCopy(tx, func(rows *metapb.State) error { return replica.AddRows(ctx, st, rows) })

@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
 )
@@ -142,7 +143,7 @@ func newest(c *core.Cluster, want int) {
 func follow(c *core.Cluster, n *core.Node) {
 	c.T.Helper()
 	if n.Store == nil {
-		n.Store = store.OpenMemory()
+		n.Store = badger.OpenMemory()
 	}
 	_, err := rescue.Follow(ctx, n.Store, logConfig(c), slog.New(slog.DiscardHandler))
 	c.Must(err)
@@ -325,7 +326,7 @@ func TestLostWhileANodeReadsIt(t *testing.T) {
 			n.Stop()
 		}
 		begin(c, 0).fill(c, c.Nodes[0].Store, 0) // as if that partition was still to be read
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		time.AfterFunc(time.Second, func() { c.Must(faults.Recreate(c.Broker, "test.log.1")) })
 		if g, err := rescue.Follow(ctx, st, logConfig(c), slog.New(slog.DiscardHandler)); err == nil {
@@ -358,7 +359,7 @@ func TestBackup(t *testing.T) {
 		whole, err := os.ReadFile(newer)
 		c.Must(err)
 		head := 4 + int(binary.BigEndian.Uint32(whole))
-		st := store.OpenMemory()
+		st := badger.OpenMemory()
 		defer st.Close()
 		for name, bad := range map[string][]byte{
 			"cut in the end": whole[:len(whole)-1], "cut in the rows": whole[:head+100], "cut behind the header": whole[:head], "empty": nil,

@@ -212,7 +212,7 @@ func (s *Source) judge(q *question, fields [][]byte) error {
 	var conf meta.Config
 	if s.Config != nil { // any stranger gets so far, and the store has a CONFIG for each partition
 		conf = s.Config()
-	} else if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) { _, conf, err = configs(tx); return err }); err != nil {
+	} else if err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) { _, conf, err = configs(tx); return err }); err != nil {
 		return err
 	}
 	if conf.Epoch == 0 {
@@ -230,7 +230,7 @@ func (s *Source) Report() (r Report, err error) {
 	if s.LacksKeepers != nil {
 		r.LacksKeepers = s.LacksKeepers()
 	}
-	err = replica.View(context.Background(), s.Store, func(tx store.Txn) error {
+	err = store.View(context.Background(), s.Store, func(tx store.Txn) error {
 		g, err := replica.ReadGeneration(tx)
 		if err != nil {
 			return err
@@ -295,7 +295,7 @@ func answer(conn io.Writer, r Report, fault error) error {
 
 // Rows calls each with every piece of a partition's State, Tail or Shards, as of one instant.
 func (s *Source) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	return replica.View(ctx, s.Store, func(tx store.Txn) error {
+	return store.View(ctx, s.Store, func(tx store.Txn) error {
 		switch what {
 		case Tail:
 			return replica.EachOfTail(tx, p, each)
@@ -318,7 +318,7 @@ func (s *Source) close(conn io.Reader) error {
 		return err
 	}
 	var configs []*metapb.Config
-	if err := replica.View(context.Background(), s.Store, func(tx store.Txn) (err error) { configs, err = replica.Configs(tx); return err }); err != nil {
+	if err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) { configs, err = replica.Configs(tx); return err }); err != nil {
 		return err
 	}
 	if !onlyCloses(configs, last) {

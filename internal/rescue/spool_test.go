@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -44,7 +45,7 @@ func TestACrashLeavesAWholeState(t *testing.T) {
 		after, _ := stateOf(c, a.Store)
 		noLog, quiet, resumed := commitlog.Config{}, slog.New(slog.DiscardHandler), 0
 		for steps, crashed := 0, true; crashed; steps++ {
-			st := store.OpenMemory()
+			st := badger.OpenMemory()
 			view(c, b.Store, func(tx store.Txn) error {
 				return replica.EachOfCopy(tx, func(p *metapb.State) error { return replica.AddRows(ctx, st, p) })
 			})

@@ -23,7 +23,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // newLog is a log whose topics were made just now.
@@ -211,7 +211,7 @@ func (r *Runner) checkNodes(ctx context.Context, nodes []*reported, generation i
 // spoiled reports whether somebody has deleted records of a complete log that no node follows yet, so that none
 // can. Then this directory forgets the CONFIG of that log.
 func (r *Runner) spoiled(ctx context.Context, cfg commitlog.Config, generation int) (bool, error) {
-	empty := store.OpenMemory()
+	empty := badger.OpenMemory()
 	defer func() { _ = empty.Close() }()
 	cfg.Generation = generation
 	_, why := rescue.Behind(ctx, empty, cfg)

@@ -205,7 +205,7 @@ func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 				if head.Offset--; !strings.HasPrefix(how, "control") {
 					head.Offset = 0
 				}
-				a.Must(meta.Scan(tx, meta.Prefix(0), func(r store.Row) error {
+				a.Must(store.Scan(tx, meta.Prefix(0), func(r store.Row) error {
 					if string(r.Key) != string(hk) {
 						h := sha256.Sum256(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(r.Key))), r.Key, r.Value))
 						slices.Reverse(h[:])

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -31,7 +32,7 @@ func rowsOf(n *core.Node) (all []*metapb.State) {
 
 // restarted is a node that has these rows, and knows of no damage.
 func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	for _, p := range rows {
 		noFault(t, replica.AddRows(t.Context(), st, p))
 	}

@@ -15,18 +15,19 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // A copy of the directory still names brokers whose log the nodes have left. A key that is replaced there would go on counting.
 func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	l, ctx := begin(t), t.Context()
 	do(t, Options{Dir: l.Dir})
-	r, st := commandIn(t, l, io.Discard), store.OpenMemory()
+	r, st := commandIn(t, l, io.Discard), badger.OpenMemory()
 	defer st.Close()
 	first, _, err := r.t.config()
 	noFault(t, err)
 	noFault(t, replica.SetGeneration(ctx, st, replica.Generation{Number: 1, Whole: true}, false))
-	noFault(t, replica.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
+	noFault(t, store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
 		_, err := meta.KeepConfig(tx, commitlog.Control, 0, first)
 		return err
 	}))

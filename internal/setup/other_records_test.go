@@ -177,7 +177,7 @@ func TestDecoysInABackup(t *testing.T) {
 				hk, head, sum := append(meta.Prefix(0), 'h'), new(metapb.HeadRow), new(big.Int)
 				b, _ = tx.Get(hk)
 				a.Must(proto.Unmarshal(b, head))
-				a.Must(meta.Scan(tx, meta.Prefix(0), func(r store.Row) error {
+				a.Must(store.Scan(tx, meta.Prefix(0), func(r store.Row) error {
 					if string(r.Key) != string(hk) {
 						h := sha256.Sum256(slices.Concat(binary.BigEndian.AppendUint16(nil, uint16(len(r.Key))), r.Key, r.Value))
 						slices.Reverse(h[:])

@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/rescue"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // Rebuilding is how the operator wants the log to be made anew.
@@ -145,7 +145,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := cmp.Or(r.moved(), r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {
 		return err
 	}
-	copies := store.OpenMemory()
+	copies := badger.OpenMemory()
 	defer func() { _ = copies.Close() }()
 	if err := l.catchUp(ctx, copies, places, from); err != nil {
 		return err

@@ -62,7 +62,7 @@ func (r *robbed) follow(n *core.Node) (replica.Generation, error) {
 		n.Reopen()
 	}
 	rows := func() (count int) {
-		r.Must(replica.View(r.t.Context(), n.Store, func(tx store.Txn) (err error) { count, err = tx.Count(meta.Prefix(0)); return err }))
+		r.Must(store.View(r.t.Context(), n.Store, func(tx store.Txn) (err error) { count, err = tx.Count(meta.Prefix(0)); return err }))
 		return count
 	}
 	before := rows()
@@ -162,7 +162,7 @@ func (r *robbed) seizedState(end int64) *metapb.State {
 	var headRow *metapb.Row
 	r.Nodes[0].View(func(tx store.Txn) error {
 		h, _ := meta.ReadHead(tx, 0)
-		return meta.Scan(tx, meta.Prefix(0), func(s store.Row) error {
+		return store.Scan(tx, meta.Prefix(0), func(s store.Row) error {
 			row, conf, asHead := &metapb.Row{Key: s.Key, Value: s.Value}, new(metapb.ConfigRow), new(metapb.HeadRow)
 			switch {
 			case proto.Unmarshal(s.Value, conf) == nil && conf.GetClusterId() == r.old.ClusterID:

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // candidate is a state that some nodes have of a partition. Its witnesses are these nodes, and those from whose states
@@ -70,7 +71,7 @@ func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *replica.T
 	if records == nil {
 		return false
 	}
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	defer func() { _ = st.Close() }()
 	if copyState(ctx, st, p, n) != nil || replica.Replay(ctx, st, records) != nil {
 		return false
@@ -85,7 +86,7 @@ func copyState(ctx context.Context, st store.Store, p dsv.Partition, same ...*re
 }
 
 func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Place, err error) {
-	err = replica.View(ctx, st, func(tx store.Txn) (err error) { at, err = replica.Place(tx, p); return err })
+	err = store.View(ctx, st, func(tx store.Txn) (err error) { at, err = replica.Place(tx, p); return err })
 	return at, err
 }
 

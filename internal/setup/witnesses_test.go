@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -58,7 +59,7 @@ func stopApart(t *testing.T) *apart {
 
 // node is what a node with these rows reports, after change has altered its store.
 func (a *apart) node(i int, change func(store.Store)) *reported {
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	a.T.Cleanup(func() { _ = st.Close() })
 	for _, p := range a.rows[i] {
 		a.Must(replica.AddRows(a.T.Context(), st, p))
@@ -95,7 +96,7 @@ func (a *apart) taken(nodes []*reported, newest bool) string {
 
 func (a *apart) edit(f func(store.Txn) error) func(store.Store) {
 	return func(st store.Store) {
-		a.Must(replica.Transact(a.T.Context(), st, store.ReadWrite, store.Txn.Commit, f))
+		a.Must(store.Transact(a.T.Context(), st, store.ReadWrite, store.Txn.Commit, f))
 	}
 }
 
@@ -314,7 +315,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	cfg := c.LogConfig("tool", dsv.NewIncarnation())
 	cfg.Generation = after
 	c.Must(l.begin(ctx, cfg, c.Operator))
-	copies := store.OpenMemory()
+	copies := badger.OpenMemory()
 	c.T.Cleanup(func() { _, _ = copies.Close(), l.Close() })
 	c.Must(l.catchUp(ctx, copies, places, from))
 	next := l.now

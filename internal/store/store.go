@@ -1,15 +1,10 @@
 package store
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
-	"os"
-
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/disk"
+	"time"
 )
 
 // Errors of this package, for errors.Is.
@@ -33,11 +28,10 @@ var (
 // The longest key and the longest value, in bytes.
 const (
 	MaxKey   = 32 << 10
-	MaxValue = valueThreshold - 1
+	MaxValue = 1<<20 - 1
 )
 
 // Store is an ordered map of bytes to bytes with serializable transactions.
-// OpenBadger and OpenMemory return one; both pass one conformance suite.
 type Store interface {
 	// Begin starts a transaction on the newest committed state. Only one that may write
 	// can be open at a time: Begin waits until the one before has ended, or ctx. After a
@@ -55,7 +49,7 @@ type Mode uint8
 const (
 	ReadOnly Mode = iota
 	ReadWrite
-	// ReadWriteReserve is ReadWrite that may also use half of Options.FreeFloor. It is for
+	// ReadWriteReserve is ReadWrite that may also use half of the free space that is kept in reserve. It is for
 	// work that must go on when new work is refused.
 	ReadWriteReserve
 )
@@ -114,41 +108,5 @@ type Page struct {
 	Bytes int    // no further row is returned once the values have so many; 0: no limit
 }
 
-// Options of OpenBadger.
-type Options struct {
-	// Dir is the directory of the store. It is made if it is missing.
-	Dir string
-	// EncryptionKey is 32 bytes. The store keeps a copy until Close.
-	EncryptionKey dsv.Secret
-
-	// FreeFloor is the free space in bytes below which transactions that put get
-	// ErrDiskFull; for ReadWriteReserve it is half of that. It is checked every 100 ms, so it
-	// must be more than is written in that time. Merges of tables use half of it. 512 MiB is a good value. 0: no limit.
-	FreeFloor int64
-	// Ballast is the size in bytes of the file BALLAST in Dir. Open deletes it if the disk is
-	// too full to open the store, and the store writes it again when there is room. 64 MiB is
-	// a good value. 0: no such file.
-	Ballast int64
-	// Logger gets warnings; nil drops them.
-	Logger *slog.Logger
-
-	memTable int64                       // bytes of a table in memory; 0: memTableSize
-	fsync    func(*os.File) error        // nil: fdatasync
-	free     func(string) (int64, error) // free bytes for a directory; nil: disk.Free
-}
-
-// complete sets the defaults.
-func (o Options) complete() (Options, error) {
-	if n := o.EncryptionKey.Len(); n != 32 {
-		return o, fmt.Errorf("the encryption key has %d bytes, not 32", n)
-	}
-	o.memTable = cmp.Or(o.memTable, memTableSize)
-	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	if o.fsync == nil {
-		o.fsync = fdatasync
-	}
-	if o.free == nil {
-		o.free = disk.Free
-	}
-	return o, nil
-}
+// SyncWithin is how long after CommitNoSync the disk is synced at the latest.
+const SyncWithin = 250 * time.Millisecond

@@ -28,6 +28,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -122,7 +123,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 func stateWith(t *testing.T, h rescue.Header, token auth.Token) store.Store {
 	configs, now, err := meta.ReadChain(h.Configs, h.ClusterID)
 	must(t, err)
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
 		must(t, replica.CatchUp(t.Context(), st, p, configs))

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/shard"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 const backups = "backups/*/*.dsvbackup"
@@ -41,7 +41,7 @@ func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte)
 		key = dsv.SecretOf(make([]byte, 32))
 	}
 	root := keysOf(key)
-	n := &stolen{thief: t, id: r.Node, rows: root("shard rows"), store: store.OpenMemory()}
+	n := &stolen{thief: t, id: r.Node, rows: root("shard rows"), store: badger.OpenMemory()}
 	defer n.close()
 	if err := rescue.Restore(ctx, path, n.store, root("backup")); err != nil {
 		return v, err

@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/disk"
 )
@@ -28,7 +29,7 @@ import (
 type stolen struct {
 	*thief
 	id    dsv.NodeID
-	store *store.Badger
+	store *badger.Store
 	rows  dsv.Secret  // the key that seals shards
 	keys  proof.Store // with which the store proves itself and acknowledges
 	pool  *peer.Pool
@@ -44,7 +45,7 @@ func (t *thief) run(ctx context.Context, id dsv.NodeID) (*stolen, error) {
 		return nil, err
 	}
 	n := &stolen{thief: t, id: id, rows: root("shard rows")}
-	if n.store, err = store.OpenBadger(store.Options{Dir: filepath.Join(t.Node(id), "data", "store"), EncryptionKey: root("store")}); err != nil {
+	if n.store, err = badger.Open(badger.Options{Dir: filepath.Join(t.Node(id), "data", "store"), EncryptionKey: root("store")}); err != nil {
 		return nil, err
 	}
 	err = n.view(func(tx store.Txn) error {

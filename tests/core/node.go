@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
@@ -167,10 +168,10 @@ func (n *Node) serve(ctx context.Context, from dsv.NodeID, kind byte, req []byte
 func (n *Node) openStore() {
 	n.unclean, n.checked = false, func() {}
 	if !n.c.opt.Disk {
-		n.Store = store.OpenMemory()
+		n.Store = badger.OpenMemory()
 		return
 	}
-	b, err := store.OpenBadger(store.Options{Dir: n.c.storeDir(n), EncryptionKey: dsv.SecretOf(rowKey(n.ID))})
+	b, err := badger.Open(badger.Options{Dir: n.c.storeDir(n), EncryptionKey: dsv.SecretOf(rowKey(n.ID))})
 	n.c.Must(err)
 	n.Store, n.unclean, n.checked = b, !b.Whole(), b.Checked
 }

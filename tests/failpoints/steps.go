@@ -15,9 +15,9 @@ import (
 
 // durable are the actions that are no plain call of package os.
 var durable = []overlay.Edit{
-	{File: "internal/store/txn.go", Old: "\tat := t.at + 1\n", New: "\tat := t.at + 1; if fail.Commit(t.wrote) { return 0, t.s.fail(fail.Err) }\n"},
+	{File: "internal/store/badger/txn.go", Old: "\tat := t.at + 1\n", New: "\tat := t.at + 1; if fail.Commit(t.wrote) { return 0, t.s.fail(fail.Err) }\n"},
 	{File: "internal/commitlog/append.go", Old: "case l.Silent(p):", New: `case l.Silent(p), fail.Step("append"):`},
-	{File: "internal/store/badger.go", Old: "fsync: opt.fsync,", New: `fsync: func(f *os.File) error { return fail.Do("fdatasync", func() error { return opt.fsync(f) }) },`},
+	{File: "internal/store/badger/badger.go", Old: "fsync: opt.fsync,", New: `fsync: func(f *os.File) error { return fail.Do("fdatasync", func() error { return opt.fsync(f) }) },`},
 	stepBefore("commitlog/init.go", "resp, err := adm.CreateTopic(", "topic"),
 	stepBefore("commitlog/init.go", "resps, err := adm.AlterTopicConfigs(", "topic"),
 	stepBefore("commitlog/verify.go", "answers, err := l.adm.DeleteRecords(", "trim"),

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // Agreed is what both machines made of a log.
@@ -31,7 +32,7 @@ func Compare(records []commitlog.Record) (Agreed, error) {
 	if len(records) == 0 {
 		return agreed, nil
 	}
-	st := store.OpenMemory()
+	st := badger.OpenMemory()
 	defer st.Close()
 	tx, err := st.Begin(context.Background(), store.ReadWrite)
 	if err != nil {
@@ -100,7 +101,7 @@ func (m *Machine) Follow(r commitlog.Record, got meta.Effects) error {
 // otherRows tells of the first row that is not the same in the store.
 func (m *Machine) otherRows(tx store.Txn) error {
 	want, got := m.Rows(), map[string][]byte{}
-	if err := meta.Scan(tx, nil, func(r store.Row) error {
+	if err := store.Scan(tx, nil, func(r store.Row) error {
 		got[string(r.Key)] = r.Value
 		return nil
 	}); err != nil {

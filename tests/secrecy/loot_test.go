@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/disk"
 )
 
@@ -47,7 +48,7 @@ func (h *house) rob(t *testing.T, i int) *loot {
 	if err := errors.Join(disk.Copy(filepath.Join(h.DataDir(i), "store"), dir), h.Node(i).Start(), h.WaitReady(t.Context(), i)); err != nil {
 		t.Fatal(err)
 	}
-	s := must[*store.Badger](t)(store.OpenBadger(store.Options{Dir: dir, EncryptionKey: l.storeKey}))
+	s := must[*badger.Store](t)(badger.Open(badger.Options{Dir: dir, EncryptionKey: l.storeKey}))
 	defer func() { _ = s.Close() }()
 	tx := must[store.Txn](t)(s.Begin(context.Background(), store.ReadOnly))
 	defer func() { _ = tx.Abort() }()

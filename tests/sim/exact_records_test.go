@@ -78,7 +78,7 @@ func logOf(rec commitlog.Record) dsv.Position {
 func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
 	if w.logs[logOf(rec)] == nil {
 		var rows []*metapb.Row
-		if meta.Scan(tx, nil, func(r store.Row) error {
+		if store.Scan(tx, nil, func(r store.Row) error {
 			if replica.InState(rec.Partition, r.Key) {
 				rows = append(rows, &metapb.Row{Key: r.Key, Value: r.Value})
 			}

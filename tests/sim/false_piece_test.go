@@ -22,6 +22,7 @@ import (
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -52,13 +53,13 @@ func unknownField(t *testing.T, dir string) {
 	time.Sleep(30 * time.Second)
 
 	// The liar has n5's rows and n5's folder, nothing else.
-	st, id := store.OpenMemory(), w.nodes[4].replica().ClusterID()
+	st, id := badger.OpenMemory(), w.nodes[4].replica().ClusterID()
 	defer st.Close()
 	w.must(w.nodes[4].replica().View(func(tx store.Txn) error {
 		return replica.EachOfCopy(tx, func(p *metapb.State) error { return replica.AddRows(ctx, st, p) })
 	}))
 	w.stopNode(4)
-	w.must(replica.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
+	w.must(store.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
 		head, _ := meta.ReadHead(tx, 0)
 		run := meta.NewRun(tx)
 		_, err := run.Apply(meta.Input{Offset: head.Offset + 1, AppendTime: head.At}) // a void record

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/setup"
-	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/internal/store/badger"
 )
 
 // kafkaAdmin is somebody who changes topics with Kafka's own tools.
@@ -77,7 +77,7 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 		w.must(w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}))
 		cfg := w.logConfig("n5", 0)
 		cfg.Partitions = 2
-		empty := store.OpenMemory()
+		empty := badger.OpenMemory()
 		defer func() { _ = empty.Close() }()
 		if _, err := rescue.Follow(context.Background(), empty, cfg, w.log); !strings.Contains(fmt.Sprint(err), "log.partitions") {
 			w.t.Errorf("a new disk says: %v", err)

@@ -17,8 +17,8 @@ var hooks = []overlay.Edit{
 	before("internal/commitlog/append.go", "\treturn l.producer.add(", "OnAppend(p, body)\n"),
 
 	before("internal/store/store.go", "// Value is Get for", "var OnPut, OnCommit = func(key, value []byte) {}, func() {}\n\n"),
-	after("internal/store/txn.go", "func (t *txn) Put(key, value []byte) error {\n", "OnPut(key, value)\n"),
-	after("internal/store/txn.go", "\tt.s.snapshots.show(at, t.s.db)\n", "OnCommit()\n"),
+	after("internal/store/badger/txn.go", "func (t *txn) Put(key, value []byte) error {\n", "store.OnPut(key, value)\n"),
+	after("internal/store/badger/txn.go", "\tt.s.snapshots.show(at, t.s.db)\n", "store.OnCommit()\n"),
 
 	before("internal/replica/apply.go", "// entry is a record of the log", `var (
 		OnShard      = func([]byte) {}

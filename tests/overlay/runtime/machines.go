@@ -59,13 +59,13 @@ func ask(call, number, name, paths, results string) string {
 var disks = []overlay.Edit{
 	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
-	edit("internal/store/badger.go", "1)); full != nil {", "1)); false {"),                                                                                      // Close leaves Badger running on a full disk, and here no process ends
+	edit("internal/store/badger/badger.go", "1)); full != nil {", "1)); false {"),                                                                                      // Close leaves Badger running on a full disk, and here no process ends
 	after(".build/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"), // so does a start that fails
 	edit(".build/badger/db.go", "if err != nil {\n\t\t\topt.Errorf(\"Received err", "if manifestFile != nil {\nopt.Errorf(\"Received err"),
 	after(".build/badger/util.go", "\tfileInfos, err := os.ReadDir(dir)\n", "for ; err != nil; fileInfos, err = os.ReadDir(dir) { time.Sleep(time.Second) }\n"), // it would end the process
-	edit("internal/store/store.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
+	edit("internal/store/badger/options.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),
 
-	edit("internal/store/badger.go", "full: opt.memTable - 32<<10}", "full: min(opt.memTable-32<<10, disk.FlushAt*3/4)}\nbadger.FlushAt = disk.FlushAt"),
+	edit("internal/store/badger/badger.go", "full: opt.memTable - 32<<10}", "full: min(opt.memTable-32<<10, disk.FlushAt*3/4)}\nbadgerdb.FlushAt = disk.FlushAt"),
 	before(".build/badger/memtable.go", "func (mt *memTable) isFull() bool {\n", "var FlushAt = int64(1 << 40)\n\n"),
 	edit(".build/badger/memtable.go", "mt.sl.MemSize() >= mt.opt.MemTableSize", "mt.sl.MemSize() >= min(mt.opt.MemTableSize, FlushAt)"),
 }

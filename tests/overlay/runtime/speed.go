@@ -54,6 +54,6 @@ var lessWork = []overlay.Edit{
 	y.Check(err)
 	out := &Arena{buf: buf}`),
 	edit(".build/badger/table/builder.go", "sz := 2 * int(opts.TableSize)", "sz := 64 << 10"),
-	edit("internal/store/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
+	edit("internal/store/badger/engine.go", "const memTableSize = 24 << 20", "const memTableSize = 2 << 20"),
 	edit(".build/badger/table/builder.go", "fbs.NewBuilder(3 << 20)", "fbs.NewBuilder(4 << 10)"),
 }

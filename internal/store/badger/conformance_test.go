@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -10,41 +10,42 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // The conformance suite: every test runs on every Store. The numbers in the
 // names only order the tests.
 
-type opener func(t *testing.T) Store
+type opener func(t *testing.T) store.Store
 
 func stores(t *testing.T, fn func(t *testing.T, open opener)) {
 	t.Helper()
 	t.Run("memory", func(t *testing.T) {
-		fn(t, func(t *testing.T) Store { return closing(t, OpenMemory()) })
+		fn(t, func(t *testing.T) store.Store { return closing(t, OpenMemory()) })
 	})
 	t.Run("badger", func(t *testing.T) {
-		fn(t, func(t *testing.T) Store { return closing(t, openTest(t, t.TempDir(), Options{})) })
+		fn(t, func(t *testing.T) store.Store { return closing(t, openTest(t, t.TempDir(), Options{})) })
 	})
 }
 
-func closing(t *testing.T, s Store) Store {
+func closing(t *testing.T, s store.Store) store.Store {
 	t.Cleanup(func() { must(t, s.Close()) })
 	return s
 }
 
 func testKey() dsv.Secret { return dsv.SecretOf(bytes.Repeat([]byte{7}, 32)) }
 
-func openTest(t testing.TB, dir string, opt Options) *Badger {
+func openTest(t testing.TB, dir string, opt Options) *Store {
 	t.Helper()
 	opt.Dir, opt.EncryptionKey = dir, testKey()
-	s, err := OpenBadger(opt)
+	s, err := Open(opt)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
-func begin(t testing.TB, s Store, m Mode) Txn {
+func begin(t testing.TB, s store.Store, m store.Mode) store.Txn {
 	t.Helper()
 	tx, err := s.Begin(t.Context(), m)
 	if err != nil {
@@ -54,9 +55,9 @@ func begin(t testing.TB, s Store, m Mode) Txn {
 }
 
 // put commits "key", "value", ... pairs.
-func put(t testing.TB, s Store, kv ...string) {
+func put(t testing.TB, s store.Store, kv ...string) {
 	t.Helper()
-	tx := begin(t, s, ReadWrite)
+	tx := begin(t, s, store.ReadWrite)
 	for i := 0; i < len(kv); i += 2 {
 		must(t, tx.Put([]byte(kv[i]), []byte(kv[i+1])))
 	}
@@ -85,17 +86,17 @@ func same(t testing.TB, what string, got, want any) {
 }
 
 // get reads in a snapshot of its own; "-" is not found.
-func get(t testing.TB, s Store, key string) string {
+func get(t testing.TB, s store.Store, key string) string {
 	t.Helper()
-	tx := begin(t, s, ReadOnly)
+	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
 	return getIn(t, tx, key)
 }
 
-func getIn(t testing.TB, tx Txn, key string) string {
+func getIn(t testing.TB, tx store.Txn, key string) string {
 	t.Helper()
 	value, err := tx.Get([]byte(key))
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, store.ErrNotFound) {
 		return "-"
 	}
 	must(t, err)
@@ -105,7 +106,7 @@ func getIn(t testing.TB, tx Txn, key string) string {
 	return string(value)
 }
 
-func keysIn(t testing.TB, tx Txn, prefix string, page Page) (keys []string, more bool) {
+func keysIn(t testing.TB, tx store.Txn, prefix string, page store.Page) (keys []string, more bool) {
 	t.Helper()
 	rows, more, err := tx.Scan([]byte(prefix), page)
 	must(t, err)
@@ -121,13 +122,13 @@ func keysIn(t testing.TB, tx Txn, prefix string, page Page) (keys []string, more
 func TestC1RefusedPutChangesNothing(t *testing.T) {
 	stores(t, func(t *testing.T, open opener) {
 		s := open(t)
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		must(t, tx.Put([]byte("k"), []byte("1")))
 		must(t, tx.Put([]byte("k"), []byte("2")))
-		wantErr(t, tx.Put(nil, nil), ErrBadKey)
-		wantErr(t, tx.Put([]byte("!badger!x"), nil), ErrBadKey)
-		wantErr(t, tx.Put(make([]byte, MaxKey+1), nil), ErrTooLarge)
-		wantErr(t, tx.Put([]byte("k"), make([]byte, MaxValue+1)), ErrTooLarge)
+		wantErr(t, tx.Put(nil, nil), store.ErrBadKey)
+		wantErr(t, tx.Put([]byte("!badger!x"), nil), store.ErrBadKey)
+		wantErr(t, tx.Put(make([]byte, store.MaxKey+1), nil), store.ErrTooLarge)
+		wantErr(t, tx.Put([]byte("k"), make([]byte, store.MaxValue+1)), store.ErrTooLarge)
 		must(t, tx.Commit())
 		same(t, "the last put wins", get(t, s, "k"), "2")
 	})
@@ -139,19 +140,19 @@ func TestC2NotFoundAndEmpty(t *testing.T) {
 		put(t, s, "empty", "")
 		same(t, "empty value", get(t, s, "empty"), "")
 		same(t, "missing", get(t, s, "missing"), "-")
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		must(t, tx.Put([]byte("nil"), nil))
 		same(t, "own empty value", getIn(t, tx, "nil"), "")
 		must(t, tx.Commit())
 		same(t, "nil value", get(t, s, "nil"), "")
 
-		tx = begin(t, s, ReadWrite)
+		tx = begin(t, s, store.ReadWrite)
 		_, err := tx.Get(nil)
-		wantErr(t, err, ErrBadKey)
+		wantErr(t, err, store.ErrBadKey)
 		_, err = tx.Delete(nil)
-		wantErr(t, err, ErrBadKey)
+		wantErr(t, err, store.ErrBadKey)
 		for _, p := range [][]byte{nil, {}} {
-			rows, more, err := tx.Scan(p, Page{})
+			rows, more, err := tx.Scan(p, store.Page{})
 			must(t, err)
 			if len(rows) != 2 || more {
 				t.Fatalf("Scan(nil) = %v, %v", rows, more)
@@ -166,7 +167,7 @@ func TestC3BinarySafe(t *testing.T) {
 		s := open(t)
 		kv := []string{
 			"\x00", "a", "\x00\x00", "b", "\xff", "c", "\xff\xff", "d", ":", "e", "a:", "\x00", "\xc3\x28", "\xff\xfe",
-			strings.Repeat("\xff", MaxKey), "l", "big", strings.Repeat("\x00\xff\x01", MaxValue/3),
+			strings.Repeat("\xff", store.MaxKey), "l", "big", strings.Repeat("\x00\xff\x01", store.MaxValue/3),
 		}
 		put(t, s, kv...)
 		for i := 0; i < len(kv); i += 2 {
@@ -174,8 +175,8 @@ func TestC3BinarySafe(t *testing.T) {
 				t.Fatalf("key %.20q came back different", kv[i])
 			}
 		}
-		tx := begin(t, s, ReadOnly)
-		keys, _ := keysIn(t, tx, "", Page{})
+		tx := begin(t, s, store.ReadOnly)
+		keys, _ := keysIn(t, tx, "", store.Page{})
 		same(t, "count", len(keys), len(kv)/2)
 		must(t, tx.Abort())
 	})
@@ -188,27 +189,27 @@ func TestC4PrefixOrderAndPages(t *testing.T) {
 		for i := range all { // committed out of order
 			put(t, s, all[(i*7)%len(all)], "v")
 		}
-		tx := begin(t, s, ReadOnly)
+		tx := begin(t, s, store.ReadOnly)
 		put(t, s, "a:3", "later", "a:2", "changed") // pages stay those of the snapshot
 		for _, c := range []struct {
 			prefix string
-			page   Page
+			page   store.Page
 			want   []string
 			more   bool
 		}{
-			{"", Page{}, all, false},
-			{"a:", Page{}, []string{"a:", "a:1", "a:2"}, false},
-			{"a\xff", Page{}, []string{"a\xff", "a\xff\xff", "a\xff\xff1"}, false},
-			{"a\xff\xff", Page{}, []string{"a\xff\xff", "a\xff\xff1"}, false},
-			{"\xff", Page{}, nil, false},
-			{"a", Page{Limit: 2}, []string{"a", "a\x00"}, true},
-			{"a", Page{Limit: 2, After: []byte("a\x00")}, []string{"a:", "a:1"}, true},
-			{"a", Page{Limit: 9}, all[:9], false},
-			{"a", Page{From: []byte("a:1"), Limit: 2}, []string{"a:1", "a:2"}, true},
-			{"a", Page{From: []byte("a:1"), After: []byte("a:1")}, []string{"a:2", "aa", "a\xff", "a\xff\xff", "a\xff\xff1"}, false},
-			{"a:", Page{From: []byte("0")}, []string{"a:", "a:1", "a:2"}, false},
-			{"a:", Page{From: []byte("b")}, nil, false},
-			{"a:", Page{After: []byte("b")}, nil, false},
+			{"", store.Page{}, all, false},
+			{"a:", store.Page{}, []string{"a:", "a:1", "a:2"}, false},
+			{"a\xff", store.Page{}, []string{"a\xff", "a\xff\xff", "a\xff\xff1"}, false},
+			{"a\xff\xff", store.Page{}, []string{"a\xff\xff", "a\xff\xff1"}, false},
+			{"\xff", store.Page{}, nil, false},
+			{"a", store.Page{Limit: 2}, []string{"a", "a\x00"}, true},
+			{"a", store.Page{Limit: 2, After: []byte("a\x00")}, []string{"a:", "a:1"}, true},
+			{"a", store.Page{Limit: 9}, all[:9], false},
+			{"a", store.Page{From: []byte("a:1"), Limit: 2}, []string{"a:1", "a:2"}, true},
+			{"a", store.Page{From: []byte("a:1"), After: []byte("a:1")}, []string{"a:2", "aa", "a\xff", "a\xff\xff", "a\xff\xff1"}, false},
+			{"a:", store.Page{From: []byte("0")}, []string{"a:", "a:1", "a:2"}, false},
+			{"a:", store.Page{From: []byte("b")}, nil, false},
+			{"a:", store.Page{After: []byte("b")}, nil, false},
 		} {
 			got, more := keysIn(t, tx, c.prefix, c.page)
 			same(t, fmt.Sprintf("prefix %q page %+v", c.prefix, c.page), got, c.want)
@@ -222,7 +223,7 @@ func TestC5Delete(t *testing.T) {
 	stores(t, func(t *testing.T, open opener) {
 		s := open(t)
 		put(t, s, "p:1", "1", "p:2", "2", "p;", "3", "q", "4")
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		for _, c := range []struct {
 			key string
 			n   int
@@ -241,8 +242,8 @@ func TestC5Delete(t *testing.T) {
 		same(t, "prefix deleted", n, 3)
 		same(t, "gone in the transaction", getIn(t, tx, "p:1"), "-")
 		must(t, tx.Commit())
-		tx = begin(t, s, ReadWrite)
-		keys, _ := keysIn(t, tx, "", Page{})
+		tx = begin(t, s, store.ReadWrite)
+		keys, _ := keysIn(t, tx, "", store.Page{})
 		same(t, "left", keys, []string{"p;"})
 		n, err = deletePrefix(tx, []byte("none"))
 		must(t, err)
@@ -260,7 +261,7 @@ func TestC6Count(t *testing.T) {
 		for i := range 30 {
 			put(t, s, fmt.Sprintf("c:%03d", i), "v")
 		}
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		must(t, tx.Put([]byte("c:000"), nil))
 		must(t, tx.Put([]byte("c:own"), nil))
 		_, err := tx.Delete([]byte("c:001"))
@@ -268,7 +269,7 @@ func TestC6Count(t *testing.T) {
 		n, err := tx.Count([]byte("c:"))
 		must(t, err)
 		same(t, "count", n, 30)
-		keys, _ := keysIn(t, tx, "c:", Page{})
+		keys, _ := keysIn(t, tx, "c:", store.Page{})
 		same(t, "len(Scan)", len(keys), n)
 		must(t, tx.Abort())
 	})
@@ -278,7 +279,7 @@ func TestC7BuffersAreCopied(t *testing.T) {
 	stores(t, func(t *testing.T, open opener) {
 		s := open(t)
 		k, v := []byte("key"), []byte("value")
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		must(t, tx.Put(k, v))
 		scribble := func(bs ...[]byte) {
 			for _, b := range bs {
@@ -289,13 +290,13 @@ func TestC7BuffersAreCopied(t *testing.T) {
 			}
 		}
 		scribble(k, v)
-		check := func(tx Txn) {
+		check := func(tx store.Txn) {
 			for range 2 {
 				got, err := tx.Get([]byte("key"))
 				must(t, err)
 				same(t, "value", string(got), "value")
 				scribble(got)
-				rows, _, err := tx.Scan(nil, Page{})
+				rows, _, err := tx.Scan(nil, store.Page{})
 				must(t, err)
 				same(t, "scanned", string(rows[0].Key)+string(rows[0].Value), "keyvalue")
 				scribble(rows[0].Key, rows[0].Value)
@@ -303,11 +304,11 @@ func TestC7BuffersAreCopied(t *testing.T) {
 		}
 		check(tx)
 		must(t, tx.Commit())
-		tx = begin(t, s, ReadOnly)
+		tx = begin(t, s, store.ReadOnly)
 		check(tx)
 		must(t, tx.Abort())
 
-		tx = begin(t, s, ReadWrite)
+		tx = begin(t, s, store.ReadWrite)
 		d := []byte("key")
 		_, err := tx.Delete(d)
 		must(t, err)
@@ -318,8 +319,8 @@ func TestC7BuffersAreCopied(t *testing.T) {
 }
 
 // deletePrefix removes all keys with the prefix and returns how many there were.
-func deletePrefix(tx Txn, prefix []byte) (n int, err error) {
-	rows, _, err := tx.Scan(prefix, Page{})
+func deletePrefix(tx store.Txn, prefix []byte) (n int, err error) {
+	rows, _, err := tx.Scan(prefix, store.Page{})
 	for _, row := range rows {
 		one, err := tx.Delete(row.Key)
 		if err != nil {

@@ -1,6 +1,6 @@
-package store
+package badger
 
-import "github.com/dgraph-io/badger/v4"
+import badgerdb "github.com/dgraph-io/badger/v4"
 
 // badBlockCounter is a method that third_party/badger.patch adds to Badger.
 type badBlockCounter interface {
@@ -10,12 +10,12 @@ type badBlockCounter interface {
 // Patched reports whether this program was built with third_party/badger.patch, as the Makefile builds it.
 // The unpatched release reads and writes the same files, but can lose rows when the disk fails or fills up.
 func Patched() bool {
-	_, ok := any((*badger.DB)(nil)).(badBlockCounter)
+	_, ok := any((*badgerdb.DB)(nil)).(badBlockCounter)
 	return ok
 }
 
 // badBlocks returns how many blocks of tables this process could not read. Without the patch it is always 0.
-func badBlocks(db *badger.DB) uint64 {
+func badBlocks(db *badgerdb.DB) uint64 {
 	counter, ok := any(db).(badBlockCounter)
 	if !ok {
 		return 0

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -14,14 +14,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
+
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/store"
 )
 
-// Badger is a Store over Badger, on disk or in memory.
-type Badger struct {
-	db        *badger.DB
+// Store implements store.Backend, on disk or in memory.
+type Store struct {
+	db        *badgerdb.DB
 	opt       Options
 	key       []byte // Badger reads it until it is closed
 	floor     floor
@@ -52,10 +54,10 @@ type Badger struct {
 	home   string
 }
 
-// OpenBadger opens the store in opt.Dir, and makes it if there is none. It reads
+// Open opens the store in opt.Dir, and makes it if there is none. It reads
 // and checks all tables first. ErrCorrupt means that the directory has to be rebuilt
 // from elsewhere, ErrVersion that nothing is wrong with it. No row is deleted then.
-func OpenBadger(opt Options) (s *Badger, err error) {
+func Open(opt Options) (s *Store, err error) {
 	if opt, err = opt.complete(); err != nil {
 		return nil, fmt.Errorf("store: options: %w", err)
 	}
@@ -72,7 +74,7 @@ func OpenBadger(opt Options) (s *Badger, err error) {
 		return nil, fmt.Errorf("store: lock %s: %w", named, err)
 	}
 	if s, err = openLocked(opt); err != nil {
-		if !errors.Is(err, ErrCorrupt) { // a Badger that has panicked may still run
+		if !errors.Is(err, store.ErrCorrupt) { // a Badger that has panicked may still run
 			unpin()
 		}
 		return nil, fmt.Errorf("store: open %s: %w", named, errors.Join(err, unlock()))
@@ -87,7 +89,7 @@ func OpenBadger(opt Options) (s *Badger, err error) {
 	return s, nil
 }
 
-func openLocked(opt Options) (s *Badger, err error) {
+func openLocked(opt Options) (s *Store, err error) {
 	full, err := makeRoom(opt)
 	if err != nil {
 		return nil, err
@@ -133,7 +135,7 @@ func openLocked(opt Options) (s *Badger, err error) {
 
 // OpenMemory returns an empty store that lives in memory: it is as durable as
 // the process.
-func OpenMemory() *Badger {
+func OpenMemory() *Store {
 	opt := Options{memTable: memTableSize, Logger: slog.New(slog.DiscardHandler)}
 	db := crypt.Must(openEngine(badgerOptions(opt, nil).WithInMemory(true)))
 	s := newBadger(db, opt)
@@ -142,9 +144,9 @@ func OpenMemory() *Badger {
 	return s
 }
 
-func newBadger(db *badger.DB, opt Options) *Badger {
+func newBadger(db *badgerdb.DB, opt Options) *Store {
 	newest := db.MaxVersion()
-	s := &Badger{
+	s := &Store{
 		db: db, opt: opt, floor: floor{opt: opt}, cache: newCache(newest), durable: newest,
 		snapshots: snapshots{newest: newest, open: map[uint64]int{}},
 		turn:      make(chan struct{}, 1),
@@ -158,43 +160,43 @@ func newBadger(db *badger.DB, opt Options) *Badger {
 // Whole reports whether the store certainly has all its rows: the directory was new, or the
 // last Close was complete. If not, rows may be missing (see the package introduction), and
 // that stays so over any number of starts until Checked is called.
-func (s *Badger) Whole() bool { return s.whole.Load() }
+func (s *Store) Whole() bool { return s.whole.Load() }
 
 // Home identifies where the directory lies. Two copies of it, or one volume on two machines, have
 // different homes, as far as the system can tell them apart.
-func (s *Badger) Home() string { return s.home }
+func (s *Store) Home() string { return s.home }
 
 // Checked says that the caller has looked for all its rows, and knows which are missing.
-func (s *Badger) Checked() { s.whole.Store(true) }
+func (s *Store) Checked() { s.whole.Store(true) }
 
 // Begin starts a transaction.
-func (s *Badger) Begin(ctx context.Context, mode Mode) (Txn, error) {
-	if mode != ReadOnly {
+func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
+	if mode != store.ReadOnly {
 		select {
 		case s.turn <- struct{}{}:
 		case <-s.life.Done():
-			return nil, ErrClosed
+			return nil, store.ErrClosed
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
 	}
 	if err := s.failed.Load(); err != nil {
-		if mode != ReadOnly {
+		if mode != store.ReadOnly {
 			<-s.turn
 		}
 		return nil, *err
 	}
 	t := &txn{s: s, mode: mode, at: s.snapshots.begin()}
-	t.badger = s.db.NewTransactionAt(t.at, mode != ReadOnly)
-	if mode != ReadOnly {
+	t.badger = s.db.NewTransactionAt(t.at, mode != store.ReadOnly)
+	if mode != store.ReadOnly {
 		t.wrote, t.done = map[string][]byte{}, s.watch()
-		t.timer = time.AfterFunc(writeWithin, func() { _ = t.drop(ErrExpired) })
+		t.timer = time.AfterFunc(writeWithin, func() { _ = t.drop(store.ErrExpired) })
 	}
 	return t, nil
 }
 
 // Close closes the store. If there was no error, the next Whole returns what it returns now.
-func (s *Badger) Close() error {
+func (s *Store) Close() error {
 	s.open.Lock()
 	closed := s.life.Err() != nil
 	s.end()
@@ -204,7 +206,7 @@ func (s *Badger) Close() error {
 	}
 	s.ballast.Wait()
 	err := s.sync(s.snapshots.last())
-	ended := error(ErrClosed)
+	ended := error(store.ErrClosed)
 	if failed := s.failed.Swap(&ended); failed != nil {
 		err = *failed
 	}
@@ -257,7 +259,7 @@ func (s *snapshots) last() uint64 {
 }
 
 // show lets transactions that begin from now on see a commit.
-func (s *snapshots) show(at uint64, db *badger.DB) {
+func (s *snapshots) show(at uint64, db *badgerdb.DB) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.newest = at

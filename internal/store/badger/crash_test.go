@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bufio"
@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 const childDir = "STORE_CHILD_DIR"
@@ -24,7 +26,7 @@ func TestMain(m *testing.M) {
 
 // child writes numbers from four goroutines, telling each after its commit.
 func child(dir string) {
-	s, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
+	s, err := Open(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
 	if err != nil {
 		fmt.Println(err)
 		os.Exit(1)
@@ -32,7 +34,7 @@ func child(dir string) {
 	for g := range 4 {
 		go func() {
 			for i := 0; ; i++ {
-				tx, _ := s.Begin(context.Background(), ReadWrite)
+				tx, _ := s.Begin(context.Background(), store.ReadWrite)
 				k := fmt.Sprintf("n:%d:%d", g, i)
 				v := binary.BigEndian.AppendUint64(nil, uint64(i))
 				err := errors.Join(tx.Put([]byte(k), v), tx.Put(fmt.Append(nil, "last:", g), v),
@@ -86,9 +88,9 @@ func TestC16KillAfterAck(t *testing.T) {
 	}
 }
 
-func checkAfterKill(t *testing.T, s *Badger, acked map[string]bool) {
+func checkAfterKill(t *testing.T, s *Store, acked map[string]bool) {
 	t.Helper()
-	tx := begin(t, s, ReadOnly)
+	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
 	for key := range acked {
 		if getIn(t, tx, key) == "-" {

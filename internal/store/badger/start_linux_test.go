@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"errors"
@@ -8,18 +8,20 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
 	"golang.org/x/sys/unix"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // A directory that cannot be listed is not an empty one. A start would skip its checks and syncs, and take an empty log for damage.
 func TestAFailedListingIsAnError(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "no [pattern")
 	must(t, errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "00001.mem"), nil, 0o600)))
-	_, err := verify(badger.DefaultOptions(dir))
-	wantErr(t, err, ErrCorrupt) // it has data and no MANIFEST
-	_, err = verify(badger.DefaultOptions(dir + "/gone"))
+	_, err := verify(badgerdb.DefaultOptions(dir))
+	wantErr(t, err, store.ErrCorrupt) // it has data and no MANIFEST
+	_, err = verify(badgerdb.DefaultOptions(dir + "/gone"))
 	wantErr(t, err, syscall.ENOENT)
 
 	w, mend := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
@@ -52,9 +54,9 @@ func TestAFailedListingSkipsNoCheck(t *testing.T) {
 func TestAnErrorOfTheDiskIsNoDamage(t *testing.T) {
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "MANIFEST"), 0o700)) // so that its first read fails
-	_, unread := verify(badger.DefaultOptions(dir))
+	_, unread := verify(badgerdb.DefaultOptions(dir))
 	for cause, err := range map[error]error{syscall.EISDIR: unread, syscall.EIO: engineError(y.Wrap(syscall.EIO, "while listing"))} {
-		if errors.Is(err, ErrCorrupt) || !errors.Is(err, cause) {
+		if errors.Is(err, store.ErrCorrupt) || !errors.Is(err, cause) {
 			t.Errorf("for %v: %v", cause, err)
 		}
 	}

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"errors"
@@ -8,8 +8,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // memTableSize is the size in bytes of Badger's table in memory. It limits a transaction to
@@ -21,11 +23,11 @@ const memTableSize = 24 << 20
 
 // valueThreshold is the size in bytes from which on Badger would put a value into a
 // second file, whose damage it reports as an empty value. The store refuses those.
-const valueThreshold = 1 << 20
+const valueThreshold = store.MaxValue + 1
 
 // badgerOptions are chosen for a small resident size.
-func badgerOptions(opt Options, key []byte) badger.Options {
-	o := badger.DefaultOptions(opt.Dir)
+func badgerOptions(opt Options, key []byte) badgerdb.Options {
+	o := badgerdb.DefaultOptions(opt.Dir)
 	o.SyncWrites = !ownSync
 	o.ChecksumVerificationMode = options.OnBlockRead // tables are verified before Open, see verify
 	o.DetectConflicts = false                        // one transaction writes at a time
@@ -61,9 +63,9 @@ func dataKeyLifetime() time.Duration {
 const formatVersion = 3
 
 // openEngine opens Badger.
-func openEngine(opt badger.Options) (db *badger.DB, err error) {
+func openEngine(opt badgerdb.Options) (db *badgerdb.DB, err error) {
 	defer recovered(&err)
-	if db, err = badger.OpenManaged(opt); err != nil {
+	if db, err = badgerdb.OpenManaged(opt); err != nil {
 		return nil, engineError(err)
 	}
 	return db, nil
@@ -73,7 +75,7 @@ func openEngine(opt badger.Options) (db *badger.DB, err error) {
 func recovered(err *error) {
 	if p := recover(); p != nil {
 		text, _, _ := strings.Cut(strings.TrimSpace(fmt.Sprint(p)), "\n") // the rest is a dump
-		*err = fmt.Errorf("%w: Badger gave up reading (%s)", ErrCorrupt, strings.Trim(text, "= "))
+		*err = fmt.Errorf("%w: Badger gave up reading (%s)", store.ErrCorrupt, strings.Trim(text, "= "))
 	}
 }
 
@@ -91,12 +93,12 @@ func engineError(err error) error {
 		}
 	}
 	switch {
-	case has(badger.ErrEncryptionKeyMismatch.Error()):
-		return fmt.Errorf("%w (or KEYREGISTRY is damaged)", ErrWrongKey)
+	case has(badgerdb.ErrEncryptionKeyMismatch.Error()):
+		return fmt.Errorf("%w (or KEYREGISTRY is damaged)", store.ErrWrongKey)
 	case has("unsupported version"), has("magic number doesn't match"):
-		return fmt.Errorf("%w: %s", ErrVersion, text)
+		return fmt.Errorf("%w: %s", store.ErrVersion, text)
 	}
-	return fmt.Errorf("%w: %s", ErrCorrupt, text)
+	return fmt.Errorf("%w: %s", store.ErrCorrupt, text)
 }
 
 // logger gives Badger's warnings to slog.

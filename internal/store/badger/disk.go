@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"crypto/rand"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // floor refuses writes while the free space is low. Badger writes through memory maps of
@@ -44,10 +45,10 @@ func (f *floor) check(size, low int64) (err error) {
 	defer f.mu.Unlock()
 	if time.Since(f.at) >= floorEvery {
 		if f.gone() {
-			return ErrGone
+			return store.ErrGone
 		}
 		if f.free, err = f.opt.free(f.opt.Dir); err != nil {
-			return fmt.Errorf("%w: %w", ErrDiskFull, err)
+			return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
 		}
 		f.at = time.Now()
 	}
@@ -56,7 +57,7 @@ func (f *floor) check(size, low int64) (err error) {
 		return nil
 	}
 	if f.free-size < low && low > 0 {
-		return fmt.Errorf("%w: %d bytes free, floor %d", ErrDiskFull, f.free, low)
+		return fmt.Errorf("%w: %d bytes free, floor %d", store.ErrDiskFull, f.free, low)
 	}
 	return nil
 }
@@ -87,7 +88,7 @@ func makeRoom(opt Options) (full bool, err error) {
 		}
 	}
 	if err == nil && have < need {
-		err = fmt.Errorf("%w: %d bytes free, opening needs %d", ErrDiskFull, have, need)
+		err = fmt.Errorf("%w: %d bytes free, opening needs %d", store.ErrDiskFull, have, need)
 	}
 	return have < opt.FreeFloor/2, errors.Join(unlisted, err)
 }
@@ -105,7 +106,7 @@ const (
 
 // keepBallast writes the ballast as soon as there is room for it, and returns when it is there
 // or the store is closed.
-func (s *Badger) keepBallast() {
+func (s *Store) keepBallast() {
 	for {
 		ok, err := writeBallast(s.opt)
 		if err != nil {

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"context"
@@ -7,50 +7,52 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 func TestC11LifeOfATransaction(t *testing.T) {
 	stores(t, func(t *testing.T, open opener) {
 		s := open(t)
-		for name, end := range map[string]func(Txn) error{"Commit": Txn.Commit, "CommitNoSync": Txn.CommitNoSync, "Abort": Txn.Abort} {
+		for name, end := range map[string]func(store.Txn) error{"Commit": store.Txn.Commit, "CommitNoSync": store.Txn.CommitNoSync, "Abort": store.Txn.Abort} {
 			put(t, s, "k", "old")
-			tx := begin(t, s, ReadWrite)
+			tx := begin(t, s, store.ReadWrite)
 			must(t, tx.Put([]byte("k"), []byte("new")))
 			same(t, "own write", getIn(t, tx, "k"), "new")
 			same(t, "others before the end", get(t, s, "k"), "old")
 			must(t, end(tx))
 			same(t, "others after "+name, get(t, s, "k"), map[bool]string{true: "old", false: "new"}[name == "Abort"])
 			for method, err := range used(tx) {
-				if !errors.Is(err, ErrEnded) {
+				if !errors.Is(err, store.ErrEnded) {
 					t.Errorf("%s after %s: %v", method, name, err)
 				}
 			}
 		}
-		tx := begin(t, s, ReadOnly)
-		wantErr(t, tx.Put([]byte("k"), nil), ErrReadOnly)
+		tx := begin(t, s, store.ReadOnly)
+		wantErr(t, tx.Put([]byte("k"), nil), store.ErrReadOnly)
 		_, err := tx.Delete([]byte("k"))
-		wantErr(t, err, ErrReadOnly)
+		wantErr(t, err, store.ErrReadOnly)
 		must(t, tx.Commit())
 
-		writer, reader := begin(t, s, ReadWrite), begin(t, s, ReadOnly)
+		writer, reader := begin(t, s, store.ReadWrite), begin(t, s, store.ReadOnly)
 		must(t, writer.Put([]byte("k"), []byte("late")))
 		must(t, s.Close())
 		must(t, s.Close())
-		wantErr(t, writer.Commit(), ErrClosed)
+		wantErr(t, writer.Commit(), store.ErrClosed)
 		_, err = reader.Get([]byte("k"))
-		wantErr(t, err, ErrClosed)
-		for _, mode := range []Mode{ReadOnly, ReadWrite} {
+		wantErr(t, err, store.ErrClosed)
+		for _, mode := range []store.Mode{store.ReadOnly, store.ReadWrite} {
 			_, err = s.Begin(t.Context(), mode)
-			wantErr(t, err, ErrClosed)
+			wantErr(t, err, store.ErrClosed)
 		}
 	})
 }
 
-func used(tx Txn) map[string]error {
+func used(tx store.Txn) map[string]error {
 	errs := map[string]error{}
 	_, errs["Get"] = tx.Get([]byte("k"))
 	errs["Put"] = tx.Put([]byte("k"), nil)
-	_, _, errs["Scan"] = tx.Scan(nil, Page{})
+	_, _, errs["Scan"] = tx.Scan(nil, store.Page{})
 	_, errs["Delete"] = tx.Delete([]byte("k"))
 	_, errs["Count"] = tx.Count(nil)
 	errs["Commit"] = tx.Commit()
@@ -70,7 +72,7 @@ func TestC12NoLostUpdate(t *testing.T) {
 		for range workers {
 			wg.Go(func() {
 				for range each {
-					tx, err := s.Begin(t.Context(), ReadWrite)
+					tx, err := s.Begin(t.Context(), store.ReadWrite)
 					if err != nil {
 						t.Error(err)
 						return
@@ -96,20 +98,20 @@ func TestC12NoLostUpdate(t *testing.T) {
 func TestC11WaitingForTheTurn(t *testing.T) {
 	stores(t, func(t *testing.T, open opener) {
 		s := open(t)
-		writer := begin(t, s, ReadWrite)
+		writer := begin(t, s, store.ReadWrite)
 		same(t, "a reader beside a writer", get(t, s, "k"), "-")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		_, err := s.Begin(ctx, ReadWrite)
+		_, err := s.Begin(ctx, store.ReadWrite)
 		wantErr(t, err, context.DeadlineExceeded)
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			if _, err := s.Begin(t.Context(), ReadWriteReserve); !errors.Is(err, ErrClosed) {
+			if _, err := s.Begin(t.Context(), store.ReadWriteReserve); !errors.Is(err, store.ErrClosed) {
 				t.Errorf("Begin of a store that closes: %v", err)
 			}
 		})
 		must(t, s.Close())
 		wg.Wait()
-		wantErr(t, writer.Commit(), ErrClosed)
+		wantErr(t, writer.Commit(), store.ErrClosed)
 	})
 }

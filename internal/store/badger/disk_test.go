@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -12,11 +12,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/store"
 )
 
 func TestCleanMark(t *testing.T) {
@@ -124,7 +125,7 @@ func TestOpenErrors(t *testing.T) {
 	s := openTest(t, dir, Options{})
 	put(t, s, "k", "v")
 	open := func(key dsv.Secret) error {
-		s, err := OpenBadger(Options{Dir: dir, EncryptionKey: key})
+		s, err := Open(Options{Dir: dir, EncryptionKey: key})
 		if err == nil {
 			_ = s.Close()
 			return nil
@@ -137,7 +138,7 @@ func TestOpenErrors(t *testing.T) {
 	wantErr(t, open(testKey()), disk.ErrInUse)
 	must(t, s.Close())
 	other := dsv.SecretOf(make([]byte, 32))
-	wantErr(t, open(other), ErrWrongKey)
+	wantErr(t, open(other), store.ErrWrongKey)
 	s = openTest(t, dir, Options{})
 	same(t, "a wrong key does not make it unclean", s.Whole(), true)
 	must(t, s.Close())
@@ -150,7 +151,7 @@ func TestOpenErrors(t *testing.T) {
 		bad[len(bad)/2] ^= 1
 		must(t, os.WriteFile(path, bad, 0o600))
 		err = open(testKey())
-		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrWrongKey) {
+		if !errors.Is(err, store.ErrCorrupt) && !errors.Is(err, store.ErrWrongKey) {
 			t.Errorf("%s damaged: %v", name, err)
 		}
 		must(t, os.WriteFile(path, good, 0o600))
@@ -159,7 +160,7 @@ func TestOpenErrors(t *testing.T) {
 
 	file := filepath.Join(t.TempDir(), "file")
 	must(t, os.WriteFile(file, nil, 0o600))
-	if _, err := OpenBadger(Options{Dir: file, EncryptionKey: testKey()}); err == nil || errors.Is(err, ErrCorrupt) {
+	if _, err := Open(Options{Dir: file, EncryptionKey: testKey()}); err == nil || errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("a file for a directory: %v", err)
 	}
 }
@@ -171,36 +172,36 @@ func TestFreeFloor(t *testing.T) {
 		dir := t.TempDir()
 		opt := Options{FreeFloor: 100 << 20, free: func(string) (int64, error) { looks++; return free, nil }}
 		s := openTest(t, dir, opt)
-		try := func(m Mode) error {
+		try := func(m store.Mode) error {
 			tx := begin(t, s, m)
 			must(t, tx.Put([]byte("k"), make([]byte, 1<<19)))
 			return tx.Commit()
 		}
-		must(t, try(ReadWrite))
+		must(t, try(store.ReadWrite))
 		free = 90 << 20
-		must(t, try(ReadWrite)) // looked less than 100 ms ago
+		must(t, try(store.ReadWrite)) // looked less than 100 ms ago
 		time.Sleep(100 * time.Millisecond)
 		looks = 0
-		wantErr(t, try(ReadWrite), ErrDiskFull)
-		must(t, try(ReadWriteReserve))
-		tx := begin(t, s, ReadWrite)
+		wantErr(t, try(store.ReadWrite), store.ErrDiskFull)
+		must(t, try(store.ReadWriteReserve))
+		tx := begin(t, s, store.ReadWrite)
 		_, err := tx.Delete([]byte("k"))
 		must(t, err)
 		must(t, tx.Commit())
 		same(t, "looks", looks, 1)
 		free = 50<<20 + 10
 		time.Sleep(100 * time.Millisecond)
-		wantErr(t, try(ReadWriteReserve), ErrDiskFull)
+		wantErr(t, try(store.ReadWriteReserve), store.ErrDiskFull)
 		same(t, "reads go on", get(t, s, "k"), "-")
 		free = 200 << 20
 		time.Sleep(100 * time.Millisecond)
-		must(t, try(ReadWrite))
+		must(t, try(store.ReadWrite))
 		must(t, s.Close())
 
 		free = 1 << 20
 		opt.Dir, opt.EncryptionKey = dir, testKey()
-		_, err = OpenBadger(opt)
-		wantErr(t, err, ErrDiskFull)
+		_, err = Open(opt)
+		wantErr(t, err, store.ErrDiskFull)
 	})
 }
 
@@ -212,7 +213,7 @@ func TestCloseOnAFullDisk(t *testing.T) {
 	put(t, s, "k", "v")
 	time.Sleep(floorEvery)
 	free = 1 << 20
-	wantErr(t, s.Close(), ErrDiskFull)
+	wantErr(t, s.Close(), store.ErrDiskFull)
 	if tables, _ := filepath.Glob(filepath.Join(dir, "*.sst")); len(tables) > 0 {
 		t.Errorf("a table was written: %v", tables)
 	}
@@ -251,23 +252,23 @@ func TestBallast(t *testing.T) {
 		synctest.Wait()
 		same(t, "on a full disk", size(), int64(0))
 		same(t, "k", get(t, s, "k"), "v")
-		try := func(m Mode, size int) error {
+		try := func(m store.Mode, size int) error {
 			tx := begin(t, s, m)
 			must(t, tx.Put([]byte("new"), make([]byte, size)))
 			return tx.Commit()
 		}
-		must(t, try(ReadWriteReserve, 100))
-		wantErr(t, try(ReadWrite, 100), ErrDiskFull)
+		must(t, try(store.ReadWriteReserve, 100))
+		wantErr(t, try(store.ReadWrite, 100), store.ErrDiskFull)
 		var err error
 		for i := 0; err == nil && i < 10; i++ {
-			err = try(ReadWriteReserve, 1<<19)
+			err = try(store.ReadWriteReserve, 1<<19)
 		}
-		wantErr(t, err, ErrDiskFull)
+		wantErr(t, err, store.ErrDiskFull)
 		others = 1 << 30
 		time.Sleep(ballastEvery)
 		synctest.Wait()
 		same(t, "with room again", size(), opt.Ballast)
-		must(t, try(ReadWrite, 100))
+		must(t, try(store.ReadWrite, 100))
 		must(t, s.Close())
 	})
 }
@@ -303,17 +304,17 @@ func TestBadgerInABubble(t *testing.T) {
 func TestLargeTransaction(t *testing.T) {
 	s := openTest(t, t.TempDir(), Options{})
 	defer s.Close()
-	tx := begin(t, s, ReadWrite)
+	tx := begin(t, s, store.ReadWrite)
 	for i := range 256 {
 		must(t, tx.Put(fmt.Appendf(nil, "row-%08d", i), make([]byte, dsv.MaxBatchBytes*3/2/2/256+256)))
 	}
 	must(t, tx.Commit())
-	tx = begin(t, s, ReadWrite)
+	tx = begin(t, s, store.ReadWrite)
 	var err error
 	for i := 0; err == nil; i++ {
 		err = tx.Put(fmt.Append(nil, i), nil)
 	}
-	wantErr(t, err, ErrTxnTooBig)
+	wantErr(t, err, store.ErrTxnTooBig)
 	must(t, tx.Abort())
 }
 
@@ -322,7 +323,7 @@ func TestOldVersionsGo(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openTest(t, t.TempDir(), Options{memTable: 1 << 20})
 		put(t, s, "k", "first")
-		held := begin(t, s, ReadOnly)
+		held := begin(t, s, store.ReadOnly)
 		write := func(n int) {
 			for i := range n {
 				put(t, s, "k", strings.Repeat("v", 50<<10)+fmt.Sprint(i))
@@ -343,8 +344,8 @@ func TestOldVersionsGo(t *testing.T) {
 	})
 }
 
-func versions(s *Badger) (n int) {
-	opt := badger.DefaultIteratorOptions
+func versions(s *Store) (n int) {
+	opt := badgerdb.DefaultIteratorOptions
 	opt.AllVersions, opt.PrefetchValues = true, false
 	txn := s.db.NewTransactionAt(1<<62, false)
 	it := txn.NewIterator(opt)
@@ -377,8 +378,8 @@ func TestACopyInThePlaceOfTheStore(t *testing.T) {
 	put(t, s, "k", "v")
 	must(t, errors.Join(os.Rename(copyDir(t, dir), dir+".copy"), os.Rename(dir, dir+".own"), os.Rename(dir+".copy", dir)))
 	time.Sleep(floorEvery)
-	tx := begin(t, s, ReadWrite)
-	wantErr(t, errors.Join(tx.Put([]byte("k"), []byte("w")), tx.Commit()), ErrGone)
+	tx := begin(t, s, store.ReadWrite)
+	wantErr(t, errors.Join(tx.Put([]byte("k"), []byte("w")), tx.Commit()), store.ErrGone)
 	same(t, "gone", s.Gone(), true)
 	must(t, errors.Join(os.RemoveAll(dir), os.Rename(dir+".own", dir)))
 	put(t, s, "k", "x")

@@ -1,18 +1,17 @@
-package store
+package badger
 
 import (
 	"fmt"
 	"time"
-)
 
-// SyncWithin is how long after CommitNoSync the disk is synced at the latest.
-const SyncWithin = 250 * time.Millisecond
+	"github.com/dsvault/dsv/internal/store"
+)
 
 // sync returns when a commit and all before it are on the disk. Calls that come while a sync
 // is under way share the next one. Where several wait, the next sync comes after a rest of
 // twice what the last one took, 8 ms at most, so that more of them share it: a sync costs processor time
 // as well. A call that waits alone never rests.
-func (s *Badger) sync(at uint64) error {
+func (s *Store) sync(at uint64) error {
 	s.syncing.Lock()
 	defer s.syncing.Unlock()
 	s.waiting++
@@ -53,10 +52,10 @@ func (s *Badger) sync(at uint64) error {
 const hangsAfter = 3 * time.Second
 
 // Hangs reports whether a sync, or a transaction that may write, has been under way for three seconds.
-func (s *Badger) Hangs() bool { return s.late.Load() > 0 }
+func (s *Store) Hangs() bool { return s.late.Load() > 0 }
 
 // watch counts an operation on the disk as late from hangsAfter until done is called.
-func (s *Badger) watch() (done func()) {
+func (s *Store) watch() (done func()) {
 	timer := time.AfterFunc(hangsAfter, func() {
 		s.late.Add(1)
 		s.opt.Logger.Error("the disk hangs, or it or the machine is far too slow: this node takes no writes until it goes on")
@@ -69,9 +68,9 @@ func (s *Badger) watch() (done func()) {
 }
 
 // syncSoon starts a sync after SyncWithin, unless one is planned already.
-func (s *Badger) syncSoon() {
+func (s *Store) syncSoon() {
 	if s.soon.CompareAndSwap(false, true) {
-		time.AfterFunc(SyncWithin, func() {
+		time.AfterFunc(store.SyncWithin, func() {
 			s.soon.Store(false)
 			_ = s.sync(s.snapshots.last()) // if it fails, all that follows fails
 		})
@@ -80,8 +79,8 @@ func (s *Badger) syncSoon() {
 
 // fail stops the store. After a failed write or sync it is not known what is on the disk, so
 // no later answer could be trusted. The first cause is kept.
-func (s *Badger) fail(cause error) error {
-	err := fmt.Errorf("%w: %w", ErrFailed, cause)
+func (s *Store) fail(cause error) error {
+	err := fmt.Errorf("%w: %w", store.ErrFailed, cause)
 	if s.failed.CompareAndSwap(nil, &err) {
 		s.opt.Logger.Error("the store stops, its disk failed", "error", cause)
 	}

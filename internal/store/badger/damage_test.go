@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // One flipped bit anywhere in a table: Open tells, or the data is right. It
@@ -41,9 +43,9 @@ func TestDamagedTable(t *testing.T) {
 		bad := append([]byte(nil), good...)
 		bad[at] ^= 1 << rnd.IntN(8)
 		must(t, os.WriteFile(filepath.Join(copied, filepath.Base(base)), bad, 0o600))
-		s, err := OpenBadger(Options{Dir: copied, EncryptionKey: testKey(), memTable: 1 << 20})
+		s, err := Open(Options{Dir: copied, EncryptionKey: testKey(), memTable: 1 << 20})
 		if err != nil {
-			wantErr(t, err, ErrCorrupt)
+			wantErr(t, err, store.ErrCorrupt)
 			found++
 			continue
 		}
@@ -73,11 +75,11 @@ func TestEveryByteOfATable(t *testing.T) {
 			bad := bytes.Clone(good)
 			bad[at] ^= bit
 			must(t, os.WriteFile(path, bad, 0o600))
-			s, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
+			s, err := Open(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
 			if err == nil { // the name of a checksum's kind may change without harm
 				same(t, "a", get(t, s, "a"), "1")
 				must(t, s.Close())
-			} else if !errors.Is(err, ErrCorrupt) || strings.Contains(err.Error(), "\n") {
+			} else if !errors.Is(err, store.ErrCorrupt) || strings.Contains(err.Error(), "\n") {
 				t.Errorf("byte %d: %v", at, err)
 			}
 		}
@@ -127,8 +129,8 @@ func TestMissingFiles(t *testing.T) {
 	must(t, s.Close())
 	refused := func(what, dir string) {
 		t.Helper()
-		_, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
-		if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrWrongKey) && !errors.Is(err, ErrVersion) || !strings.Contains(fmt.Sprint(err), dir) {
+		_, err := Open(Options{Dir: dir, EncryptionKey: testKey(), memTable: 1 << 20})
+		if !errors.Is(err, store.ErrCorrupt) && !errors.Is(err, store.ErrWrongKey) && !errors.Is(err, store.ErrVersion) || !strings.Contains(fmt.Sprint(err), dir) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -151,11 +153,11 @@ func TestMissingFiles(t *testing.T) {
 		spoilt[i] ^= 0x40
 		must(t, os.WriteFile(filepath.Join(newer, "MANIFEST"), spoilt, 0o600))
 		refused(fmt.Sprintf("MANIFEST differs at %d", i), newer)
-		_, err := OpenBadger(Options{Dir: newer, EncryptionKey: testKey(), memTable: 1 << 20})
+		_, err := Open(Options{Dir: newer, EncryptionKey: testKey(), memTable: 1 << 20})
 		if strings.Contains(fmt.Sprint(err), "\n") {
 			t.Errorf("more than a line: %v", err)
 		}
-		if version := i >= 4; errors.Is(err, ErrVersion) != version || errors.Is(err, ErrCorrupt) == version {
+		if version := i >= 4; errors.Is(err, store.ErrVersion) != version || errors.Is(err, store.ErrCorrupt) == version {
 			t.Errorf("MANIFEST differs at %d: %v", i, err) // who calls another version damaged has people throw it away
 		}
 	}
@@ -199,16 +201,16 @@ func TestDamagedLogHead(t *testing.T) {
 		must(t, err)
 		b[at] ^= 1 << (at % 8)
 		must(t, os.WriteFile(path, b, 0o600))
-		s, err := OpenBadger(Options{Dir: copied, EncryptionKey: testKey(), memTable: 1 << 20})
+		s, err := Open(Options{Dir: copied, EncryptionKey: testKey(), memTable: 1 << 20})
 		if err != nil {
-			wantErr(t, err, ErrCorrupt)
+			wantErr(t, err, store.ErrCorrupt)
 			continue
 		}
 		if s.Whole() {
 			t.Errorf("byte %d: it passes for whole", at)
 		}
-		tx := begin(t, s, ReadOnly)
-		items, _, err := tx.Scan(nil, Page{})
+		tx := begin(t, s, store.ReadOnly)
+		items, _, err := tx.Scan(nil, store.Page{})
 		must(t, err)
 		for _, it := range items {
 			if k := string(it.Key); k != "a" && k != "b" || string(it.Value) != map[string]string{"a": "1", "b": "2"}[k] {

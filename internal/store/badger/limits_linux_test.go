@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/disk"
 )
 
@@ -26,9 +27,9 @@ func TestALimitIsNoDamage(t *testing.T) {
 	put(t, s, "k", "v")
 	must(t, s.Close())
 	end := limit(t, syscall.RLIMIT_FSIZE, 32<<20)
-	_, err := OpenBadger(Options{Dir: dir, EncryptionKey: testKey()})
+	_, err := Open(Options{Dir: dir, EncryptionKey: testKey()})
 	end()
-	if !errors.Is(err, syscall.EFBIG) || errors.Is(err, ErrCorrupt) {
+	if !errors.Is(err, syscall.EFBIG) || errors.Is(err, store.ErrCorrupt) {
 		t.Errorf("with files of 32 MiB at most: %v", err)
 	}
 }

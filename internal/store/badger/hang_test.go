@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"os"
@@ -6,6 +6,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // A disk that hangs gives no error. It may take writes into its cache, and never sync them.
@@ -26,7 +28,7 @@ func TestASyncThatHangs(t *testing.T) {
 			}
 		}
 		takes.Store(0)
-		tx := begin(t, s, ReadWrite) // it may hang in a read
+		tx := begin(t, s, store.ReadWrite) // it may hang in a read
 		if time.Sleep(4 * time.Second); !s.Hangs() || tx.Abort() != nil || s.Hangs() {
 			t.Error("a transaction that keeps all others from writing does not count, or still does")
 		}

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"fmt"
@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // modelKeys collide, nest and carry.
@@ -16,11 +18,11 @@ var modelPrefixes = []string{"", "a", "a:", "a\xff", "c:", "\xff", "zz"}
 
 // modelTxn is an open transaction and what it has to see.
 type modelTxn struct {
-	tx    Txn
+	tx    store.Txn
 	state map[string]string
 }
 
-func (m *modelTxn) keys(prefix string, p Page) (keys []string) {
+func (m *modelTxn) keys(prefix string, p store.Page) (keys []string) {
 	for k := range m.state {
 		if strings.HasPrefix(k, prefix) && (p.After == nil || k > string(p.After)) && k >= string(p.From) {
 			keys = append(keys, k)
@@ -40,7 +42,7 @@ func (m *modelTxn) read(t *testing.T, rnd *rand.Rand) {
 	same(t, fmt.Sprintf("Get(%q)", key), getIn(t, m.tx, key), want)
 
 	prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
-	p := Page{Limit: rnd.IntN(5)}
+	p := store.Page{Limit: rnd.IntN(5)}
 	if rnd.IntN(3) == 0 {
 		p.After = []byte(modelKeys[rnd.IntN(len(modelKeys))])
 	}
@@ -57,7 +59,7 @@ func (m *modelTxn) read(t *testing.T, rnd *rand.Rand) {
 	same(t, "more", gotMore, more)
 	n, err := m.tx.Count([]byte(prefix))
 	must(t, err)
-	same(t, "Count", n, len(m.keys(prefix, Page{})))
+	same(t, "Count", n, len(m.keys(prefix, store.Page{})))
 }
 
 func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
@@ -68,7 +70,7 @@ func (m *modelTxn) write(t *testing.T, rnd *rand.Rand) {
 		prefix := modelPrefixes[rnd.IntN(len(modelPrefixes))]
 		n, err := deletePrefix(m.tx, []byte(prefix))
 		must(t, err)
-		keys := m.keys(prefix, Page{})
+		keys := m.keys(prefix, store.Page{})
 		same(t, "deletePrefix", n, len(keys))
 		for _, k := range keys {
 			delete(m.state, k)
@@ -92,7 +94,7 @@ func TestAgainstModel(t *testing.T) {
 	t.Run("memory", func(t *testing.T) { runModel(t, OpenMemory(), nil, 3000) })
 	t.Run("badger", func(t *testing.T) {
 		dir, opt, clean := t.TempDir(), Options{memTable: 1 << 20}, false
-		runModel(t, openTest(t, dir, opt), func(s Store) Store {
+		runModel(t, openTest(t, dir, opt), func(s store.Store) store.Store {
 			if clean = !clean; clean {
 				must(t, s.Close())
 			} else { // it dies
@@ -105,7 +107,7 @@ func TestAgainstModel(t *testing.T) {
 	})
 }
 
-func runModel(t *testing.T, s Store, reopen func(Store) Store, steps int) {
+func runModel(t *testing.T, s store.Store, reopen func(store.Store) store.Store, steps int) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rnd := rand.New(rand.NewPCG(seed, 5))
@@ -118,7 +120,7 @@ func runModel(t *testing.T, s Store, reopen func(Store) Store, steps int) {
 			}
 			readers, s = nil, reopen(s)
 		}
-		w := &modelTxn{begin(t, s, ReadWrite), maps.Clone(committed)}
+		w := &modelTxn{begin(t, s, store.ReadWrite), maps.Clone(committed)}
 		for range rnd.IntN(6) {
 			w.write(t, rnd)
 			w.read(t, rnd)
@@ -133,7 +135,7 @@ func runModel(t *testing.T, s Store, reopen func(Store) Store, steps int) {
 			must(t, w.tx.CommitNoSync())
 			committed = w.state
 		}
-		readers = append(readers, &modelTxn{begin(t, s, ReadOnly), committed})
+		readers = append(readers, &modelTxn{begin(t, s, store.ReadOnly), committed})
 		for range 3 {
 			readers[rnd.IntN(len(readers))].read(t, rnd)
 		}

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"errors"
@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 var everyByte = flag.Bool("everybyte", false, "TestDamageUnderAnOpenStore flips a bit in each byte of a table, and counts what comes of it")
@@ -27,7 +29,7 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 		put(t, s, rows...)
 		must(t, s.Close())
 	}
-	get := func(tx Txn) error {
+	get := func(tx store.Txn) error {
 		for i := range 40 {
 			if got, err := tx.Get(fmt.Append(nil, "key-", 10+i)); err != nil || string(got) != value {
 				return orWrong(err)
@@ -35,8 +37,8 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 		}
 		return nil
 	}
-	scan := func(page Page) func(Txn) error {
-		return func(tx Txn) error {
+	scan := func(page store.Page) func(store.Txn) error {
+		return func(tx store.Txn) error {
 			rows, _, err := tx.Scan([]byte("key-"), page)
 			if err != nil || string(rows[0].Value) != value || string(rows[len(rows)-1].Value) != value {
 				return orWrong(err)
@@ -44,15 +46,15 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 			return nil
 		}
 	}
-	count := func(tx Txn) error { _, err := tx.Count([]byte("key-")); return err }
-	for name, read := range map[string]func(Txn) error{"Get": get, "Scan": scan(Page{}), "a page": scan(Page{Limit: 1}), "Count": count} {
-		if err := readDamaged(t, dir, 100, read); !errors.Is(err, ErrFailed) || !errors.Is(err, ErrCorrupt) {
+	count := func(tx store.Txn) error { _, err := tx.Count([]byte("key-")); return err }
+	for name, read := range map[string]func(store.Txn) error{"Get": get, "Scan": scan(store.Page{}), "a page": scan(store.Page{Limit: 1}), "Count": count} {
+		if err := readDamaged(t, dir, 100, read); !errors.Is(err, store.ErrFailed) || !errors.Is(err, store.ErrCorrupt) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	other := openTest(t, dir, Options{memTable: 1 << 20})
-	wantErr(t, readDamaged(t, dir, 100, get), ErrCorrupt)
-	tx := begin(t, other, ReadOnly)
+	wantErr(t, readDamaged(t, dir, 100, get), store.ErrCorrupt)
+	tx := begin(t, other, store.ReadOnly)
 	if err := errors.Join(get(tx), tx.Abort(), other.Close()); err != nil {
 		t.Errorf("a sound store of the same process: %v", err)
 	}
@@ -81,21 +83,21 @@ func TestDamageAtTheEndOfABlock(t *testing.T) {
 	must(t, err)
 	_, err = f.WriteAt(make([]byte, 48), 0) // the end of the only block lies in there
 	must(t, errors.Join(err, f.Close()))
-	tx := begin(t, s, ReadOnly)
+	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
 	_, err = tx.Get([]byte("k"))
-	wantErr(t, err, ErrCorrupt)
+	wantErr(t, err, store.ErrCorrupt)
 }
 
 func orWrong(err error) error {
-	if err == nil || errors.Is(err, ErrNotFound) {
+	if err == nil || errors.Is(err, store.ErrNotFound) {
 		return errors.New("a wrong answer")
 	}
 	return err
 }
 
 // readDamaged opens a copy of a store, flips a bit of its second table, and reads.
-func readDamaged(t *testing.T, dir string, at int64, read func(Txn) error) (err error) {
+func readDamaged(t *testing.T, dir string, at int64, read func(store.Txn) error) (err error) {
 	defer func() {
 		if recover() != nil {
 			err = errors.New("a panic")
@@ -112,7 +114,7 @@ func readDamaged(t *testing.T, dir string, at int64, read func(Txn) error) (err 
 	must(t, err)
 	_, err = f.WriteAt([]byte{b[0] ^ 1<<(at%8)}, at)
 	must(t, errors.Join(err, f.Close()))
-	tx := begin(t, s, ReadOnly)
+	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
 	return read(tx)
 }
@@ -133,11 +135,11 @@ func TestAMisreadIsRepeated(t *testing.T) {
 		put(t, s, "k", value, "k-"+value, value)
 		must(t, s.Close())
 	}
-	for want, read := range map[string]func(Txn) (any, error){
-		"new": func(tx Txn) (any, error) { b, err := tx.Get([]byte("k")); return string(b), err },
-		"3":   func(tx Txn) (any, error) { return tx.Count([]byte("k")) },
-		"3 new": func(tx Txn) (any, error) {
-			rows, _, err := tx.Scan([]byte("k"), Page{})
+	for want, read := range map[string]func(store.Txn) (any, error){
+		"new": func(tx store.Txn) (any, error) { b, err := tx.Get([]byte("k")); return string(b), err },
+		"3":   func(tx store.Txn) (any, error) { return tx.Count([]byte("k")) },
+		"3 new": func(tx store.Txn) (any, error) {
+			rows, _, err := tx.Scan([]byte("k"), store.Page{})
 			return fmt.Sprintf("%d %s", len(rows), rows[0].Value), err
 		},
 	} {
@@ -151,7 +153,7 @@ func TestAMisreadIsRepeated(t *testing.T) {
 		_, err = f.WriteAt([]byte{^good[0]}, 5)
 		must(t, err)
 		y.ErrChecksumMismatch = healing{mismatch, func() { _, err := f.WriteAt(good, 5); healed = err == nil }}
-		tx := begin(t, s, ReadOnly)
+		tx := begin(t, s, store.ReadOnly)
 		got, err := read(tx)
 		y.ErrChecksumMismatch = mismatch
 		if err != nil || fmt.Sprint(got) != want || !healed {

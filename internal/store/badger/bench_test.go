@@ -1,10 +1,12 @@
-package store
+package badger
 
 import (
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // BenchmarkCommit commits three small rows, as staging a shard does, with and
@@ -12,7 +14,7 @@ import (
 //
 //	TMPDIR=/some/disk go test -run xxx -bench Commit ./internal/store
 func BenchmarkCommit(b *testing.B) {
-	for name, commit := range map[string]func(Txn) error{"sync": Txn.Commit, "no-sync": Txn.CommitNoSync} {
+	for name, commit := range map[string]func(store.Txn) error{"sync": store.Txn.Commit, "no-sync": store.Txn.CommitNoSync} {
 		for _, workers := range []int{1, 64} {
 			b.Run(fmt.Sprintf("%s/%d", name, workers), func(b *testing.B) {
 				s := openTest(b, b.TempDir(), Options{})
@@ -24,7 +26,7 @@ func BenchmarkCommit(b *testing.B) {
 				for range workers {
 					wg.Go(func() {
 						for i := next.Add(1); i <= int64(b.N); i = next.Add(1) {
-							tx := begin(b, s, ReadWrite)
+							tx := begin(b, s, store.ReadWrite)
 							must(b, tx.Put(fmt.Appendf(nil, "rs:%016x", i), make([]byte, 180)))
 							must(b, tx.Put(fmt.Appendf(nil, "rt:%016x", i), make([]byte, 60)))
 							must(b, tx.Put(fmt.Appendf(nil, "rp:team/app:KEY_%d:%016x", i%1000, i), nil))
@@ -45,7 +47,7 @@ func BenchmarkGet(b *testing.B) {
 	dir := b.TempDir()
 	s := openTest(b, dir, Options{})
 	for i := 0; i < rows; {
-		tx := begin(b, s, ReadWrite)
+		tx := begin(b, s, store.ReadWrite)
 		for range 5000 {
 			must(b, tx.Put(fmt.Appendf(nil, "k:%08d", i), make([]byte, 200)))
 			i++
@@ -60,7 +62,7 @@ func BenchmarkGet(b *testing.B) {
 			b.ReportAllocs()
 			key, n := make([]byte, 0, 16), 0
 			for b.Loop() {
-				tx := begin(b, s, ReadOnly)
+				tx := begin(b, s, store.ReadOnly)
 				for range 4 {
 					n = (n + 7919) % among
 					key = fmt.Appendf(key[:0], "k:%08d", n)

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -9,8 +9,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/dsvault/dsv/internal/disk"
 	"github.com/google/renameio/v2"
+
+	"github.com/dsvault/dsv/internal/disk"
 )
 
 const (
@@ -47,7 +48,7 @@ func home(lock string) (string, error) {
 }
 
 // Gone reports whether the files of the open store were deleted or moved, also if a copy has taken their place.
-func (s *Badger) Gone() bool { return s.floor.gone() }
+func (s *Store) Gone() bool { return s.floor.gone() }
 
 func (f *floor) gone() bool {
 	if f.lock == nil {

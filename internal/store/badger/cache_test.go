@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"encoding/binary"
@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // A counter that is read back at once, by others than who wrote it, never goes
@@ -25,9 +27,9 @@ func TestCacheWhileWriting(t *testing.T) {
 				default:
 				}
 				least := told.Load()
-				tx := begin(t, s, ReadOnly)
+				tx := begin(t, s, store.ReadOnly)
 				n, err := tx.Get([]byte("n"))
-				if err == nil && binary.BigEndian.Uint64(n) < least || err != nil && (least > 0 || !errors.Is(err, ErrNotFound)) {
+				if err == nil && binary.BigEndian.Uint64(n) < least || err != nil && (least > 0 || !errors.Is(err, store.ErrNotFound)) {
 					t.Errorf("%x, %v, after %d was told", n, err, least)
 				}
 				_ = tx.Abort()
@@ -35,7 +37,7 @@ func TestCacheWhileWriting(t *testing.T) {
 		})
 	}
 	for i := range uint64(5000) {
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		size := 8
 		if i%5 == 0 { // too large to keep
 			size += cachedSize

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -13,34 +13,36 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/badger/v4/table"
 	"github.com/dgraph-io/ristretto/v2"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // verify reports whether the directory has a store, and checks that before Badger opens it.
 // Badger would panic on a damaged table, in a goroutine of its own. Without MANIFEST it would ignore
 // the tables. For a key that KEYREGISTRY has lost it would make a new one with the same number,
 // and read nonsense.
-func verify(opt badger.Options) (used bool, err error) {
+func verify(opt badgerdb.Options) (used bool, err error) {
 	defer recovered(&err)
 	files, unlisted := dataFiles(opt.Dir, ".sst", ".vlog", ".mem")
-	f, err := os.Open(filepath.Join(opt.Dir, badger.ManifestFilename))
+	f, err := os.Open(filepath.Join(opt.Dir, badgerdb.ManifestFilename))
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && len(files) > 0:
-		return false, fmt.Errorf("%w: there are data and no %s", ErrCorrupt, badger.ManifestFilename)
+		return false, fmt.Errorf("%w: there are data and no %s", store.ErrCorrupt, badgerdb.ManifestFilename)
 	case missing:
 		return false, unlisted
 	case err != nil:
 		return false, err
 	}
 	defer f.Close()
-	manifest, _, err := badger.ReplayManifestFile(f, opt.ExternalMagicVersion, opt)
+	manifest, _, err := badgerdb.ReplayManifestFile(f, opt.ExternalMagicVersion, opt)
 	if err != nil {
 		return true, engineError(err)
 	}
-	keys, err := badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: opt.Dir, ReadOnly: true, EncryptionKey: opt.EncryptionKey})
+	keys, err := badgerdb.OpenKeyRegistry(badgerdb.KeyRegistryOptions{Dir: opt.Dir, ReadOnly: true, EncryptionKey: opt.EncryptionKey})
 	if err != nil {
 		return true, engineError(err)
 	}
@@ -55,7 +57,7 @@ func verify(opt badger.Options) (used bool, err error) {
 		id, isTable := table.ParseFileID(path)
 		listed, ok := manifest.Tables[id]
 		if isTable && id > newest && noMark == nil { // a clean close leaves no table that is only begun
-			return true, fmt.Errorf("%w: %s ends before it names %s", ErrCorrupt, badger.ManifestFilename, filepath.Base(path))
+			return true, fmt.Errorf("%w: %s ends before it names %s", store.ErrCorrupt, badgerdb.ManifestFilename, filepath.Base(path))
 		} else if isTable && !ok {
 			continue // it is left from a crash, and Badger deletes it
 		}
@@ -67,7 +69,7 @@ func verify(opt badger.Options) (used bool, err error) {
 }
 
 // verifyFile checks that the key of a table or log is there, and reads all blocks of a table.
-func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistry, indexes *ristretto.Cache[uint64, *fb.TableIndex]) (err error) {
+func verifyFile(path string, isTable bool, keyID uint64, keys *badgerdb.KeyRegistry, indexes *ristretto.Cache[uint64, *fb.TableIndex]) (err error) {
 	defer recovered(&err)
 	var data []byte
 	if isTable {
@@ -80,7 +82,7 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistr
 	}
 	key, err := keys.DataKey(keyID)
 	if err != nil {
-		return fmt.Errorf("%w: it is under key %d, which %s does not have", ErrCorrupt, keyID, badger.KeyRegistryFileName)
+		return fmt.Errorf("%w: it is under key %d, which %s does not have", store.ErrCorrupt, keyID, badgerdb.KeyRegistryFileName)
 	}
 	if !isTable {
 		return nil
@@ -100,11 +102,11 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badger.KeyRegistr
 
 // read runs a read from Badger, to which a bad block is the end of its table. So after a new one it checks the tables.
 // If they are sound, the block is of another store, or was wrong only for a moment: then it reads again.
-func (s *Badger) read(do func() error) error {
+func (s *Store) read(do func() error) error {
 	for {
 		known := s.harmless.Load()
-		if err := mayPanic(do); err != nil && !errors.Is(err, badger.ErrKeyNotFound) {
-			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", ErrCorrupt, err))
+		if err := mayPanic(do); err != nil && !errors.Is(err, badgerdb.ErrKeyNotFound) {
+			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", store.ErrCorrupt, err))
 		} else if badBlocks(s.db) == known {
 			return nil
 		} else if err := s.verifyTables(); err != nil {
@@ -113,10 +115,10 @@ func (s *Badger) read(do func() error) error {
 	}
 }
 
-func (s *Badger) verifyTables() error {
+func (s *Store) verifyTables() error {
 	seen := badBlocks(s.db)
 	if mayPanic(s.db.VerifyChecksum) != nil {
-		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", ErrCorrupt))
+		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", store.ErrCorrupt))
 	}
 	s.harmless.Store(seen)
 	return nil
@@ -145,7 +147,7 @@ func keyOfLog(path string) (uint64, error) {
 	}
 	key := binary.BigEndian.Uint64(head)
 	if key == 0 && !bytes.Equal(head, make([]byte, len(head))) {
-		return 0, fmt.Errorf("%w: the log has no key", ErrCorrupt)
+		return 0, fmt.Errorf("%w: the log has no key", store.ErrCorrupt)
 	}
 	return key, nil
 }

@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -7,7 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // writeWithin is how long a transaction may keep the others from writing.
@@ -15,14 +17,14 @@ const writeWithin = 30 * time.Second
 
 // txn is a Txn over one of Badger's.
 type txn struct {
-	s     *Badger
-	mode  Mode
+	s     *Store
+	mode  store.Mode
 	at    uint64 // the newest commit that it sees
 	timer *time.Timer
 	done  func() // see watch
 
 	mu     sync.Mutex // the timer ends a transaction that another goroutine uses
-	badger *badger.Txn
+	badger *badgerdb.Txn
 	over   error             // why it cannot be used any more
 	wrote  map[string][]byte // nil value: deleted
 	puts   bool              // it does more than delete
@@ -38,10 +40,10 @@ func (t *txn) enter(writes bool) error {
 	switch {
 	case err != nil:
 	case t.s.life.Err() != nil:
-		err = ErrClosed
+		err = store.ErrClosed
 		t.end(err)
-	case writes && t.mode == ReadOnly:
-		err = ErrReadOnly
+	case writes && t.mode == store.ReadOnly:
+		err = store.ErrReadOnly
 	default:
 		return nil
 	}
@@ -59,20 +61,20 @@ func (t *txn) end(over error) {
 	t.over = over
 	t.badger.Discard()
 	t.s.snapshots.end(t.at)
-	if t.mode != ReadOnly {
+	if t.mode != store.ReadOnly {
 		t.timer.Stop()
 		t.done()
 		<-t.s.turn
 	}
 }
 
-func (t *txn) Abort() error { return t.drop(ErrEnded) }
+func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
 
 func (t *txn) drop(over error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.over != nil {
-		return ErrEnded
+		return store.ErrEnded
 	}
 	t.end(over)
 	return nil
@@ -81,9 +83,9 @@ func (t *txn) drop(over error) error {
 func checkKey(key []byte) error {
 	switch {
 	case len(key) == 0, bytes.HasPrefix(key, badgerPrefix):
-		return ErrBadKey
-	case len(key) > MaxKey:
-		return fmt.Errorf("%w: the key has %d bytes, at most %d are allowed", ErrTooLarge, len(key), MaxKey)
+		return store.ErrBadKey
+	case len(key) > store.MaxKey:
+		return fmt.Errorf("%w: the key has %d bytes, at most %d are allowed", store.ErrTooLarge, len(key), store.MaxKey)
 	}
 	return nil
 }
@@ -120,7 +122,7 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		t.s.cache.add(key, value, t.at)
 	}
 	if value == nil {
-		return nil, ErrNotFound
+		return nil, store.ErrNotFound
 	}
 	return append([]byte{}, value...), nil
 }
@@ -129,8 +131,8 @@ func (t *txn) Put(key, value []byte) error {
 	if err := checkKey(key); err != nil {
 		return err
 	}
-	if len(value) > MaxValue {
-		return fmt.Errorf("%w: the value has %d bytes, at most %d are allowed", ErrTooLarge, len(value), MaxValue)
+	if len(value) > store.MaxValue {
+		return fmt.Errorf("%w: the value has %d bytes, at most %d are allowed", store.ErrTooLarge, len(value), store.MaxValue)
 	}
 	if err := t.enter(true); err != nil {
 		return err
@@ -146,8 +148,8 @@ func (t *txn) write(key, value []byte) (err error) {
 	} else {
 		err = t.badger.Set(key, value)
 	}
-	if errors.Is(err, badger.ErrTxnTooBig) {
-		return ErrTxnTooBig
+	if errors.Is(err, badgerdb.ErrTxnTooBig) {
+		return store.ErrTxnTooBig
 	}
 	if err != nil {
 		return fmt.Errorf("store: %w", err)
@@ -163,7 +165,7 @@ func (t *txn) Delete(key []byte) (int, error) {
 		return 0, err
 	}
 	defer t.leave()
-	if _, err := t.get(key); errors.Is(err, ErrNotFound) {
+	if _, err := t.get(key); errors.Is(err, store.ErrNotFound) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
@@ -172,7 +174,7 @@ func (t *txn) Delete(key []byte) (int, error) {
 }
 
 func (t *txn) Count(prefix []byte) (n int, err error) {
-	err = t.iterate(prefix, prefix, func(it *badger.Iterator) error {
+	err = t.iterate(prefix, prefix, func(it *badgerdb.Iterator) error {
 		for n = 0; it.Valid(); it.Next() {
 			n++
 		}
@@ -182,20 +184,20 @@ func (t *txn) Count(prefix []byte) (n int, err error) {
 }
 
 // iterate gives use an iterator that stands at from. It may do so more than once, see read.
-func (t *txn) iterate(prefix, from []byte, use func(*badger.Iterator) error) error {
+func (t *txn) iterate(prefix, from []byte, use func(*badgerdb.Iterator) error) error {
 	if err := t.enter(false); err != nil {
 		return err
 	}
 	defer t.leave()
 	return t.s.read(func() error {
-		it := t.badger.NewIterator(badger.IteratorOptions{Prefix: prefix})
+		it := t.badger.NewIterator(badgerdb.IteratorOptions{Prefix: prefix})
 		defer it.Close()
 		it.Seek(from)
 		return use(it)
 	})
 }
 
-func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) {
+func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool, err error) {
 	from := prefix
 	if bytes.Compare(page.From, from) > 0 {
 		from = page.From
@@ -203,14 +205,14 @@ func (t *txn) Scan(prefix []byte, page Page) (rows []Row, more bool, err error) 
 	if page.After != nil && bytes.Compare(page.After, from) >= 0 {
 		from = append(bytes.Clone(page.After), 0)
 	}
-	err = t.iterate(prefix, from, func(it *badger.Iterator) error {
+	err = t.iterate(prefix, from, func(it *badgerdb.Iterator) error {
 		rows = nil
 		for size := 0; it.Valid() && (page.Limit <= 0 || len(rows) < page.Limit) && (page.Bytes <= 0 || size < page.Bytes); it.Next() {
 			value, err := it.Item().ValueCopy([]byte{})
 			if err != nil {
 				return err
 			}
-			rows, size = append(rows, Row{it.Item().KeyCopy(nil), value}), size+len(value)
+			rows, size = append(rows, store.Row{it.Item().KeyCopy(nil), value}), size+len(value)
 		}
 		more = it.Valid()
 		return nil
@@ -241,12 +243,12 @@ func (t *txn) commit() (uint64, error) {
 		return 0, err
 	}
 	defer t.leave()
-	defer t.end(ErrEnded)
+	defer t.end(store.ErrEnded)
 	if len(t.wrote) == 0 {
 		return t.at, nil
 	}
 	low := t.s.opt.FreeFloor
-	if t.mode == ReadWriteReserve || !t.puts { // who only deletes makes room, but not at once
+	if t.mode == store.ReadWriteReserve || !t.puts { // who only deletes makes room, but not at once
 		low /= 2
 	}
 	if err := t.s.floor.check(t.size, low); err != nil {
@@ -257,8 +259,8 @@ func (t *txn) commit() (uint64, error) {
 	if err == nil {
 		err = t.badger.CommitAt(at, nil)
 	}
-	if errors.Is(err, badger.ErrTxnTooBig) {
-		return 0, ErrTxnTooBig
+	if errors.Is(err, badgerdb.ErrTxnTooBig) {
+		return 0, store.ErrTxnTooBig
 	}
 	if err == nil {
 		err = t.s.wal.follow(int64(len(t.wrote)), t.size)

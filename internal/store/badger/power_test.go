@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"bytes"
@@ -13,6 +13,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dsvault/dsv/internal/store"
 )
 
 // drive is a disk that can lose its power: it knows what of each log was made
@@ -135,7 +137,7 @@ func TestPowerCut(t *testing.T) {
 	const commits = 1000
 	durable, lost, cuts, begun := -1, 0, 0, 0
 	for i := range commits {
-		tx := begin(t, s, ReadWrite)
+		tx := begin(t, s, store.ReadWrite)
 		v := binary.BigEndian.AppendUint64(nil, uint64(i))
 		must(t, tx.Put(fmt.Appendf(nil, "n:%06d", i), v))
 		must(t, tx.Put([]byte("last"), v))
@@ -184,11 +186,11 @@ func checkCut(t *testing.T, dir string, durable, newest int) int {
 	s := openTest(t, dir, Options{memTable: 1 << 20})
 	defer s.Close()
 	same(t, "whole", s.Whole(), false)
-	tx := begin(t, s, ReadOnly)
+	tx := begin(t, s, store.ReadOnly)
 	defer tx.Abort()
-	_, _, err := tx.Scan(nil, Page{}) // every value is whole
+	_, _, err := tx.Scan(nil, store.Page{}) // every value is whole
 	must(t, err)
-	items, _, err := tx.Scan([]byte("n:"), Page{})
+	items, _, err := tx.Scan([]byte("n:"), store.Page{})
 	must(t, err)
 	n := len(items)
 	for i, it := range items {
@@ -217,7 +219,7 @@ func TestSyncWithin(t *testing.T) {
 		s := openTest(t, t.TempDir(), Options{fsync: func(f *os.File) error { syncs.Add(1); return fdatasync(f) }})
 		defer s.Close()
 		commit := func() {
-			tx := begin(t, s, ReadWrite)
+			tx := begin(t, s, store.ReadWrite)
 			must(t, tx.Put([]byte("k"), nil))
 			must(t, tx.CommitNoSync())
 		}
@@ -225,13 +227,13 @@ func TestSyncWithin(t *testing.T) {
 		for range 3 {
 			commit()
 			same(t, "syncs at once", syncs.Load(), opened)
-			time.Sleep(SyncWithin + time.Millisecond)
+			time.Sleep(store.SyncWithin + time.Millisecond)
 			opened++
 			same(t, "syncs soon", syncs.Load(), opened)
 			time.Sleep(time.Minute)
 			same(t, "syncs in quiet", syncs.Load(), opened)
 		}
-		for begin := time.Now(); time.Since(begin) < 10*SyncWithin; time.Sleep(SyncWithin / 10) {
+		for begin := time.Now(); time.Since(begin) < 10*store.SyncWithin; time.Sleep(store.SyncWithin / 10) {
 			commit() // others come all the time
 		}
 		if n := syncs.Load() - opened; n < 8 || n > 11 {
@@ -259,26 +261,26 @@ func TestSyncFails(t *testing.T) {
 				}})
 				put(t, s, "k", "1")
 				broken.Store(true)
-				tx := begin(t, s, ReadWrite)
+				tx := begin(t, s, store.ReadWrite)
 				must(t, tx.Put([]byte("k"), []byte("2")))
-				var reader Txn
+				var reader store.Txn
 				if wait {
 					err := tx.Commit()
-					wantErr(t, err, ErrFailed)
+					wantErr(t, err, store.ErrFailed)
 					wantErr(t, err, syscall.EIO)
 				} else {
 					must(t, tx.CommitNoSync())
-					reader = begin(t, s, ReadOnly)
+					reader = begin(t, s, store.ReadOnly)
 					same(t, "seen before it is on the disk", getIn(t, reader, "k"), "2")
-					time.Sleep(2 * SyncWithin)
-					wantErr(t, reader.Commit(), ErrFailed)
+					time.Sleep(2 * store.SyncWithin)
+					wantErr(t, reader.Commit(), store.ErrFailed)
 				}
 				broken.Store(false)
-				for _, mode := range []Mode{ReadOnly, ReadWrite, ReadWriteReserve} {
+				for _, mode := range []store.Mode{store.ReadOnly, store.ReadWrite, store.ReadWriteReserve} {
 					_, err := s.Begin(t.Context(), mode)
-					wantErr(t, err, ErrFailed)
+					wantErr(t, err, store.ErrFailed)
 				}
-				wantErr(t, s.Close(), ErrFailed)
+				wantErr(t, s.Close(), store.ErrFailed)
 				s = openTest(t, dir, Options{})
 				same(t, "whole", s.Whole(), false)
 				must(t, s.Close())
@@ -318,11 +320,11 @@ func TestCommitOfAReaderWaitsForTheDisk(t *testing.T) {
 	s := openTest(t, t.TempDir(), Options{fsync: func(f *os.File) error { syncs.Add(1); return fdatasync(f) }})
 	defer s.Close()
 	opened := syncs.Load()
-	tx := begin(t, s, ReadWrite)
+	tx := begin(t, s, store.ReadWrite)
 	must(t, tx.Put([]byte("k"), []byte("1")))
 	must(t, tx.CommitNoSync())
 	for range 3 {
-		tx = begin(t, s, ReadOnly)
+		tx = begin(t, s, store.ReadOnly)
 		same(t, "k", getIn(t, tx, "k"), "1")
 		must(t, tx.Commit())
 		same(t, "syncs", syncs.Load(), opened+1)
@@ -359,14 +361,14 @@ func TestForgottenWriterExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openTest(t, t.TempDir(), Options{})
 		defer s.Close()
-		forgotten := begin(t, s, ReadWrite)
+		forgotten := begin(t, s, store.ReadWrite)
 		must(t, forgotten.Put([]byte("k"), []byte("1")))
 		began := time.Now()
 		put(t, s, "other", "1")
 		same(t, "waited", time.Since(began), writeWithin)
-		wantErr(t, forgotten.Put([]byte("k"), []byte("2")), ErrExpired)
-		wantErr(t, forgotten.Commit(), ErrExpired)
-		wantErr(t, forgotten.Abort(), ErrEnded)
+		wantErr(t, forgotten.Put([]byte("k"), []byte("2")), store.ErrExpired)
+		wantErr(t, forgotten.Commit(), store.ErrExpired)
+		wantErr(t, forgotten.Abort(), store.ErrEnded)
 		same(t, "k", get(t, s, "k"), "-")
 	})
 }

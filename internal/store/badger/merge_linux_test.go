@@ -1,4 +1,4 @@
-package store
+package badger
 
 import (
 	"crypto/rand"
@@ -17,10 +17,11 @@ import (
 	"time"
 	_ "unsafe" // for go:linkname
 
-	"github.com/dgraph-io/badger/v4"
+	badgerdb "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/fb"
 	"github.com/dgraph-io/ristretto/v2"
 
+	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/disk"
 )
 
@@ -68,7 +69,7 @@ func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		for range 2 {
-			tx := begin(t, s, ReadOnly)
+			tx := begin(t, s, store.ReadOnly)
 			n, err := tx.Count(nil)
 			must(t, errors.Join(err, tx.Abort(), s.Close()))
 			same(t, "rows", n, 5*rowsOfATable)
@@ -101,10 +102,10 @@ func TestAMergeFillsTheDisk(t *testing.T) {
 }
 
 //go:linkname stopMerges github.com/dgraph-io/badger/v4.(*DB).stopCompactions
-func stopMerges(*badger.DB)
+func stopMerges(*badgerdb.DB)
 
 //go:linkname startMerges github.com/dgraph-io/badger/v4.(*DB).startCompactions
-func startMerges(*badger.DB)
+func startMerges(*badgerdb.DB)
 
 // Level 0 is full, so writes wait for its merge. That cannot delete one of the files.
 func TestAMergeCannotDeleteATable(t *testing.T) {
@@ -115,7 +116,7 @@ func TestAMergeCannotDeleteATable(t *testing.T) {
 		var done atomic.Bool
 		go func() {
 			for i := range 500 {
-				if tx, err := s.Begin(t.Context(), ReadWrite); err == nil && tx.Put(fmt.Append(nil, i), make([]byte, 50<<10)) == nil {
+				if tx, err := s.Begin(t.Context(), store.ReadWrite); err == nil && tx.Put(fmt.Append(nil, i), make([]byte, 50<<10)) == nil {
 					_ = tx.Commit() // all rows are counted below
 				}
 			}
@@ -129,7 +130,7 @@ func TestAMergeCannotDeleteATable(t *testing.T) {
 		if !done.Load() {
 			panic("writes still wait, and so would Close")
 		}
-		tx := begin(t, s, ReadOnly)
+		tx := begin(t, s, store.ReadOnly)
 		n, err := tx.Count(nil)
 		must(t, errors.Join(err, tx.Abort(), s.Close()))
 		same(t, "rows", n, 500)
@@ -203,12 +204,12 @@ func TestADamagedIndexIsNotReadAgain(t *testing.T) {
 	info, err := os.Stat(filepath.Join(dir, "000002.sst"))
 	must(t, err)
 	for at := info.Size() - 100; at < info.Size()-20; at += 8 { // the index ends before its length and checksum
-		wantErr(t, readDamaged(t, dir, at, func(tx Txn) error {
+		wantErr(t, readDamaged(t, dir, at, func(tx store.Txn) error {
 			cache := reflect.ValueOf(tx.(*txn).s.db).Elem().FieldByName("indexCache")
 			(*ristretto.Cache[uint64, *fb.TableIndex])(cache.UnsafePointer()).Clear()
 			_, err := tx.Get([]byte("k"))
 			return err
-		}), ErrCorrupt)
+		}), store.ErrCorrupt)
 	}
 }
 
@@ -220,7 +221,7 @@ func TestAMergeWithinLevel0RevivesNoRow(t *testing.T) {
 		dir := t.TempDir()
 		for i, key := range []string{"a", "z", "z", "z", "z"} {
 			s := openTest(t, dir, small)
-			tx := begin(t, s, ReadWrite)
+			tx := begin(t, s, store.ReadWrite)
 			must(t, tx.Put([]byte(key), nil))
 			if i == 2 {
 				_, err := tx.Delete([]byte("a"))
@@ -253,7 +254,7 @@ func TestABadgerThatRunsOnKeepsItsKey(t *testing.T) {
 		return 1 << 40, nil
 	}})
 	full.Store(true)
-	wantErr(t, s.Close(), ErrDiskFull)
+	wantErr(t, s.Close(), store.ErrDiskFull)
 	same(t, "its key", s.db.Opts().EncryptionKey, testKey().Reveal())
 	must(t, s.db.Close())
 }
