@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -46,8 +46,8 @@ func newFirstStart(t *testing.T, keepers, threshold int) *firstStart {
 		return p
 	}
 	f := &firstStart{bin: bin, lay: setup.Layout{Dir: filepath.Join(t.TempDir(), "cluster")}}
-	topo := setup.Topology{Cluster: node.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3},
-		Log: node.LogConfig{Brokers: []string{fmt.Sprintf("127.0.0.1:%d", port())}, Partitions: 1, TLS: true}, Keepers: dsv.KeeperSet{Threshold: threshold}}
+	topo := setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3},
+		Log: config.LogConfig{Brokers: []string{fmt.Sprintf("127.0.0.1:%d", port())}, Partitions: 1, TLS: true}, Keepers: dsv.KeeperSet{Threshold: threshold}}
 	for i := range 3 {
 		topo.Nodes = append(topo.Nodes, setup.Node{ID: dsv.NodeID(fmt.Sprintf("n%d", i+1)), Host: "127.0.0.1", Ports: setup.Ports{API: port(), Peer: port(), Gossip: port()}})
 	}

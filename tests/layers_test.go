@@ -34,15 +34,21 @@ type row struct {
 const (
 	ground = iota
 	leaf
+	backends
 	judges // auth, keeper: decisions and keys over leaves
 	items
 	machine
+	controlFloor
+	snapshots
 	copyFloor
 	peers
 	transactions
 	repairs
+	reports
 	verbs
+	files
 	doors
+	protocols
 	assembly
 	installation
 	development
@@ -53,7 +59,7 @@ const (
 // house is the table of design: floors, and a reason per row.
 var house = []row{
 	{pkg: "", floor: ground, why: "the words of the system; imports nothing of DSV, does no I/O"},
-	{pkg: "internal/wire", floor: ground, users: []string{"internal/gossip", "internal/replica", "internal/peer", "internal/node"},
+	{pkg: "internal/wire", floor: ground, users: []string{"internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
@@ -62,7 +68,10 @@ var house = []row{
 	{pkg: "internal/proof", floor: leaf, why: "who signs what, over which bytes: one place for all signatures, so that none counts for two things"},
 	{pkg: "internal/commitlog", floor: leaf, outside: []string{"github.com/twmb/franz-go", "github.com/hashicorp/golang-lru/v2"},
 		why: "sealed bytes in an order: knows positions, not records"},
-	{pkg: "internal/store", floor: leaf, outside: []string{"github.com/dgraph-io/badger/v4", "github.com/dgraph-io/ristretto/v2", "github.com/google/renameio/v2", "github.com/hashicorp/golang-lru/v2", "golang.org/x/sys/unix"},
+	{pkg: "internal/store/badger", floor: backends, only: []string{"", "internal/store", "internal/crypt", "internal/disk", "internal/lists", "internal/sleep"},
+		users: []string{"internal/node", "internal/setup"},
+		why:   "the store on a local disk; all others use it through the interfaces"},
+	{pkg: "internal/store", floor: leaf,
 		why: "keys and values with transactions: knows no type of ours"},
 	{pkg: "internal/gossip", floor: leaf, outside: []string{"github.com/hashicorp/memberlist", "github.com/hashicorp/go-msgpack/v2"},
 		why: "hints between nodes: decides nothing, so it must know nothing"},
@@ -70,30 +79,41 @@ var house = []row{
 	{pkg: "internal/identity", floor: leaf, outside: []string{"github.com/spiffe/go-spiffe/v2", "github.com/google/renameio/v2"},
 		why: "certificates, TLS and files with secrets; every wire stands on it"},
 	{pkg: "internal/disk", floor: ground, why: "locks and room of directories; the store, the broker and dsvctl init have the same disks"},
-	{pkg: "internal/crowd", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
+	{pkg: "internal/limit", floor: ground, why: "what each of many senders may hold; keepers, holders and the API have the same rules"},
 	{pkg: "internal/crypt", floor: ground, why: "derives, uses and wipes keys; the log, the shards, gossip and backups do that in the same way"},
 	{pkg: "internal/dial", floor: ground, why: "TCP connections by name; nodes, keepers and brokers must all be reached while a name server is silent"},
 	{pkg: "internal/lists", floor: ground, why: "what package slices lacks"},
 	{pkg: "internal/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
-		users: []string{"internal/meta", "internal/auth", "internal/replica", "internal/txn", "internal/peer", "internal/rescue", "internal/coordinator", "internal/setup"},
+		users: []string{"internal/meta", "internal/auth", "internal/control", "internal/state", "internal/envfile", "internal/replica", "internal/txn", "internal/peer", "internal/recovery", "internal/coordinator", "internal/setup"},
 		why:   "generated data of the log's language; whoever builds, judges or reads a record speaks it, leaves and doors do not"},
 
 	{pkg: "internal/auth", floor: judges, never: []string{"internal/store", "internal/commitlog", "internal/gossip", "internal/shard"},
 		why: "tokens and policies as pure decisions: no I/O at all"},
 	{pkg: "internal/keeper", floor: judges, never: []string{"internal/store", "internal/commitlog", "internal/gossip"},
 		why: "the root key and its keepers: a keeper has no disk, no log and no view of the cluster"},
-	{pkg: "internal/people", floor: items, only: []string{"", "internal/crowd", "internal/crypt", "internal/dial", "internal/lists", "internal/identity", "internal/keeper"},
+	{pkg: "internal/people", floor: items, only: []string{"", "internal/limit", "internal/crypt", "internal/dial", "internal/lists", "internal/identity", "internal/keeper"},
 		why: "people who open nodes that no keeper can: both sides of that conversation; above keeper, as it takes the root key's shares"},
 	{pkg: "internal/meta", floor: machine, only: []string{"", "internal/lists", "internal/store", "internal/proof", "internal/meta/metapb"},
 		why: "the deterministic machine: no clock, no randomness, no log, no network"},
+	{pkg: "internal/control", floor: controlFloor, only: []string{"", "internal/auth", "internal/commitlog", "internal/meta", "internal/meta/metapb", "internal/store"},
+		why: "the state machine of the control topic: deterministic, like meta"},
+	{pkg: "internal/state", floor: snapshots, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
+		why: "the rows of a store, and snapshots of them; needs no running node"},
+	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/gossip"},
+		why: "reads and checks configuration files; dsvctl init writes them without linking a node"},
+	{pkg: "internal/version", floor: ground, why: "the version of this build, which both programs print"},
+	{pkg: "internal/status", floor: reports, never: []string{"internal/gossip", "internal/keeper", "internal/identity", "internal/txn"},
+		why: "describes the cluster; changes nothing and sees no secret"},
+	{pkg: "internal/envfile", floor: files, never: []string{"internal/store", "internal/shard", "internal/replica", "internal/peer", "internal/txn"},
+		why: "serves a .env file through the reads and writes of the coordinator"},
 	{pkg: "internal/replica", floor: copyFloor, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "this node's copy: joins log, machine and store; never dials anyone"},
 	{pkg: "internal/peer", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "node to node; judges each caller again with auth, asks the replica for rows"},
 	{pkg: "internal/txn", floor: transactions, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv", "internal/identity"},
 		why: "one transaction for the coordinator; names a store transaction, never opens a store"},
-	{pkg: "internal/rescue", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
+	{pkg: "internal/recovery", floor: peers, never: []string{"internal/gossip", "internal/keeper", "internal/dotenv"},
 		why: "the log made anew: both sides of the operator's question, and the change of a store to the new log"},
 	{pkg: "internal/repair", floor: repairs, never: []string{"internal/auth", "internal/gossip", "internal/keeper", "internal/dotenv", "internal/txn"},
 		why: "sees no request and no policy, and writes no record"},
@@ -102,7 +122,8 @@ var house = []row{
 	{pkg: "internal/api", floor: doors, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
 		why: "HTTP only: a handler that could reach a shard or a key would be a way around the guard"},
 	{pkg: "internal/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
-	{pkg: "internal/setup", floor: installation, why: "writes what a node reads: so above node, for its Config"},
+	{pkg: "internal/setup", floor: installation, never: []string{"internal/node", "internal/api", "internal/coordinator", "internal/replica", "internal/peer", "internal/gossip"},
+		why: "the operator's side: writes what a node reads, and links no server"},
 
 	{pkg: "internal/backup", floor: development, users: []string{"cmd/dsvctl"}, why: "where backups lie; apart from setup, so that no node links a client of S3"},
 	{pkg: "internal/dev", floor: development, why: "a whole cluster in one process for `dsvnode dev` and tests: sets up, then runs the same nodes"},
@@ -121,7 +142,7 @@ var owners = map[string]string{
 	"github.com/hashicorp/vault":       "internal/shard",
 	"github.com/klauspost/reedsolomon": "internal/shard",
 	"github.com/twmb/franz-go":         "internal/commitlog",
-	"github.com/dgraph-io/badger":      "internal/store",
+	"github.com/dgraph-io/badger":      "internal/store/badger",
 	"github.com/hashicorp/memberlist":  "internal/gossip",
 	"github.com/go-chi/chi":            "internal/api",
 	"github.com/minio/minio-go":        "internal/backup",

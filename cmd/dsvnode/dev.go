@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/node"
 )
@@ -21,7 +22,7 @@ const devPort = 8400
 
 func devCommand(h hangups) *cobra.Command {
 	opt := dev.Options{FirstPort: devPort}
-	telemetry := node.TelemetryConfig{LogLevel: "warn", LogFormat: "text"}
+	telemetry := config.TelemetryConfig{LogLevel: "warn", LogFormat: "text"}
 	c := &cobra.Command{
 		Use:   "dev",
 		Short: "Run a whole cluster in this process, for development",
@@ -55,7 +56,7 @@ func defaultDevDir() string {
 	return filepath.Join(base, "dsv", "dev")
 }
 
-func runDev(cmd *cobra.Command, opt dev.Options, t node.TelemetryConfig, h hangups) error {
+func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h hangups) error {
 	log, level := node.NewLogger(t, cmd.ErrOrStderr())
 	asked := level.Level()
 	if asked == slog.LevelWarn { // until all are up, nodes warn that they reach nobody and are sealed

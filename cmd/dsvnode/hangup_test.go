@@ -15,8 +15,8 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dev"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 func TestHangup(t *testing.T) {
 	port := freePorts(t, 3*5+3+1)
 	take := func() int { p := port[0]; port = port[1:]; return p }
-	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: []string{loopback(take())}}}
+	top := setup.Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: []string{loopback(take())}}}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
 	}

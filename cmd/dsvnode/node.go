@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/node"
 )
 
@@ -20,13 +21,13 @@ func serveCommand(h hangups) *cobra.Command {
 			"opened its store and joined the log. On its first start it makes that key, as `dsvnode bootstrap` does.\n" +
 			"Variables DSV_* override the file (docs/OPERATIONS.md).",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, file string, cfg node.Config, world node.World) error {
+	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error {
 		if check {
 			fmt.Fprintln(cmd.OutOrStdout(), "the configuration is good")
 			return nil
 		}
 		world.Hangups = h
-		world.Config = func() (node.Config, error) { return node.LoadConfig(file, os.LookupEnv) }
+		world.Config = func() (config.Config, error) { return config.Load(file, os.LookupEnv) }
 		return node.Serve(cmd.Context(), cfg, world)
 	})
 	c.Flags().BoolVar(&check, "check", false, "check the configuration, print every fault, and exit")
@@ -42,17 +43,17 @@ func bootstrapCommand() *cobra.Command {
 			"Exit code 2 says that it did not reach every keeper. DSV_BOOTSTRAP_KEEPER_TIMEOUT (30s for each keeper) and\n" +
 			"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES (5 attempts within it) set how long it tries.",
 		Args: cobra.NoArgs,
-	}, func(cmd *cobra.Command, _ string, cfg node.Config, world node.World) error {
+	}, func(cmd *cobra.Command, _ string, cfg config.Config, world node.World) error {
 		return node.Bootstrap(cmd.Context(), cfg, world)
 	})
 }
 
 // onNode makes run the body of c, with what a node is told by the file of --config and by the environment.
-func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg node.Config, world node.World) error) *cobra.Command {
+func onNode(c *cobra.Command, run func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error) *cobra.Command {
 	file := c.Flags().String("config", "", "configuration file of the node (YAML)")
 	_ = c.MarkFlagRequired("config")
 	c.RunE = func(cmd *cobra.Command, _ []string) error {
-		cfg, err1 := node.LoadConfig(*file, os.LookupEnv)
+		cfg, err1 := config.Load(*file, os.LookupEnv)
 		limits, err2 := node.BootstrapLimits(os.LookupEnv)
 		if err := errors.Join(err1, err2); err != nil {
 			return err
@@ -75,13 +76,13 @@ func probeCommand() *cobra.Command {
 			case file == "" && address == "" || file != "" && address != "":
 				return dsv.Invalid("probe", "needs one of --config and --keeper")
 			case file == "":
-				return node.KeeperConfig{Listen: address}.Probe(cmd.Context())
+				return node.ProbeKeeper(cmd.Context(), config.KeeperConfig{Listen: address})
 			}
-			cfg, err := node.LoadConfig(file, os.LookupEnv)
+			cfg, err := config.Load(file, os.LookupEnv)
 			if err != nil {
 				return err
 			}
-			return cfg.Probe(cmd.Context())
+			return node.Probe(cmd.Context(), cfg)
 		},
 	}
 	c.Flags().StringVar(&file, "config", "", "configuration file of the node (YAML)")

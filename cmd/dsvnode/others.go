@@ -3,12 +3,13 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/node"
 )
 
 func keeperCommand(h hangups) *cobra.Command {
-	cfg := node.DefaultKeeperConfig()
+	cfg := config.DefaultKeeperConfig()
 	c := &cobra.Command{
 		Use:   "keeper",
 		Short: "Run a keeper: it holds, in memory only, one share of each node's root key",
@@ -28,7 +29,7 @@ func keeperCommand(h hangups) *cobra.Command {
 }
 
 func brokerCommand(h hangups) *cobra.Command {
-	cfg := node.DefaultBrokerConfig()
+	cfg := config.DefaultBrokerConfig()
 	plain := false
 	c := &cobra.Command{
 		Use:   "broker --data-dir DIR",

@@ -8,8 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/version"
 )
 
 // hangups are the SIGHUPs that this process gets: from log rotation, a service
@@ -42,13 +43,13 @@ func identityFlags(c *cobra.Command, f *identity.Files) {
 	c.Flags().StringVar(&f.Key, "key", f.Key, "private key (PEM, mode 0600)")
 }
 
-func telemetryFlags(c *cobra.Command, t *node.TelemetryConfig) {
+func telemetryFlags(c *cobra.Command, t *config.TelemetryConfig) {
 	c.Flags().StringVar(&t.LogLevel, "log-level", envOr("DSV_LOG_LEVEL", t.LogLevel), "debug, info, warn or error")
 	c.Flags().StringVar(&t.LogFormat, "log-format", envOr("DSV_LOG_FORMAT", t.LogFormat), "json or text")
 }
 
 func versionCommand() *cobra.Command {
 	return &cobra.Command{Use: "version", Short: "Print the build", Args: cobra.NoArgs, Run: func(cmd *cobra.Command, _ []string) {
-		fmt.Fprintln(cmd.OutOrStdout(), node.Software())
+		fmt.Fprintln(cmd.OutOrStdout(), version.Software())
 	}}
 }

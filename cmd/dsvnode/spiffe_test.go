@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/workload"
 )
@@ -24,7 +24,7 @@ import (
 func TestWorkloadAPI(t *testing.T) {
 	port := freePorts(t, 3*5+3)
 	take := func() int { p := port[0]; port = port[1:]; return p }
-	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: []string{"127.0.0.1:1"}}}
+	top := setup.Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: []string{"127.0.0.1:1"}}}
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: take(), Peer: take(), Gossip: take()}})
 	}

@@ -36,7 +36,7 @@ func unsupported(detail string) error {
 // is judged again: the body may have come slowly, and the token may be revoked by now.
 func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
 	c.s.bodies.Take(c.caller, 1, 1<<62)
-	defer c.s.bodies.Give(c.caller, 1)
+	defer c.s.bodies.Release(c.caller, 1)
 	most := limit + 1
 	if n := c.r.ContentLength; n > int64(limit) {
 		c.dropBody()

@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 )
 
 // These bound a .env file, in bytes and in lines.
@@ -41,7 +41,7 @@ func (c *call) env() error {
 	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
 		return tooLarge("text", maxEnvLines, "lines")
 	}
-	e, err := coordinator.Env(c.ctx, c.coord, c.session, c.path.NS, q, m)
+	e, err := envfile.Process(c.ctx, c.coord, c.session, c.path.NS, q, m)
 	if err != nil {
 		return err
 	}

@@ -8,9 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dsvault/dsv/internal/limit"
 	"golang.org/x/sys/unix"
-
-	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // maxGuests bounds the connections on which no request of a known caller is under way. Each
@@ -30,8 +29,8 @@ const maxUnsent = 64 << 10
 // guest is a connection. It counts among the unauthenticated connections (the crowd), except while a
 // request of an authenticated caller runs on it.
 type guest struct {
-	*crowd.Metered
-	crowd *crowd.Crowd
+	*limit.Metered
+	crowd *limit.Conns
 
 	mu     sync.Mutex
 	known  int // requests of known callers
@@ -47,7 +46,7 @@ func (s *Server) admit(conn net.Conn) net.Conn {
 		_ = raw.Control(func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent) })
 	}
 	s.guests.Admit(conn, maxGuests)
-	return &guest{Metered: crowd.Meter(conn, maxUnused), crowd: &s.guests}
+	return &guest{Metered: limit.Meter(conn, maxUnused), crowd: &s.guests}
 }
 
 // enter notes that a request of a known caller has begun, and leave that it has ended.

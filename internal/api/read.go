@@ -166,7 +166,7 @@ func (c *call) watch() error {
 			fmt.Fprintf(c.w, "data: %s\n\n", b)
 		}
 		fmt.Fprintf(c.w, "id: %s\n\n", from) // after them: whoever has this id has them all
-		c.s.memory.Give(c.caller, c.held)
+		c.s.memory.Release(c.caller, c.held)
 		if c.held = 0; w.Flush() != nil || c.s.draining.Load() {
 			return nil
 		}

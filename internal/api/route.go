@@ -117,7 +117,7 @@ func (c *call) run() error {
 	}
 	c.restart()
 	defer func() { c.cancel() }()
-	defer func() { s.memory.Give(c.caller, c.held) }()
+	defer func() { s.memory.Release(c.caller, c.held) }()
 	if c.route.Guard != Signed { // a signed request stays unauthenticated until the coordinator verifies it
 		if err := c.authenticate(); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (c *call) run() error {
 		if !requests.Take(c.caller, 1, int64(most)) {
 			return errShare("this token has too many requests in flight on this node")
 		}
-		defer requests.Give(c.caller, 1)
+		defer requests.Release(c.caller, 1)
 		if g := guestOf(c.r); g != nil {
 			g.enter()
 			defer g.leave()

@@ -16,7 +16,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/envfile"
+	"github.com/dsvault/dsv/internal/limit"
 )
 
 const (
@@ -65,16 +66,16 @@ type AddMetric func(name, help string, value float64, labels map[string]string)
 // Server serves the API. It answers 503 to everything but the probes while the node is sealed.
 type Server struct {
 	cfg      Config
-	inFlight crowd.Share // requests
-	watching crowd.Share // requests that wait for changes
-	memory   crowd.Share // bytes
-	bodies   crowd.Share // that are being read, see perByte
+	inFlight limit.Quota // requests
+	watching limit.Quota // requests that wait for changes
+	memory   limit.Quota // bytes
+	bodies   limit.Quota // that are being read, see perByte
 	mostHeld int64       // bytes
 	draining atomic.Bool
 	duration *prometheus.HistogramVec // of requests
 	router   chi.Router
 	http     *http.Server
-	guests   crowd.Crowd
+	guests   limit.Conns
 	resting  atomic.Int64 // connections, see goOn
 }
 
@@ -115,7 +116,7 @@ func New(cfg Config) *Server {
 // Serve answers on l until Shutdown, then returns nil. It owns l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
-	if err := s.http.ServeTLS(crowd.Listener{Listener: l, Wrap: s.admit}, "", ""); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.admit}, "", ""); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -144,7 +145,7 @@ func (s *Server) Shutdown(ctx context.Context) {
 type Coordinator interface {
 	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
 
-	coordinator.Vault
+	envfile.Secrets
 
 	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
 	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)

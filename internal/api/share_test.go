@@ -2,19 +2,18 @@ package api
 
 import (
 	"crypto/tls"
+	"github.com/dsvault/dsv/internal/limit"
 	"log/slog"
 	"net"
 	"testing"
-
-	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // A connection counts among those of strangers while no known caller's request is under way on it.
 func TestGuest(t *testing.T) {
 	conn, other := net.Pipe()
 	defer other.Close()
-	var strangers crowd.Crowd
-	g := &guest{Metered: crowd.Meter(conn, 0), crowd: &strangers}
+	var strangers limit.Conns
+	g := &guest{Metered: limit.Meter(conn, 0), crowd: &strangers}
 	counts := func(want bool, when string) {
 		t.Helper()
 		if got := strangers.Leave(conn); got != want {
@@ -44,5 +43,5 @@ func TestGuest(t *testing.T) {
 		known()
 		counts(false, "another protocol, and known")
 	}}})
-	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: crowd.Meter(conn, 0), crowd: &strangers}, nil), nil)
+	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: limit.Meter(conn, 0), crowd: &strangers}, nil), nil)
 }

@@ -22,7 +22,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -49,15 +49,15 @@ func Make(ctx context.Context, c *people.Cluster, node dsv.NodeID, author string
 	if i < 0 {
 		return "", dsv.Invalid("NODE", fmt.Sprintf("%q is no node of the cluster", node))
 	}
-	conf, err := c.TLS(node, rescue.Protocol)
+	conf, err := c.TLS(node, recovery.Protocol)
 	if err != nil {
 		return "", err
 	}
-	n := rescue.Node{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
+	n := recovery.Node{ID: node, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: author, Key: key}
 	return o.store(ctx, c, node, n.Backup)
 }
 
-func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*rescue.Reader) error) error) (string, error) {
+func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, ask func(context.Context, func(*recovery.Reader) error) error) (string, error) {
 	dir := strings.TrimRight(o.Out, "/") + "/"
 	p, err := placeOf(o.Out)
 	if err != nil {
@@ -71,7 +71,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		o.Note("%s is new or empty: if it should have earlier backups, check its name and that it is mounted", o.Out)
 	}
 	var file string
-	if err := ask(ctx, func(r *rescue.Reader) error {
+	if err := ask(ctx, func(r *recovery.Reader) error {
 		if r.Node != node || !r.Proves(cmp.Or(c.Fingerprint, c.ID)) || r.Cluster != c.Name {
 			return fmt.Errorf("it gave one of %q of cluster %q, which does not fit its name or the fingerprint in the file of --cluster", r.Node, r.Cluster)
 		}
@@ -86,7 +86,7 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 		} else if owned < of {
 			o.Note("%s", text)
 		}
-		var base rescue.Index
+		var base recovery.Index
 		file, base = o.plan(ctx, files, dir+c.Name+"-"+string(node), r.Header)
 		return p.put(ctx, file, func(w io.Writer) error {
 			if err := r.Copy(w, base); err != nil {
@@ -106,13 +106,13 @@ func (o Options) store(ctx context.Context, c *people.Cluster, node dsv.NodeID, 
 
 // plan returns the name of a new backup that begins with stem, and what it builds on. The time in
 // it is that of this machine: else a node could have its older backups overwritten.
-func (o Options) plan(ctx context.Context, files []string, stem string, h rescue.Header) (file string, base rescue.Index) {
+func (o Options) plan(ctx context.Context, files []string, stem string, h recovery.Header) (file string, base recovery.Index) {
 	now, weekAgo := time.Now().UTC().Format(stamp), time.Now().UTC().AddDate(0, 0, -7).Format(stamp)
 	for _, f := range slices.Backward(files) {
 		if m := named.FindStringSubmatch(f); !o.Incremental || m == nil || m[1] != stem || m[3] != "" || m[2] < "-"+weekAgo || m[2] > "-"+now { // a rule that deletes by age relies on that week
 			continue
 		}
-		err := read(ctx, f, func(r *rescue.Reader) (err error) {
+		err := read(ctx, f, func(r *recovery.Reader) (err error) {
 			if !bytes.Equal(r.Shares, h.Shares) || len(r.Configs) != len(h.Configs) { // the operator will delete that one
 				return errors.New("the root key, the people, or the cluster's keys, members or log have changed since")
 			}
@@ -130,7 +130,7 @@ func (o Options) plan(ctx context.Context, files []string, stem string, h rescue
 
 // apart refuses a place that would have backups of k nodes. It goes by their names, since who may
 // write backups need not be allowed to read them.
-func (o Options) apart(files []string, h rescue.Header) error {
+func (o Options) apart(files []string, h recovery.Header) error {
 	nodes := map[string]bool{string(h.Node): true}
 	for _, f := range files {
 		if name, ok := strings.CutPrefix(path.Base(f), h.Cluster+"-"); ok && named.MatchString(name) {
@@ -145,7 +145,7 @@ func (o Options) apart(files []string, h rescue.Header) error {
 }
 
 // read opens a backup, and the whole one that it builds on.
-func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err error) {
+func read(ctx context.Context, file string, use func(*recovery.Reader) error) (err error) {
 	defer func() {
 		if err != nil {
 			err = fmt.Errorf("%s: %w", file, err)
@@ -160,7 +160,7 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 		return err
 	}
 	defer f.Close()
-	r, err := rescue.NewReader(f)
+	r, err := recovery.NewReader(f)
 	if err != nil {
 		return err
 	}
@@ -168,7 +168,7 @@ func read(ctx context.Context, file string, use func(*rescue.Reader) error) (err
 	if m == nil || m[3] == "" {
 		return use(r)
 	}
-	if err := read(ctx, m[1]+m[2]+suffix, func(base *rescue.Reader) error {
+	if err := read(ctx, m[1]+m[2]+suffix, func(base *recovery.Reader) error {
 		r.Base = base
 		return use(r)
 	}); err != nil {
@@ -182,7 +182,7 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 	if strings.ContainsFunc(file, func(r rune) bool { return !unicode.IsGraphic(r) || r == unicode.ReplacementChar || r == '\\' }) { // it is printed, and could make up lines
 		return b, dsv.Invalid("BACKUP", fmt.Sprintf("%q is no name that dsvctl backup gives: somebody has renamed it", file))
 	}
-	err = read(ctx, file, func(r *rescue.Reader) error {
+	err = read(ctx, file, func(r *recovery.Reader) error {
 		if !r.Proves(strings.ToLower(fingerprint)) {
 			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, the backup is of another cluster, or forged, or from before a key of the operator was replaced. "+
 				"An earlier fingerprint fits such an old one, but also what that key has forged")
@@ -195,7 +195,7 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 }
 
 // copyWhole writes a backup as one whole file, and returns the SHA-256 of that in hex.
-func copyWhole(w io.Writer, r *rescue.Reader) (string, error) {
+func copyWhole(w io.Writer, r *recovery.Reader) (string, error) {
 	h := sha256.New()
 	err := r.Copy(io.MultiWriter(w, h), nil)
 	return fmt.Sprintf("%x", h.Sum(nil)), err
@@ -206,8 +206,8 @@ func Get(ctx context.Context, file, sum, dir string) error {
 	if has, _ := os.ReadDir(filepath.Join(dir, "store")); len(has) > 0 { // that node would refuse to start
 		return dsv.E(dsv.KindConflict, dsv.CodeExists, dir+" has the store of a node, and a backup is for an empty directory. If this node is to begin again with it, stop the node and move that directory away")
 	}
-	return read(ctx, file, func(r *rescue.Reader) error {
-		return directory{}.put(ctx, filepath.Join(dir, rescue.RestoreFile), func(w io.Writer) error {
+	return read(ctx, file, func(r *recovery.Reader) error {
+		return directory{}.put(ctx, filepath.Join(dir, recovery.RestoreFile), func(w io.Writer) error {
 			got, err := copyWhole(w, r)
 			if err == nil && !strings.EqualFold(got, sum) {
 				return dsv.Invalid("--sha256", "is not that of this backup, so it is not the one that dsvctl restore has checked. If you have typed its line as it stands, somebody has put another one in its place")

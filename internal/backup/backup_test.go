@@ -22,7 +22,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -79,7 +79,7 @@ func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
 	add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
 	config, err := base64.StdEncoding.DecodeString(s.top.Config)
 	s.must(err)
-	head, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
+	head, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: s.top.Cluster.ID, Node: node, Configs: [][]byte{config}, Shares: s.shares})
 	s.must(err)
 	add(head)
 	for _, c := range []byte(pieces) {
@@ -91,8 +91,8 @@ func (s *site) stream(node dsv.NodeID, pieces string, size int) (out []byte) {
 }
 
 func (s *site) take(node dsv.NodeID, stream []byte, meanwhile func()) (string, error) {
-	return s.store(s.Context(), &people.Cluster{Name: "prod", Fingerprint: s.top.Cluster.ID}, node, func(_ context.Context, use func(*rescue.Reader) error) error {
-		r, err := rescue.NewReader(bytes.NewReader(stream))
+	return s.store(s.Context(), &people.Cluster{Name: "prod", Fingerprint: s.top.Cluster.ID}, node, func(_ context.Context, use func(*recovery.Reader) error) error {
+		r, err := recovery.NewReader(bytes.NewReader(stream))
 		s.must(err)
 		meanwhile()
 		return use(r)
@@ -127,7 +127,7 @@ func (s *site) gives(file string, want []byte) {
 	b, err := Verify(s.Context(), file, s.top.Cluster.ID)
 	s.must(err)
 	s.must(Get(s.Context(), file, b.SHA256, dir))
-	if got, err := os.ReadFile(filepath.Join(dir, rescue.RestoreFile)); err != nil || !bytes.Equal(got, want) {
+	if got, err := os.ReadFile(filepath.Join(dir, recovery.RestoreFile)); err != nil || !bytes.Equal(got, want) {
 		s.Errorf("%s is not what the node has sent: %v", file, err)
 	}
 	s.must(os.MkdirAll(filepath.Join(dir, "store", "data"), 0o700))

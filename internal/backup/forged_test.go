@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -79,7 +79,7 @@ func TestTheFingerprintRefusesForgedBackups(t *testing.T) {
 		} {
 			var out []byte
 			add := func(b []byte) { out = append(binary.BigEndian.AppendUint32(out, uint32(len(b))), b...) }
-			head, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: c.cluster, Node: "n1", Configs: c.configs})
+			head, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", Cluster: "prod", ClusterID: c.cluster, Node: "n1", Configs: c.configs})
 			s.must(err)
 			add(head)
 			sum := sha256.Sum256(out)

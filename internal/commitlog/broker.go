@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/disk"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,7 +52,7 @@ type Broker struct {
 
 	conns     sync.Map // the open *brokerConn, by number: addresses would give another order in each run of a simulation
 	accepted  atomic.Uint64
-	strangers crowd.Crowd
+	strangers limit.Conns
 	ahead     atomic.Int64 // how far its clock is ahead of the machine's, ns
 	lax       atomic.Bool  // take batches that nodes cannot read; for tests
 	odd       atomic.Bool  // serve append times as create times; for tests

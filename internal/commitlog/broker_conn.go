@@ -13,10 +13,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/dsvault/dsv/internal/crowd"
 )
 
 // Fields of a record batch, as on the wire.
@@ -126,7 +125,7 @@ func (l *brokerListener) Accept() (net.Conn, error) {
 		time.Sleep(acceptPause) // out of file descriptors and the like
 		conn, err = l.Listener.Accept()
 	}
-	wire := crowd.Meter(conn, crowd.Handshake)
+	wire := limit.Meter(conn, limit.Handshake)
 	l.broker.strangers.Admit(conn, maxStrangers)
 	c := &brokerConn{Conn: wire, wire: wire, broker: l.broker, number: l.broker.accepted.Add(1)}
 	if conf := l.broker.cfg.TLS; conf != nil {
@@ -152,7 +151,7 @@ func (l *brokerListener) Addr() net.Addr {
 // batches in their answers.
 type brokerConn struct {
 	net.Conn
-	wire    *crowd.Metered // below TLS
+	wire    *limit.Metered // below TLS
 	secure  *tls.Conn      // nil without TLS
 	known   sync.Once      // it leaves the strangers
 	broker  *Broker

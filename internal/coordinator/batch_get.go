@@ -89,7 +89,7 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 	if err == nil && size > maxPadded {
 		err = &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}
 	} else if err == nil {
-		err = s.hold(bytesPerByte * size)
+		err = s.Reserve(bytesPerByte * size)
 	}
 	if err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -119,7 +120,7 @@ func TestRenderingEnds(t *testing.T) {
 		text += fmt.Sprintf("W%d=${V}x\n", i)
 	}
 	n, began := c.Nodes[0], time.Now()
-	_, err := coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text)}, coordinator.Meta{})
+	_, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text)}, coordinator.Meta{})
 	if took := time.Since(began); dsv.KindOf(err) != dsv.KindTooLarge || took > time.Minute {
 		t.Errorf("after %v: %.200v", took, err)
 	}

@@ -27,14 +27,14 @@ func TestSpoiledRevocation(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		n.Ready()
-		if !n.Rep.Book().Has(id) {
+		if !n.Rep.Tokens().Has(id) {
 			t.Fatal("the revocation was not spoiled")
 		}
 		c.Hear(3)
 		if _, err := n.Coord.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
-		c.Must(c.Nodes[1].Rep.Sound()) // one node contradicts nobody
+		c.Must(c.Nodes[1].Rep.CheckPartitions()) // one node contradicts nobody
 	})
 }
 

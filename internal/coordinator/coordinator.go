@@ -15,10 +15,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/status"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/txn"
 )
@@ -29,7 +30,7 @@ type Config struct {
 	Peers   *peer.Peers
 	Runner  *txn.Runner
 	Repair  *repair.Repairer
-	Probe   Probe                                      // what Status asks of the rest of the node
+	Probe   status.Probe                               // what Status asks of the rest of the node
 	Reshare func(context.Context, dsv.KeeperSet) error // changes the keepers of this node
 	Rotate  func(mustRun func() []string) error        // gives this node a new root key
 	Timeout time.Duration                              // of one request; 0 = 4 s
@@ -42,15 +43,14 @@ type Config struct {
 
 // Coordinator serves the requests that reach one node.
 type Coordinator struct {
-	cfg               Config
-	rep               *replica.Replica
-	peers             *peer.Peers
-	turns             sync.Map // as reads and writes; a Turn takes a whole share
-	reads, writes     sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
-	clean             sync.Map // dsv.Partition -> place of the newest theft there, once no secret needs a new value for it
-	counting, polling singleflight.Group
-	counted           atomic.Pointer[stolenCount] // the last one
-	lines             crowd.Lines
+	cfg           Config
+	rep           *replica.Replica
+	peers         *peer.Peers
+	turns         sync.Map // as reads and writes; a Turn takes a whole share
+	reads, writes sync.Map // caller -> *semaphore.Weighted, see takeShare. They fill opposite directions of a link
+	polling       singleflight.Group
+	status        *status.Reporter
+	lines         limit.Lines
 
 	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
 	forgetting atomic.Bool                                 // a timer will empty signers
@@ -61,7 +61,8 @@ func New(cfg Config) *Coordinator {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Timeout = cmp.Or(cfg.Timeout, 4*time.Second)
 	signers, _ := lru.New[[sha256.Size]byte, *auth.Signer](maxSigners) // fails only without a size
-	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, signers: signers}
+	reporter := status.New(status.Config{Replica: cfg.Replica, Peers: cfg.Peers, Probe: cfg.Probe, Timeout: cfg.Timeout})
+	return &Coordinator{cfg: cfg, rep: cfg.Replica, peers: cfg.Peers, status: reporter, signers: signers}
 }
 
 // Turn waits until a caller may do work that keeps a processor busy. The next turn of that token comes after a rest

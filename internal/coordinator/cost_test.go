@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/dotenv"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -28,7 +29,7 @@ func TestLargeFilesAreRendered(t *testing.T) {
 				if dialect == "docker" && text != many { // it has no line ends
 					continue
 				}
-				if e, err := coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, coordinator.Meta{}); err != nil || len(e.Rendered) < 100_000 {
+				if e, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, coordinator.Meta{}); err != nil || len(e.Rendered) < 100_000 {
 					t.Errorf("%s, %.10q: %d bytes, %.200v", dialect, text, len(e.Rendered), err)
 				}
 			}
@@ -51,7 +52,7 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 				}
 				return nil
 			}
-			_, err := coordinator.Env(request, n.Coord, s, path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=x\n", 1000))}, coordinator.Meta{})
+			_, err := envfile.Process(request, n.Coord, s, path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=x\n", 1000))}, coordinator.Meta{})
 			if hangUp(); err != want || calls != 3000 {
 				t.Errorf("%v after %d passes, want %v", err, calls, want)
 			}

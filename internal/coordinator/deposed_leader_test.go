@@ -33,8 +33,8 @@ func TestACommandIsJudgedAfterTheWait(t *testing.T) {
 		hearNobody(n, 300)
 		time.AfterFunc(2300*time.Millisecond, end)
 		for range 30 {
-			if n.Rep.JudgeAdmin(c.Admin.ID, anyKey) == nil {
-				t.Errorf("revoked five minutes ago, passes; in the book: %v", n.Rep.Book().Has(c.Admin.ID))
+			if n.Rep.VerifyAdmin(c.Admin.ID, anyKey) == nil {
+				t.Errorf("revoked five minutes ago, passes; in the book: %v", n.Rep.Tokens().Has(c.Admin.ID))
 			}
 		}
 	})

@@ -165,7 +165,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		late.Start()
 		late.Ready()
 		index := func() error { _, err := head(late, dsv.ReadOptions{Consistency: dsv.Index}); return err }
-		said := &wire.Info{Settings: late.Rep.Book().Revision(), Positions: []*wire.Position{{Lost: true}}}
+		said := &wire.Info{Settings: late.Rep.Tokens().Revision(), Positions: []*wire.Position{{Lost: true}}}
 		other := &wire.Info{Positions: []*wire.Position{{Lost: true, Offset: dsv.LogPlaces}}}
 		if late.Tell(said, said, other); index() != nil {
 			t.Error("two nodes stop the partition, and they could lie")

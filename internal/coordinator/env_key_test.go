@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -14,7 +15,7 @@ func TestTheKeyOfAFileOutlastsRefusals(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, i := c.Nodes[0], 0
 		run := func(other func()) error {
-			_, err := coordinator.Env(ctx, between{n.Coord, other}, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, coordinator.Meta{IdempotencyKey: "k"})
+			_, err := envfile.Process(ctx, between{n.Coord, other}, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc(\"a\")\nU=secret(U)\n")}, coordinator.Meta{IdempotencyKey: "k"})
 			return err
 		}
 		put(t, n, "U", "0")

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
@@ -35,7 +36,7 @@ func TestAFileIsOnePointInTheOrder(t *testing.T) {
 		n := c.Nodes[0]
 		run := func(text string, times int, other func(try int)) (dsv.Env, error) {
 			try := 0
-			return coordinator.Env(ctx, between{n.Coord, func() {
+			return envfile.Process(ctx, between{n.Coord, func() {
 				if try++; try <= times {
 					other(try)
 				}
@@ -90,7 +91,7 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 		writer, _ := c.Grant("writer", auth.Create, "app")
 		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, writer); return err })
 		states := func(text string) (list []string) {
-			e, err := coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(text), DryRun: true, Answer: dsv.AnswerValues}, coordinator.Meta{})
+			e, err := envfile.Process(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(text), DryRun: true, Answer: dsv.AnswerValues}, coordinator.Meta{})
 			c.Must(err)
 			for _, r := range e.References {
 				list = append(list, fmt.Sprint(r.State, r.Version, r.Value.Len()))
@@ -102,18 +103,18 @@ func TestAFileNeedsTheRightsOfItsLines(t *testing.T) {
 				t.Errorf("%s: %v if it exists, else %v", text, there, none)
 			}
 		}
-		_, err := coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("guess")`)}, coordinator.Meta{})
+		_, err := envfile.Process(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("guess")`)}, coordinator.Meta{})
 		kind(t, "a create of what exists", err, dsv.KindConflict)
 		for range 2 { // the second time it is deleted, and the try is a late one
-			_, err = coordinator.Env(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("old")`)}, coordinator.Meta{IdempotencyKey: "k"})
+			_, err = envfile.Process(ctx, n.Coord, n.As(writer), path("K").NS, dsv.EnvRequest{Text: []byte(`THERE=enc("old")`)}, coordinator.Meta{IdempotencyKey: "k"})
 			kind(t, "under a key that was refused", err, dsv.KindConflict)
 			_, _ = send(n, dsv.OpDelete, n.Session(), request{Path: path("THERE")})
 		}
 		put(t, n, "BIG", strings.Repeat("x", dsv.MaxValue))
-		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=secret(BIG)\n", 2000))}, coordinator.Meta{})
+		_, err = envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=secret(BIG)\n", 2000))}, coordinator.Meta{})
 		kind(t, "two gigabytes", err, dsv.KindTooLarge)
 		slow := "U=http://h/?" + strings.Repeat(`a=secret(X|default 'a b'|urlencode)&`, 300) + "\n" + strings.Repeat("B=${U}&b=1\n", 2000)
-		_, err = coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(slow)}, coordinator.Meta{})
+		_, err = envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(slow)}, coordinator.Meta{})
 		kind(t, "minutes of work", err, dsv.KindTooLarge)
 	})
 }
@@ -208,7 +209,7 @@ func TestAnAdministratorCanBeDismissed(t *testing.T) {
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}))
 			return s.Id
 		}
-		if n.Rep.Book().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
+		if n.Rep.Tokens().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
 			t.Error("an administrator has made another one")
 		}
 		for range 250 {
@@ -284,10 +285,10 @@ func TestAFileThatItsTwinOvertakesReadsAgain(t *testing.T) {
 		_, err := a.Put(y, "y1")
 		c.Must(err)
 		q, m := dsv.EnvRequest{Text: []byte("X=enc(\"x\")\nY=secret(Y)\n")}, coordinator.Meta{IdempotencyKey: "k"}
-		e, err := coordinator.Env(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
+		e, err := envfile.Process(ctx, overtaken{b.Coord, sync.OnceFunc(func() {
 			_, err := a.Put(y, "y2")
 			c.Must(err)
-			_, err = coordinator.Env(ctx, a.Coord, a.Session(), y.NS, q, m)
+			_, err = envfile.Process(ctx, a.Coord, a.Session(), y.NS, q, m)
 			c.Must(err)
 			time.Sleep(10 * time.Millisecond)
 		})}, b.Session(), y.NS, q, m)

@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -44,7 +45,7 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 		c.moveClock(ctx, o, p)
 	}
 	open := notFinal(o, c.rep.Head(p))
-	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.hold}
+	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.Hold}
 	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
 	r, err := c.read(ctx, q)
 	if f, ok := c.hinted(q, o, r, err); ok {
@@ -72,16 +73,7 @@ func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Pa
 // applied here, has not passed: its answer may still change. While that clock is wrong, none is
 // final.
 func notFinal(o dsv.ReadOptions, head meta.Head) bool {
-	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || ahead(head.T) > 0)
-}
-
-// ahead returns how far the log clock t is ahead of this node's, 0 for less than 10 s.
-func ahead(t int64) time.Duration {
-	d := time.Until(time.UnixMicro(t))
-	if d < 10*time.Second {
-		return 0
-	}
-	return d
+	return !o.At.IsZero() && (o.At.UnixMicro() >= head.T || replica.ClockAhead(head.T) > 0)
 }
 
 // version is the lookup of the version that o asks for.

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
@@ -195,7 +196,7 @@ func TestLiarsLoseNoUpdate(t *testing.T) {
 			return err
 		},
 		"file": func(n *core.Node, m coordinator.Meta) error {
-			_, err := coordinator.Env(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}, m)
+			_, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}, m)
 			return err
 		},
 	}
@@ -247,7 +248,7 @@ func TestALoneNodeThatAppliesNothingTellsNoNames(t *testing.T) {
 			hearNobody(n, 70)
 			_, err1 := n.Coord.List(ctx, n.As(token), path("K").NS, dsv.ListOptions{Limit: 9, Consistency: dsv.Local})
 			_, _, err2 := n.Coord.ListTokens(ctx, n.As(token), "")
-			for i, err := range []error{err1, err2, n.Rep.JudgeAdmin(c.Admin.ID, anyKey)} {
+			for i, err := range []error{err1, err2, n.Rep.VerifyAdmin(c.Admin.ID, anyKey)} {
 				if dsv.CodeOf(err) != dsv.CodeNotReady {
 					t.Errorf("%s, request %d: %v", fault, i, err)
 				}

@@ -6,8 +6,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -44,7 +44,7 @@ func (c *Coordinator) History(ctx context.Context, s *Session, path dsv.Path, o 
 	return out, c.rep.View(func(tx store.Txn) error {
 		delete(out.Authors, "")
 		for author := range out.Authors {
-			t, err := replica.Token(tx, strings.TrimPrefix(author, "token:"))
+			t, err := control.Token(tx, strings.TrimPrefix(author, "token:"))
 			if err != nil {
 				return err
 			}
@@ -66,7 +66,7 @@ func (c *Coordinator) versions(ctx context.Context, s *Session, path dsv.Path, f
 			return nil
 		}
 		counted = v.Number
-		return s.hold(versionBytes + intervalBytes*len(v.Intervals))
+		return s.Reserve(versionBytes + intervalBytes*len(v.Intervals))
 	}
 	r, err := c.read(ctx, &query{path: path, by: s, verb: auth.History, fresh: fresh, lookup: func(tx store.Txn) (m match, err error) {
 		if list, err = meta.History(tx, c.rep.PartitionOf(path.NS), path, count); err != nil || len(list) == 0 {

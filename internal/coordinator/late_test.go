@@ -173,7 +173,7 @@ func TestRevokeAgainWhileTheDiskSyncs(t *testing.T) {
 		c.RevokeToken(id)
 		time.Sleep(100 * time.Millisecond)
 		done, err := n.Coord.PutSetting(ctx, auth.ToSend(c.Signed(auth.Revocation(id)).GetSetting()))
-		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Book().Has(id) {
+		if err != nil || fmt.Sprint(done.Missing) != "[n5]" || n.Rep.Tokens().Has(id) {
 			t.Errorf("missing %v, %v", done.Missing, err)
 		}
 		on.Store(false)

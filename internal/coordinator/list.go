@@ -44,7 +44,7 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 // partitions, so unless o asks for a local answer, it waits for the end of each.
 func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
 	roots, err := s.Listable(o.Prefix)
-	if err = cmp.Or(err, c.rep.CutOff()); err != nil {
+	if err = cmp.Or(err, c.rep.CheckIsolation()); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)

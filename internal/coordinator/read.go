@@ -9,7 +9,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -46,7 +46,7 @@ func (m match) shareSet() dsv.ShareSet {
 type result struct {
 	version  meta.Version
 	value    dsv.Secret
-	states   map[int]replica.ShardState // what the holders said of their shards, by rank
+	states   map[int]state.ShardState // what the holders said of their shards, by rank
 	position dsv.Position
 	pending  bool // a holder has named a write whose decision the read did not wait for, or one holder alone could hide a write
 }
@@ -68,7 +68,7 @@ type quorumRead struct {
 
 	gathering *peer.Gathering
 	shards    map[int][]byte // good ones, by rank
-	states    map[int]replica.ShardState
+	states    map[int]state.ShardState
 	failed    error // of a holder; a denial goes before any other
 	ahead     error // a holder knows what this node's log does not have
 	held      int   // bytes of value that were counted for the caller
@@ -98,12 +98,12 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
 	err := c.rep.Usable(p)
 	if err == nil && q.verb != auth.Read { // any node answers HEAD alone
-		err = c.rep.CutOff()
+		err = c.rep.CheckIsolation()
 	}
 	if err != nil {
 		return result{}, err
 	}
-	if _, err := c.rep.Book().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil { // it may have waited for a position
+	if _, err := c.rep.Tokens().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil { // it may have waited for a position
 		return result{}, err
 	}
 	holders, err := c.rep.Holders(q.path.NS)
@@ -132,7 +132,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 
 func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
 	return &quorumRead{c: c, q: q, partition: c.rep.PartitionOf(q.path.NS), holders: holders, k: c.rep.Quorum().K, decided: -1,
-		shards: make(map[int][]byte, 4), states: make(map[int]replica.ShardState, 5), staged: map[dsv.TxID]struct{}{}, confirmed: q.fresh}
+		shards: make(map[int][]byte, 4), states: make(map[int]state.ShardState, 5), staged: map[dsv.TxID]struct{}{}, confirmed: q.fresh}
 }
 
 // close gives up the requests, and wipes the shards: k of them are the value.

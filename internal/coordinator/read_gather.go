@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // hedgeAfter is how long the first k+1 holders have before the rest is asked.
@@ -74,19 +75,19 @@ func (r *quorumRead) take(reply peer.Reply) {
 	if !r.confirmed {
 		r.count(answer)
 	}
-	state := answer.State
-	if state == replica.ShardGood {
+	found := answer.State
+	if found == state.ShardGood {
 		v := r.match.version
 		if reply.Rank >= len(v.Digests) || shard.Check(r.c.rep.Quorum(), answer.Shard, v.ShareSet, reply.Rank, v.Digests[reply.Rank]) != nil {
-			if state = replica.ShardDamaged; r.c.lines.Allow(string(reply.Node)) {
+			if found = state.ShardDamaged; r.c.lines.Allow(string(reply.Node)) {
 				r.c.cfg.Logger.Warn("a holder's shard does not match its digest", "holder", reply.Node, "path", r.q.path)
 			}
 		} else {
 			r.shards[reply.Rank] = answer.Shard
 		}
 	}
-	r.states[reply.Rank] = state
-	if state == replica.ShardMissing || state == replica.ShardDamaged {
+	r.states[reply.Rank] = found
+	if found == state.ShardMissing || found == state.ShardDamaged {
 		r.gathering.More(1)
 	}
 }

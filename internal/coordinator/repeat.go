@@ -57,7 +57,7 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		}
 		path := dsv.Path{NS: req.NS, Key: o.Key}
 		short, cancel := context.WithTimeout(ctx, compareTimeout)
-		got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, value: true, fresh: true, hold: s.hold,
+		got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, value: true, fresh: true, hold: s.Hold,
 			lookup: c.version(path, dsv.ReadOptions{Version: st.Results[i].Version})})
 		cancel()
 		if dsv.KindOf(err) == dsv.KindTooMany {

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -211,7 +212,7 @@ func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		began := time.Now()
-		_, err := coordinator.Env(ctx, n.Coord, n.Session(), ns, dsv.EnvRequest{Text: []byte("K=secret(K)\n")}, coordinator.Meta{})
+		_, err := envfile.Process(ctx, n.Coord, n.Session(), ns, dsv.EnvRequest{Text: []byte("K=secret(K)\n")}, coordinator.Meta{})
 		if err != nil || time.Since(began) > 100*time.Millisecond || answered.Load() > 20 {
 			t.Errorf("%v after %v, and %d watchers have had their turn", err, time.Since(began), answered.Load())
 		}

@@ -21,7 +21,8 @@ type Session struct {
 	MaxValue int // bytes of a value that Env takes from a text; 0 is dsv.MaxValue
 }
 
-func (s *Session) hold(bytes int) error {
+// Reserve announces that an answer is about to take so many bytes of memory. It fails if the caller may not have them.
+func (s *Session) Reserve(bytes int) error {
 	if s.Hold == nil {
 		return nil
 	}
@@ -38,10 +39,10 @@ const (
 // Authenticate returns the session of whoever presents a token. It reads this
 // node's applied settings only.
 func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Session, error) {
-	if err := c.rep.Judging(); err != nil {
+	if err := c.rep.CanAuthenticate(); err != nil {
 		return nil, err
 	}
-	sum, book := sha256.Sum256(token.Reveal()), c.rep.Book()
+	sum, book := sha256.Sum256(token.Reveal()), c.rep.Tokens()
 	signer, known := c.signers.Get(sum)
 	if !known {
 		t, err := auth.ParseToken(token.Reveal())
@@ -93,7 +94,7 @@ func VerbsOf(kind dsv.OpKind) auth.Verb {
 // CheckWrite refuses a write that the caller may not do or that is incomplete. It looks nothing
 // up.
 func (s *Session) CheckWrite(ns dsv.Namespace, op dsv.Op, m Meta) error {
-	return cmp.Or(m.check(), s.checkOp(ns, op))
+	return cmp.Or(m.Check(), s.checkOp(ns, op))
 }
 
 func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
@@ -128,7 +129,7 @@ func (s *Session) checkOp(ns dsv.Namespace, op dsv.Op) error {
 // CheckBatch is CheckWrite for operations that are done together. Its errors
 // name the operation by its 1-based index.
 func (s *Session) CheckBatch(ns dsv.Namespace, ops []dsv.Op, m Meta) error {
-	if err := m.check(); err != nil {
+	if err := m.Check(); err != nil {
 		return err
 	}
 	if len(ops) == 0 {

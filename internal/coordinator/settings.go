@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
@@ -82,18 +83,18 @@ const tokenPage = 200
 // ListTokens lists one page of the tokens whose ids are greater than after, without their text.
 // next is the after of the next page, "" on the last.
 func (c *Coordinator) ListTokens(_ context.Context, s *Session, after string) (list []dsv.Token, next string, err error) {
-	if err := cmp.Or(s.Caller.AllowObserve(), c.rep.CutOff()); err != nil {
+	if err := cmp.Or(s.Caller.AllowObserve(), c.rep.CheckIsolation()); err != nil {
 		return nil, "", err
 	}
-	ids := c.rep.Book().IDs(after)
+	ids := c.rep.Tokens().IDs(after)
 	if len(ids) > tokenPage {
 		ids, next = ids[:tokenPage], ids[tokenPage-1]
 	}
 	list = []dsv.Token{}
 	err = c.rep.View(func(tx store.Txn) error {
 		for _, id := range ids {
-			t, err := replica.Token(tx, id)
-			if err = cmp.Or(err, s.hold(4*proto.Size(t))); err != nil {
+			t, err := control.Token(tx, id)
+			if err = cmp.Or(err, s.Reserve(4*proto.Size(t))); err != nil {
 				return err
 			}
 			if len(t.GetVerbs()) > 0 { // else it was revoked just now
@@ -131,7 +132,7 @@ func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
 		return err
 	}
 	return c.cfg.Rotate(func() []string {
-		st, err := c.status(ctx)
+		st, err := c.status.Report(ctx)
 		if err != nil {
 			return []string{err.Error()}
 		}
@@ -141,7 +142,15 @@ func (c *Coordinator) Rotate(ctx context.Context, m Command) error {
 
 func (c *Coordinator) judge(m Command) error {
 	store := c.rep.StoreID()
-	return c.rep.JudgeAdmin(m.Author, func(key []byte) bool {
+	return c.rep.VerifyAdmin(m.Author, func(key []byte) bool {
 		return proof.Verify(key, m.Signature, proof.Command, c.rep.ClusterID(), store[:], m.Connection, m.Text)
 	})
+}
+
+// Status is the cluster as this node sees it.
+func (c *Coordinator) Status(ctx context.Context, s *Session) (dsv.Status, error) {
+	if err := s.Caller.AllowObserve(); err != nil {
+		return dsv.Status{}, err
+	}
+	return c.status.Report(ctx)
 }

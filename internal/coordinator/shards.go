@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // holderWait is how long Shards waits for a holder that does not answer.
@@ -63,7 +64,7 @@ func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v
 	}
 	otherwise := "silent"
 	if ctx.Err() != nil { // they have not had their time
-		otherwise = replica.ShardNotAsked.String()
+		otherwise = state.ShardNotAsked.String()
 	}
 	for rank, h := range holders {
 		out.Holders = append(out.Holders, dsv.HolderShard{Node: h, Rank: rank, State: cmp.Or(said[rank], otherwise)})

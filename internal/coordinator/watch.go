@@ -52,7 +52,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 			return out, replica.ErrLogSilent
 		} else if time.Now().After(end) {
 			out.Position = *from
-			return out, c.rep.CutOff()
+			return out, c.rep.CheckIsolation()
 		}
 	}
 	var changed []meta.Listed
@@ -64,7 +64,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 		}
 		return m, err
 	})
-	if err = cmp.Or(err, s.hold(len(changed)*4*dsv.MaxKey)); err != nil {
+	if err = cmp.Or(err, s.Reserve(len(changed)*4*dsv.MaxKey)); err != nil {
 		return out, err
 	}
 	slices.SortStableFunc(changed, func(a, b meta.Listed) int { return cmp.Compare(a.Changed, b.Changed) })

@@ -21,10 +21,10 @@ type Meta struct {
 	IdempotencyKey string    // "" = none
 	RequestedAt    time.Time // kept beside the version; decides nothing
 
-	checks []*metapb.Check
+	Checks []*metapb.Check
 }
 
-func (m Meta) check() error {
+func (m Meta) Check() error {
 	bad := func(r rune) bool { return r < ' ' || r > '~' }
 	if len(m.IdempotencyKey) > dsv.MaxIdempotency || strings.ContainsFunc(m.IdempotencyKey, bad) {
 		return dsv.Invalid("Idempotency-Key", "must be 1 to 128 printable ASCII characters")
@@ -66,10 +66,10 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 	list := lists.Map(ops, func(o dsv.Op) txn.Op {
 		return txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
 	})
-	if len(m.checks) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level < 2 {
-		m.checks = nil
+	if len(m.Checks) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level < 2 {
+		m.Checks = nil
 	}
-	return &txn.Request{NS: ns, Ops: list, Checks: m.checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
+	return &txn.Request{NS: ns, Ops: list, Checks: m.Checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
 		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt, Sent: new(sync.WaitGroup)}
 }
 

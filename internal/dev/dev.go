@@ -24,6 +24,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
@@ -200,10 +201,10 @@ func (c *Cluster) startNode(ctx context.Context, m setup.Node) error {
 }
 
 // configure returns what a node is made from.
-func (c *Cluster) configure(n setup.Node) (cfg node.Config, w node.World, err error) {
+func (c *Cluster) configure(n setup.Node) (cfg config.Config, w node.World, err error) {
 	m := c.mem
 	if m == nil {
-		cfg, err = node.LoadConfig(c.lay.NodeConfig(n.ID), nil)
+		cfg, err = config.Load(c.lay.NodeConfig(n.ID), nil)
 		return cfg, w, err
 	}
 	w = node.World{LogKey: clone(m.logKey), GossipKey: clone(m.gossipKey), MemberKey: clone(m.keys.Members[n.ID]), Memory: true}

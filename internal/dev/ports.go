@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -27,7 +27,7 @@ func atPort(port int) string { return net.JoinHostPort(loopback, strconv.Itoa(po
 
 // plan returns the topology of a new cluster.
 func plan(firstPort int) (setup.Topology, error) {
-	t := setup.Topology{Cluster: node.ClusterConfig{Name: "dev"}, Log: node.LogConfig{TLS: true}}
+	t := setup.Topology{Cluster: config.ClusterConfig{Name: "dev"}, Log: config.LogConfig{TLS: true}}
 	ports, err := portsFrom(firstPort, 3*Nodes+Keepers+1)
 	if err != nil {
 		return t, err

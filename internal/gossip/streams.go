@@ -12,8 +12,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/limit"
 )
 
 // Limits of the connections that others make. A member needs one every now and then.
@@ -27,7 +27,7 @@ type transport struct {
 	*memberlist.NetTransport
 	streams chan net.Conn
 	packets chan *memberlist.Packet
-	crowd   crowd.Crowd
+	crowd   limit.Conns
 	key     cipher.AEAD
 
 	end             sync.Once

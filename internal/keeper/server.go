@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 )
 
 // Limits of a keeper.
@@ -63,9 +63,9 @@ type Server struct {
 	log   *slog.Logger
 	table *table
 	http  *http.Server
-	lines crowd.Lines
+	lines limit.Lines
 
-	strangers, nodes crowd.Crowd // their connections: see watch
+	strangers, nodes limit.Conns // their connections: see watch
 }
 
 // NewServer checks cfg and makes a keeper, which serves when Run is called.
@@ -121,7 +121,7 @@ func (s *Server) Run(ctx context.Context) error {
 	defer stop()
 	l := s.cfg.Listener
 	if s.cfg.TLS != nil {
-		l = tls.NewListener(crowd.Listener{Listener: l, Wrap: limit}, s.cfg.TLS)
+		l = tls.NewListener(limit.Listener{Listener: l, Wrap: meter}, s.cfg.TLS)
 	}
 	if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("keeper: serve: %w", err)
@@ -129,8 +129,8 @@ func (s *Server) Run(ctx context.Context) error {
 	return <-ended
 }
 
-// limit gives a stranger its limit.
-func limit(conn net.Conn) net.Conn { return crowd.Meter(conn, crowd.Handshake+maxRequest) }
+// meter bounds what a connection may send before it is authenticated.
+func meter(conn net.Conn) net.Conn { return limit.Meter(conn, limit.Handshake+maxRequest) }
 
 // watch follows the life of every connection. Its first request shows that the
 // handshake has ended.
@@ -139,7 +139,7 @@ func (s *Server) watch(conn net.Conn, state http.ConnState) {
 	if !ok {
 		return // in simulations
 	}
-	v := c.NetConn().(*crowd.Metered)
+	v := c.NetConn().(*limit.Metered)
 	switch state {
 	case http.StateNew:
 		s.strangers.Admit(v, maxStrangers)

@@ -13,9 +13,9 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
@@ -25,7 +25,7 @@ func (n *Node) storeDir() string  { return filepath.Join(n.cfg.Node.DataDir, "st
 func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "root.check") }
 
 // backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
-func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, rescue.RestoreFile) }
+func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, recovery.RestoreFile) }
 
 func exists(path string) bool { _, err := os.Stat(path); return err == nil }
 
@@ -50,12 +50,12 @@ func (n *Node) openStore(ctx context.Context, root *keeper.Root) (store.Backend,
 
 // copies puts the backup into the store if there is one, and lets others ask for copies of it from
 // then on.
-func (n *Node) copies(ctx context.Context, o *opened) (rescue.Source, error) {
-	s := rescue.Source{NextLog: n.tellNextLog, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: rescue.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
+func (n *Node) copies(ctx context.Context, o *opened) (recovery.Source, error) {
+	s := recovery.Source{NextLog: n.tellNextLog, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: recovery.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
 		Shares: n.ownShares}, Backups: make(chan struct{}, 2)}
 	if !n.world.Memory && exists(n.backupFile()) {
 		n.seal("reading the backup that it begins with")
-		if err := n.withRoom(ctx, func() error { return rescue.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
+		if err := n.withRoom(ctx, func() error { return recovery.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
 			return s, err
 		}
 		if err := os.Remove(n.backupFile()); err != nil {
@@ -80,7 +80,7 @@ func (n *Node) takeShares(opt *keeper.ObtainOptions) error {
 		return err
 	}
 	defer f.Close()
-	h, err := rescue.NewReader(f)
+	h, err := recovery.NewReader(f)
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.backupFile(), err)
 	}
@@ -195,7 +195,7 @@ func (n *Node) damaged(err error) error {
 	if errors.Is(err, store.ErrVersion) {
 		return fmt.Errorf("%w: nothing was changed; keep the directory, and start this node with the version of DSV that wrote it. If it never ran with another one, see \"A damaged disk\" in docs/OPERATIONS.md", err)
 	}
-	if errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrWrongKey) || errors.Is(err, replica.ErrDamaged) {
+	if errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrWrongKey) || errors.Is(err, state.ErrDamaged) {
 		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
 			"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
 	}

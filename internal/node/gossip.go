@@ -10,18 +10,21 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
 func (n *Node) startGossip(ctx context.Context) error {
-	g := gossip.New(gossip.Config{Self: n.cfg.Node.ID, Incarnation: n.inc, Software: Software(), Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Self().Gossip,
+	g := gossip.New(gossip.Config{Self: n.cfg.Node.ID, Incarnation: n.inc, Software: version.Software(), Bind: n.cfg.Gossip.Listen, Advertise: n.cfg.Self().Gossip,
 		Sealed: n.isSealed, Empty: n.empty, Key: n.gossipKey, LogKey: n.logKey, Transport: n.world.Gossip, Logger: n.log})
-	g.SetMembers(addresses(n.members(), func(m Member) string { return m.Gossip }))
+	g.SetMembers(addresses(n.members(), func(m config.Member) string { return m.Gossip }))
 	if err := g.Start(ctx); err != nil {
 		return fmt.Errorf("gossip: %w", err)
 	}
@@ -46,7 +49,7 @@ func (n *Node) filled() []dsv.NodeID {
 }
 
 func (n *Node) others(are func(gossip.Member) bool) []dsv.NodeID {
-	return lists.Pick(n.members(), func(m Member) (dsv.NodeID, bool) {
+	return lists.Pick(n.members(), func(m config.Member) (dsv.NodeID, bool) {
 		g := n.gossip.Member(m.ID)
 		return m.ID, g.Status == gossip.Alive && are(g)
 	})
@@ -74,7 +77,7 @@ func (n *Node) compareDigests(rep *replica.Replica) {
 	for _, m := range n.members() {
 		list := n.said(m.ID).GetPositions()
 		if i := slices.IndexFunc(list, rep.Differs); i >= 0 {
-			found = append(found, fmt.Sprintf("%s: the state digest differs between %s and %s", replica.Name(dsv.Partition(list[i].Partition)), n.cfg.Node.ID, m.ID))
+			found = append(found, fmt.Sprintf("%s: the state digest differs between %s and %s", state.PartitionName(dsv.Partition(list[i].Partition)), n.cfg.Node.ID, m.ID))
 		}
 	}
 	n.alarms.set("digests", strings.Join(found, "; "))
@@ -158,7 +161,7 @@ func (p probe) Warnings() (list []string) {
 func (p probe) Self() dsv.MemberStatus {
 	var i wire.Info
 	p.n.describe(&i)
-	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: Software()}
+	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software()}
 	peer.SetStatus(&m, &i)
 	return m
 }

@@ -4,12 +4,13 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
 // A hint is the newest change that two other nodes tell alike.
 func TestHints(t *testing.T) {
-	n := &Node{cfg: Config{Members: []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}}}}
+	n := &Node{cfg: config.Config{Members: []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}}}}
 	tell := func(id dsv.NodeID, version uint64, from, offset int64) {
 		c := &wire.Change{Namespace: "a", Key: "K", Version: version, Live: true, ValidFromUs: from, Offset: offset}
 		n.heard.Store(id, &wire.Info{Changes: []*wire.Change{{Namespace: "a", Key: "L", Offset: 99}, c, c}})

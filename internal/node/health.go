@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -28,9 +29,9 @@ func (n *Node) checks(need string) []api.Check {
 		return nil
 	}
 	check := api.Check{Name: "storage", OK: true}
-	if err := cmp.Or(o.rep.Readable(), o.rep.LeftBehind(), o.rep.Judging()); err != nil {
+	if err := cmp.Or(o.rep.Readable(), o.rep.LeftBehind(), o.rep.CanAuthenticate()); err != nil {
 		check.OK, check.Reason = false, err.Error()
-	} else if err := o.rep.Sound(); err != nil {
+	} else if err := o.rep.CheckPartitions(); err != nil {
 		check.Reason = err.Error()
 	}
 	if err := o.rep.Stuck(); errors.Is(err, meta.ErrTooOld) || err != nil && o.rep.HangsAlone() {
@@ -159,15 +160,15 @@ func (n *Node) ends() []identity.End {
 func (n *Node) metrics(add api.AddMetric) {
 	o, stats, is := n.opened.Load(), n.Replica().Stats(), map[bool]float64{true: 1}
 	free, floor := n.disk()
-	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, map[string]string{"version": Software()})
+	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, map[string]string{"version": version.Software()})
 	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.keyAtRisk()], nil)
 	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.keptBy()), nil)
 	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.keepers.Alarms())), nil)
 	add("dsv_log_available", "1 while the ordered log answers this node and takes records.", is[!o.log.Down()], nil)
-	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.Sound() != nil], nil)
+	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.CheckPartitions() != nil], nil)
 	add("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.", is[o.log.Wrong() != ""], nil)
 	add("dsv_log_brokers_out_of_sync", "Kafka brokers that are off, or lack records of the log.", float64(len(o.log.OutOfSync())), nil)
-	add("dsv_settings_revision", "How far this node has applied the changes of tokens. Nodes differ only while one is behind.", float64(o.rep.Book().Revision()), nil)
+	add("dsv_settings_revision", "How far this node has applied the changes of tokens. Nodes differ only while one is behind.", float64(o.rep.Tokens().Revision()), nil)
 	add("dsv_shards", "Shards that this node has.", float64(stats.Shards), nil)
 	add("dsv_missing_shards", "Versions whose shard this node should have and has not.", float64(stats.Holes), nil)
 	add("dsv_shard_repairs_total", "Attempts of this node to make a lost shard again.", float64(o.repair.Done.Load()+o.repair.Failed.Load()), nil)

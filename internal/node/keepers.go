@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
@@ -38,9 +39,9 @@ func (n *Node) keepersInForce() (dsv.KeeperSet, error) {
 		return dsv.KeeperSet{}, fmt.Errorf("node.data_dir: %w", err)
 	}
 	var k dsv.KeeperSet
-	f := &Faults{}
+	f := &config.Faults{}
 	f.DecodeYAML(b, &k)
-	checkKeepers(f, "", k)
+	config.CheckKeepers(f, "", k)
 	if err := f.Err("keepers of this node", n.keepersFile()); err != nil {
 		return k, fmt.Errorf("%w\nCopy that file from the data directory of a node that has the same keepers", err)
 	}
@@ -66,8 +67,8 @@ func (n *Node) keepersText() string {
 
 // reshare has the root key split anew for other keepers, and stores them for the next start.
 func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
-	f := &Faults{}
-	checkKeepers(f, "", k)
+	f := &config.Faults{}
+	config.CheckKeepers(f, "", k)
 	if err := f.Err("", ""); err != nil {
 		return err
 	}

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/tests/configtest"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
@@ -57,7 +59,7 @@ func holdsShare(t *testing.T, dial func(context.Context, string, string) (net.Co
 func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		network := memnet.New()
-		cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+		cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -93,7 +95,7 @@ func TestKeepersAreRefilledBeforeTheVaultIsOpen(t *testing.T) {
 
 // Nodes tell each other the addresses of their keepers, in messages of bounded size.
 func TestAHostIsShort(t *testing.T) {
-	if !IsHost("fe80::1%eth0") || IsHost("fe80::1%"+strings.Repeat("x", 300)) {
+	if !config.IsHost("fe80::1%eth0") || config.IsHost("fe80::1%"+strings.Repeat("x", 300)) {
 		t.Error("the zone of an address counts as a part of it")
 	}
 }

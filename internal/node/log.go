@@ -10,11 +10,13 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -30,7 +32,7 @@ const (
 )
 
 // logConfig returns how to reach a generation of the log, where it was at the start of this node.
-func (n *Node) logConfig(g replica.Generation) commitlog.Config {
+func (n *Node) logConfig(g state.Generation) commitlog.Config {
 	lc := n.logClient
 	lc.Generation = g.Number
 	return lc
@@ -44,17 +46,17 @@ func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
 // generation returns which log the store follows. A store without a state takes the newest log. If the
 // node stopped while it was changing to another log, the store is unusable until it has that log's
 // state, so the node waits for it.
-func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Generation, err error) {
+func (n *Node) generation(ctx context.Context, st store.Store) (g state.Generation, err error) {
 	has := false
 	err = store.View(ctx, st, func(tx store.Txn) (err error) {
-		if g, err = replica.ReadGeneration(tx); err == nil {
+		if g, err = state.ReadGeneration(tx); err == nil {
 			_, has, err = meta.ReadConfig(tx, commitlog.Control)
 		}
 		return err
 	})
 	if err != nil || has && g.Whole && !n.world.NewLog {
 		if err == nil {
-			_ = replica.DropSpool(ctx, st) // a crash can leave one; the next start tries again
+			_ = state.DropSpool(ctx, st) // a crash can leave one; the next start tries again
 		}
 		return g, err
 	}
@@ -62,11 +64,11 @@ func (n *Node) generation(ctx context.Context, st store.Store) (g replica.Genera
 	defer n.noLog.Store(false)
 	n.seal("looking where the log begins; after a change of members it can take minutes until they have confirmed a state there")
 	for told := ""; ; {
-		err = n.withRoom(ctx, func() (err error) { g, err = rescue.Follow(ctx, st, n.logClient, n.log); return err })
+		err = n.withRoom(ctx, func() (err error) { g, err = recovery.Follow(ctx, st, n.logClient, n.log); return err })
 		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed) {
 			return g, err
 		}
-		if has && g.Whole && (errors.Is(err, rescue.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)) { // it serves what it has, and looks again later
+		if has && g.Whole && (errors.Is(err, recovery.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)) { // it serves what it has, and looks again later
 			return g, nil
 		}
 		if err.Error() != told {
@@ -92,7 +94,7 @@ const (
 // turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
 // restarted at once, nobody could read meanwhile.
 func (n *Node) turn(now time.Time) time.Duration {
-	i := max(indexOf(n.members(), n.cfg.Node.ID), 0) // a new node may not have read the CONFIG that names it, or any member that it knows
+	i := max(config.IndexOf(n.members(), n.cfg.Node.ID), 0) // a new node may not have read the CONFIG that names it, or any member that it knows
 	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(max(len(n.members()), 1)))
 	if !at.After(now) {
 		at = at.Add(lookForLog)
@@ -101,27 +103,27 @@ func (n *Node) turn(now time.Time) time.Duration {
 }
 
 // watchGenerations ends the node with errNewLog if the log was made anew, or trimmed past what the node has.
-func (n *Node) watchGenerations(ctx context.Context, o *opened, now replica.Generation) {
+func (n *Node) watchGenerations(ctx context.Context, o *opened, now state.Generation) {
 	for looked := (time.Time{}); sleep.For(ctx, n.turn(time.Now())); {
 		gone := logGone(o.log.Gone())
 		n.alarms.set("log gone", gone)
-		if cmp.Or(o.rep.Sound(), o.rep.LeftBehind()) == nil && gone == "" && !n.alarms.has("log") && o.rep.Config().Epoch > 0 && time.Since(looked) < lookAnyway {
+		if cmp.Or(o.rep.CheckPartitions(), o.rep.LeftBehind()) == nil && gone == "" && !n.alarms.has("log") && o.rep.Config().Epoch > 0 && time.Since(looked) < lookAnyway {
 			continue
 		}
 		looked = time.Now()
 		lc, _ := n.nextLog() // a SIGHUP logs the faults of the file
 		lc.Generation = now.Number
-		newest, err := rescue.Newer(ctx, lc, o.rep.Config())
+		newest, err := recovery.Newer(ctx, lc, o.rep.Config())
 		other, blind := newest > now.Number, err != nil
 		if other { // it leaves its log only for one that it can follow
 			lc.Generation = newest
-			_, err = rescue.Behind(ctx, o.store, lc)
-		} else if err == nil && o.rep.Sound() != nil {
-			other, err = rescue.Behind(ctx, o.store, n.logConfig(now))
+			_, err = recovery.Behind(ctx, o.store, lc)
+		} else if err == nil && o.rep.CheckPartitions() != nil {
+			other, err = recovery.Behind(ctx, o.store, n.logConfig(now))
 		}
 		alarm := ""
 		switch why := n.keptBack(); {
-		case other && errors.Is(err, rescue.ErrNoState):
+		case other && errors.Is(err, recovery.ErrNoState):
 			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() + "): run dsvctl log rebuild again"
 		case ctx.Err() != nil:
 		case err != nil && other, blind && gone != "", n.alarms.has("log") && errors.Is(err, commitlog.ErrRefused):
@@ -259,7 +261,7 @@ func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan stru
 		}
 		if err == nil {
 			n.hear(ctx, o.rep)
-			err = o.rep.Judging()
+			err = o.rep.CanAuthenticate()
 		}
 		if err == nil {
 			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
@@ -280,7 +282,7 @@ func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
 	defer cancel()
 	var mu sync.Mutex
 	said := map[dsv.NodeID]*wire.Info{}
-	lists.AtOnce(n.members(), func(_ int, m Member) { // in parallel: a node that hangs must not hide the others
+	lists.AtOnce(n.members(), func(_ int, m config.Member) { // in parallel: a node that hangs must not hide the others
 		if m.ID == n.cfg.Node.ID {
 			return
 		}

@@ -7,23 +7,24 @@ import (
 	"sync"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 )
 
 // members are those of the newest CONFIG that this node has applied. Before one is known they are
 // those of the configuration file, which has addresses to begin with.
-func (n *Node) members() []Member { return *cmp.Or(n.inForce.Load(), &n.cfg.Members) }
+func (n *Node) members() []config.Member { return *cmp.Or(n.inForce.Load(), &n.cfg.Members) }
 
 // roster has the two sources of the members' addresses.
 type roster struct {
 	mu   sync.Mutex
 	conf meta.Config
-	file []Member // as the last SIGHUP has read them
+	file []config.Member // as the last SIGHUP has read them
 }
 
 // setAddresses takes the members of a configuration file that was read again.
-func (n *Node) setAddresses(file []Member) {
+func (n *Node) setAddresses(file []config.Member) {
 	n.roster.mu.Lock()
 	defer n.roster.mu.Unlock()
 	if n.roster.file = file; n.roster.conf.Epoch > 0 {
@@ -41,14 +42,14 @@ func (n *Node) setMembers(c meta.Config) {
 }
 
 func (n *Node) useRoster() {
-	var now []Member
+	var now []config.Member
 	c, file := n.roster.conf, slices.Concat(n.roster.file, n.cfg.Members)
 	for _, id := range c.Members {
-		m := Member{ID: id}
+		m := config.Member{ID: id}
 		if i := slices.IndexFunc(c.Addresses, func(a meta.Address) bool { return a.Member == id }); i >= 0 {
 			m.Peer, m.Gossip, m.API = c.Addresses[i].Peer, c.Addresses[i].Gossip, c.Addresses[i].API
 		}
-		if i := indexOf(file, id); i >= 0 {
+		if i := config.IndexOf(file, id); i >= 0 {
 			m = file[i]
 		}
 		if m.Peer != "" { // else it left long ago, and this node is reading an old CONFIG
@@ -56,16 +57,11 @@ func (n *Node) useRoster() {
 		}
 	}
 	n.inForce.Store(&now)
-	n.pool.SetMembers(addresses(now, func(m Member) string { return m.Peer }))
-	n.gossip.SetMembers(addresses(now, func(m Member) string { return m.Gossip }))
+	n.pool.SetMembers(addresses(now, func(m config.Member) string { return m.Peer }))
+	n.gossip.SetMembers(addresses(now, func(m config.Member) string { return m.Gossip }))
 }
 
-// indexOf returns where a member is in a list, or -1.
-func indexOf(members []Member, id dsv.NodeID) int {
-	return slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
-}
-
-func addresses(members []Member, of func(Member) string) map[dsv.NodeID]string {
+func addresses(members []config.Member, of func(config.Member) string) map[dsv.NodeID]string {
 	out := map[dsv.NodeID]string{}
 	for _, m := range members {
 		out[m.ID] = of(m)
@@ -76,7 +72,7 @@ func addresses(members []Member, of func(Member) string) map[dsv.NodeID]string {
 // allowMember refuses all but the members. That the caller is of this cluster is
 // checked before.
 func (n *Node) allowMember(id identity.ID) error {
-	if id.Role == identity.RoleNode && indexOf(n.members(), id.NodeID()) >= 0 {
+	if id.Role == identity.RoleNode && config.IndexOf(n.members(), id.NodeID()) >= 0 {
 		return nil
 	}
 	return fmt.Errorf("%s is no member of this cluster", id)

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // nextLog is where a log that is made anew would be: where the configuration file has it now. If the
@@ -26,7 +26,7 @@ func (n *Node) nextLog() (commitlog.Config, error) {
 }
 
 // tellNextLog answers rescue.Node.NextLog. This node has to start again for a new log.
-func (n *Node) tellNextLog(generation int) (r rescue.Report, err error) {
+func (n *Node) tellNextLog(generation int) (r recovery.Report, err error) {
 	lc, err := n.nextLog()
 	if err = cmp.Or(err, n.lookAtFiles()); err != nil {
 		return r, err
@@ -48,5 +48,5 @@ func (n *Node) tellNextLog(generation int) (r rescue.Report, err error) {
 			return r, err
 		}
 	}
-	return rescue.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, nil
+	return recovery.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
@@ -22,16 +23,16 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
 	"github.com/dsvault/dsv/internal/txn"
 )
 
 // Node is one member of a cluster. Create it with New, then call Start, and Close at the
 // end.
 type Node struct {
-	cfg       Config
+	cfg       config.Config
 	world     World
 	log       *slog.Logger
 	id        *identity.Identity
@@ -52,12 +53,12 @@ type Node struct {
 	root    *keeper.Root // nil before it is collected; Close wipes it, when nothing uses it any more
 
 	roster      roster
-	inForce     atomic.Pointer[[]Member]      // the members as CONFIG has them; nil before one is known
-	fileKeepers atomic.Pointer[dsv.KeeperSet] // as the configuration file has them now
+	inForce     atomic.Pointer[[]config.Member] // the members as CONFIG has them; nil before one is known
+	fileKeepers atomic.Pointer[dsv.KeeperSet]   // as the configuration file has them now
 
 	sealed atomic.Pointer[string] // why the node does not serve; nil if it does
 	opened atomic.Pointer[opened]
-	source atomic.Pointer[rescue.Source] // of copies; nil before the store is open
+	source atomic.Pointer[recovery.Source] // of copies; nil before the store is open
 	alarms alarms
 	heard  sync.Map // by member: the *wire.Info that it sent last
 
@@ -80,7 +81,7 @@ type Node struct {
 
 // New checks the configuration and reads the certificates and keys. The error lists every
 // fault.
-func New(cfg Config, world World) (*Node, error) {
+func New(cfg config.Config, world World) (*Node, error) {
 	if err := cfg.Check(); err != nil { // fills cfg in
 		return nil, err
 	}
@@ -101,8 +102,8 @@ func New(cfg Config, world World) (*Node, error) {
 	n.logKey, errs[2] = world.key(world.LogKey, cfg.Keys.Log)
 	n.gossipKey, errs[3] = world.key(world.GossipKey, cfg.Keys.Gossip)
 	n.memberKey, errs[6] = world.key(world.MemberKey, cfg.Keys.Member)
-	if n.id != nil && cfg.foreign(n.id.ID()) != "" {
-		errs[4] = dsv.Invalid("identity.cert", cfg.foreign(n.id.ID()))
+	if n.id != nil && cfg.Foreign(n.id.ID()) != "" {
+		errs[4] = dsv.Invalid("identity.cert", cfg.Foreign(n.id.ID()))
 	}
 	lc, guest, err := cfg.LogClient(n.id)
 	n.logClient, errs[5] = n.withKeys(lc), err
@@ -118,7 +119,7 @@ func New(cfg Config, world World) (*Node, error) {
 				known() // the gate has a limit of its own
 				n.gate.Serve(c)
 			},
-			rescue.Protocol: func(c *tls.Conn, known func()) { rescue.Serve(c, known, n.source.Load(), n.log) }}})
+			recovery.Protocol: func(c *tls.Conn, known func()) { recovery.Serve(c, known, n.source.Load(), n.log) }}})
 	n.peers = peer.NewPeers(cfg.Node.ID)
 	n.peers.Describe = n.describe
 	inForce, err := n.keepersInForce()
@@ -181,7 +182,7 @@ func (n *Node) listen(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("peer.listen: %w", err)
 	}
-	pc := peer.PoolConfig{Self: n.cfg.Node.ID, Members: addresses(n.members(), func(m Member) string { return m.Peer }), Listener: l, Handler: n.peers.Serve, Stores: n.peers.Stores, Logger: n.log, Dial: n.world.Dial}
+	pc := peer.PoolConfig{Self: n.cfg.Node.ID, Members: addresses(n.members(), func(m config.Member) string { return m.Peer }), Listener: l, Handler: n.peers.Serve, Stores: n.peers.Stores, Logger: n.log, Dial: n.world.Dial}
 	if n.id != nil {
 		pc.ServerTLS = n.id.ServerTLS(n.allowMember)
 		pc.ClientTLS = func(to dsv.NodeID) *tls.Config { return n.id.ClientTLS(n.id.ID().Peer(identity.RoleNode, to)) }
@@ -293,7 +294,7 @@ func (n *Node) open(ctx context.Context, root *keeper.Root) (err error) {
 	source.Damaged, source.Outvoted, source.Config = o.rep.Damaged, o.rep.Outvoted, o.rep.Config
 	source.Current, source.Fresh, source.Stuck = o.rep.Current, o.rep.Fresh, func() error { return cmp.Or(n.tooFull(), o.rep.Stuck()) }
 	source.Whole = func() bool { return n.settled() && o.rep.Whole() && o.rep.Current() } // cut off from all, it would not know what it lacks
-	source.JudgeAdmin, source.Append, source.Follows = o.rep.JudgeAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
+	source.JudgeAdmin, source.Append, source.Follows = o.rep.VerifyAdmin, o.rep.Append, func() bool { return !o.rep.Lost() && !n.noLog.Load() }
 	n.source.Store(&source)
 	n.peers.Connect(o.rep)
 	o.runner = txn.New(o.rep, n.peers)

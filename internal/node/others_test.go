@@ -6,7 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/configtest"
 )
 
 func TestOtherConfigs(t *testing.T) {
@@ -15,18 +17,18 @@ func TestOtherConfigs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := issue(t, ca, dir, identity.RoleKeeper, "k1")
-	k := DefaultKeeperConfig()
+	files := configtest.Issue(t, ca, dir, identity.RoleKeeper, "k1")
+	k := config.DefaultKeeperConfig()
 	k.Identity = files
 	if _, err := k.Load(); err != nil {
 		t.Error(err)
 	}
 	k.Listen, k.Telemetry.LogLevel, k.Identity.CA = "nowhere", "loud", ""
 	_, err = k.Load()
-	if got := listed(t, err); len(got) != 3 {
+	if got := configtest.Listed(t, err); len(got) != 3 {
 		t.Errorf("three faults, got %q", got)
 	}
-	b := DefaultBrokerConfig()
+	b := config.DefaultBrokerConfig()
 	b.DataDir, b.TLS = "x", identity.Files{}
 	if _, err := b.Load(); err != nil || !filepath.IsAbs(b.DataDir) {
 		t.Errorf("plain on loopback: %v, %q", err, b.DataDir)

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -10,9 +9,10 @@ import (
 	"slices"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // The people's shares of the root key lie beside the store, and belong into its backups.
@@ -34,10 +34,10 @@ func (n *Node) ownShares() ([]byte, error) {
 // name this node, it gets the certificate from the files.
 func (n *Node) apiTLS() *tls.Config {
 	api, own := n.apiID.HTTPServerTLS(), n.id.HTTPServerTLS()
-	if n.cfg.foreign(n.apiID.ID()) == "" {
+	if n.cfg.Foreign(n.apiID.ID()) == "" {
 		own = n.apiID.HTTPServerTLS()
 	}
-	own.NextProtos = []string{people.Protocol, rescue.Protocol}
+	own.NextProtos = []string{people.Protocol, recovery.Protocol}
 	api.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		if slices.ContainsFunc(hello.SupportedProtos, func(p string) bool { return slices.Contains(own.NextProtos, p) }) {
 			return own, nil
@@ -45,12 +45,6 @@ func (n *Node) apiTLS() *tls.Config {
 		return nil, nil
 	}
 	return api
-}
-
-// readPeople returns the people in a file of public keys.
-func readPeople(path string) (people.Group, error) {
-	g, err := people.ReadGroup(path)
-	return g, cmp.Or(err, g.Check())
 }
 
 // givePeople gives the people their shares of the root key before the node serves. A node that remembers
@@ -85,7 +79,7 @@ func (n *Node) renewPeople(root *keeper.Root) error {
 	if n.cfg.Keys.People == "" {
 		return nil
 	}
-	g, err := readPeople(n.cfg.Keys.People)
+	g, err := config.ReadPeople(n.cfg.Keys.People)
 	if err == nil {
 		err = os.MkdirAll(n.cfg.Node.DataDir, 0o700)
 	}

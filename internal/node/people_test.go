@@ -14,12 +14,14 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/tests/configtest"
 	"github.com/dsvault/dsv/tests/memnet"
 )
 
 // withPeople returns a configuration with two people.
-func withPeople(t *testing.T) Config {
+func withPeople(t *testing.T) config.Config {
 	group := people.Group{Need: 2}
 	for _, name := range []string{"a", "b"} {
 		k, err := people.NewKey(name)
@@ -32,7 +34,7 @@ func withPeople(t *testing.T) Config {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
@@ -17,7 +18,7 @@ const probeTimeout = 3 * time.Second
 // Probe asks the node of this configuration, on this machine, whether it is
 // ready: nil if /readyz says so, else an error with what it says. It is what
 // `dsvnode probe` and a container's health check run.
-func (c Config) Probe(ctx context.Context) error {
+func Probe(ctx context.Context, c config.Config) error {
 	tls, err := identity.HTTPClientTLS(c.APIIdentity.CA)
 	if err != nil {
 		return err
@@ -42,9 +43,9 @@ func (c Config) Probe(ctx context.Context) error {
 	return nil
 }
 
-// Probe reports whether the keeper of this configuration, on this machine,
+// ProbeKeeper reports whether the keeper of this configuration, on this machine,
 // takes connections. It answers nobody but nodes, so more cannot be asked.
-func (c KeeperConfig) Probe(ctx context.Context) error {
+func ProbeKeeper(ctx context.Context, c config.KeeperConfig) error {
 	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", here(c.Listen))
 	if err != nil {
 		return fmt.Errorf("probe: %w", err)
@@ -54,7 +55,7 @@ func (c KeeperConfig) Probe(ctx context.Context) error {
 
 // here is the address at which this machine reaches its own listener.
 func here(listen string) string {
-	if host, port, err := net.SplitHostPort(listen); err == nil && everyInterface(host) {
+	if host, port, err := net.SplitHostPort(listen); err == nil && config.EveryInterface(host) {
 		return net.JoinHostPort("localhost", port)
 	}
 	return listen

@@ -10,7 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/configtest"
 )
 
 func TestProbe(t *testing.T) {
@@ -18,7 +20,7 @@ func TestProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files := issue(t, ca, t.TempDir(), identity.RoleNode, "n1")
+	files := configtest.Issue(t, ca, t.TempDir(), identity.RoleNode, "n1")
 	who, err := identity.Load(files)
 	if err != nil {
 		t.Fatal(err)
@@ -34,24 +36,24 @@ func TestProbe(t *testing.T) {
 	s.Listener = tls.NewListener(s.Listener, who.HTTPServerTLS())
 	s.Start()
 	defer s.Close()
-	c := DefaultConfig()
+	c := config.Default()
 	c.APIIdentity = files
 	_, port, _ := net.SplitHostPort(s.Listener.Addr().String())
-	c.API.Listen, c.Node.ID, c.Members = ":"+port, "n1", []Member{{ID: "n1", API: "127.0.0.1:8400"}}
+	c.API.Listen, c.Node.ID, c.Members = ":"+port, "n1", []config.Member{{ID: "n1", API: "127.0.0.1:8400"}}
 
-	if err := c.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "sealed") {
+	if err := Probe(t.Context(), c); err == nil || !strings.Contains(err.Error(), "sealed") {
 		t.Errorf("a sealed node: %v", err)
 	}
 	ready = http.StatusOK
-	if err := c.Probe(t.Context()); err != nil {
+	if err := Probe(t.Context(), c); err != nil {
 		t.Errorf("a ready node: %v", err)
 	}
 	c.Members[0].API = "vault9.example.com:8400"
-	if err := c.Probe(t.Context()); err == nil || !strings.Contains(err.Error(), "certificate") {
+	if err := Probe(t.Context(), c); err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("a certificate of another host: %v", err)
 	}
 	s.Close()
-	if err := c.Probe(t.Context()); err == nil {
+	if err := Probe(t.Context(), c); err == nil {
 		t.Error("nobody listens, and the probe says ready")
 	}
 }
@@ -61,18 +63,18 @@ func TestKeeperProbe(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	k := DefaultKeeperConfig()
+	k := config.DefaultKeeperConfig()
 	k.Listen = ln.Addr().String()
-	if err := k.Probe(t.Context()); err != nil {
+	if err := ProbeKeeper(t.Context(), k); err != nil {
 		t.Error(err)
 	}
 	_ = ln.Close()
-	if err := k.Probe(t.Context()); err == nil {
+	if err := ProbeKeeper(t.Context(), k); err == nil {
 		t.Error("nobody listens, and the probe says ready")
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := k.Probe(gone); err == nil {
+	if err := ProbeKeeper(gone, k); err == nil {
 		t.Error("the context had ended")
 	}
 }

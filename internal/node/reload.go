@@ -83,7 +83,7 @@ func (n *Node) lookAtFiles() error {
 func (n *Node) sameKey(path string, inUse dsv.Secret) error {
 	key, err := identity.ReadKeyFile(path)
 	defer key.Wipe()
-	if err != nil || key.Equal(inUse) || n.isSealed() || n.Replica().Readable() != nil && n.Replica().Sound() == nil {
+	if err != nil || key.Equal(inUse) || n.isSealed() || n.Replica().Readable() != nil && n.Replica().CheckPartitions() == nil {
 		return nil
 	}
 	return fmt.Errorf("%s has changed since this node started. If it has the key that dsvctl nodes new-key has made for this node, or mends a wrong one, restart the node. Else put the earlier key back", path)

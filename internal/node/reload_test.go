@@ -6,18 +6,20 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/tests/configtest"
 )
 
 // At a hangup a node looks at its configuration file: at the faults that its next start would
 // meet, and at the keepers, which status compares with those in force.
 func TestReloadReadsTheConfiguration(t *testing.T) {
-	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	file, fault := cfg, error(nil)
 	key := dsv.SecretOf(make([]byte, 32))
-	n, err := New(cfg, World{Insecure: true, Memory: true, LogKey: key, GossipKey: key, MemberKey: key, Config: func() (Config, error) { return file, fault }})
+	n, err := New(cfg, World{Insecure: true, Memory: true, LogKey: key, GossipKey: key, MemberKey: key, Config: func() (config.Config, error) { return file, fault }})
 	if err != nil {
 		t.Fatal(err)
 	}

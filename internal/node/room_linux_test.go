@@ -16,10 +16,12 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/tests/configtest"
 	"github.com/dsvault/dsv/tests/disk"
 	"github.com/dsvault/dsv/tests/memnet"
 )
@@ -28,7 +30,7 @@ import (
 // starting on a disk without a free byte; another key may not be used before it is stored.
 func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	dir := disk.Small(t, "size=8k")
-	n := &Node{log: slog.New(slog.DiscardHandler), cfg: Config{Node: SelfConfig{ID: "n1", DataDir: dir}}}
+	n := &Node{log: slog.New(slog.DiscardHandler), cfg: config.Config{Node: config.SelfConfig{ID: "n1", DataDir: dir}}}
 	known := keeper.Check{Generation: 1, Value: [32]byte{1}}
 	if err := n.remember(t.Context(), nil, known); err != nil {
 		t.Fatal(err)
@@ -49,7 +51,7 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 // A node that begins from a backup needs room for the people's shares before anything else. It waits
 // for that, and says so.
 func TestBackupOnAFullDisk(t *testing.T) {
-	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,18 +96,18 @@ func TestBackupOnAFullDisk(t *testing.T) {
 }
 
 // giveBackup lays the header of a backup into the data directory. The people's shares in it are "shares".
-func giveBackup(t *testing.T, cfg *Config) {
+func giveBackup(t *testing.T, cfg *config.Config) {
 	public, operator, _ := ed25519.GenerateKey(nil)
 	conf := meta.Config{Cluster: "test", Members: []dsv.NodeID{"n1", "n2", "n3"}, MemberKeys: [][]byte{public, public, public},
 		Operators: [][]byte{public}, Q: dsv.Quorum{K: 2, N: 3, W: 3}, Partitions: 1}
 	first, _ := conf.Sign(operator, meta.Config{})
 	configs := meta.WriteChain([]*metapb.Config{first})
 	cfg.Cluster.ID = conf.ClusterID
-	header, err := json.Marshal(rescue.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
+	header, err := json.Marshal(recovery.Header{Format: "dsv-backup/3", ClusterID: cfg.Cluster.ID, Node: cfg.Node.ID, Configs: configs, Shares: []byte("shares")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(cfg.Node.DataDir, rescue.RestoreFile), append(binary.BigEndian.AppendUint32(nil, uint32(len(header))), header...), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(cfg.Node.DataDir, recovery.RestoreFile), append(binary.BigEndian.AppendUint32(nil, uint32(len(header))), header...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -113,7 +115,7 @@ func giveBackup(t *testing.T, cfg *Config) {
 // People may ask as soon as a port is open. A node that had not yet taken their shares from its backup told them
 // that its disk was not mounted, and stayed sealed.
 func TestTheSharesOfABackupComeBeforeThePorts(t *testing.T) {
-	cfg, err := ParseConfig([]byte(good(t)), t.TempDir(), nil)
+	cfg, err := config.Parse([]byte(configtest.Good()), t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -23,11 +24,11 @@ import (
 // as after an upgrade. Nobody may be told to throw away stores that are sound, nor
 // more than one.
 func TestAdviceForAStore(t *testing.T) {
-	n := &Node{cfg: Config{Node: SelfConfig{DataDir: "/data"}}}
+	n := &Node{cfg: config.Config{Node: config.SelfConfig{DataDir: "/data"}}}
 	if s := n.damaged(fmt.Errorf("store: open d: %w", store.ErrVersion)).Error(); strings.Contains(s, "move") || !strings.Contains(s, "keep the directory") {
 		t.Errorf("another version: %s", s)
 	}
-	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, replica.ErrDamaged} {
+	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, state.ErrDamaged} {
 		s := n.damaged(fmt.Errorf("store: open d: %w", cause)).Error()
 		for _, part := range []string{"only if `dsvctl nodes may-stop` says yes to this node", "\"A damaged disk\"", "move /data/store away", "one node at a time", "keep what you moved until"} {
 			if !strings.Contains(s, part) {
@@ -70,7 +71,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 // directory: there may be no room.
 func TestKnownRootKeyIsNotWrittenAgain(t *testing.T) {
 	dir := t.TempDir()
-	n := &Node{log: slog.New(slog.DiscardHandler), cfg: Config{Node: SelfConfig{ID: "n1", DataDir: filepath.Join(dir, "data")}}}
+	n := &Node{log: slog.New(slog.DiscardHandler), cfg: config.Config{Node: config.SelfConfig{ID: "n1", DataDir: filepath.Join(dir, "data")}}}
 	first, next := keeper.Check{Generation: 1, Value: [32]byte{1}}, keeper.Check{Generation: 2, Value: [32]byte{2}}
 	var known *keeper.Check
 	for _, c := range []keeper.Check{first, next} {
@@ -97,7 +98,7 @@ func TestEditedKeepers(t *testing.T) {
 	at := func(third string) []dsv.KeeperAddress {
 		return []dsv.KeeperAddress{{Keeper: "k1", Addr: "a:1"}, {Keeper: "k2", Addr: "b:1"}, {Keeper: "k3", Addr: third}}
 	}
-	n := &Node{cfg: Config{Node: SelfConfig{DataDir: t.TempDir()}}}
+	n := &Node{cfg: config.Config{Node: config.SelfConfig{DataDir: t.TempDir()}}}
 	var err error
 	if n.keepers, err = keeper.NewClient(keeper.ClientConfig{Cluster: "c", Node: "n1", Threshold: 2, Keepers: at("c:1"), Insecure: true}); err != nil {
 		t.Fatal(err)

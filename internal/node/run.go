@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -41,7 +42,7 @@ func (n *Node) paceRuntime(ctx context.Context) {
 }
 
 // Serve runs a node until ctx ends or the node cannot go on.
-func Serve(ctx context.Context, cfg Config, world World) error {
+func Serve(ctx context.Context, cfg config.Config, world World) error {
 	err := serve(ctx, cfg, world)
 	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
 		if world.Config != nil { // the new log may be on another Kafka
@@ -56,7 +57,7 @@ func Serve(ctx context.Context, cfg Config, world World) error {
 	return err
 }
 
-func serve(ctx context.Context, cfg Config, world World) error {
+func serve(ctx context.Context, cfg config.Config, world World) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
@@ -90,8 +91,8 @@ func serve(ctx context.Context, cfg Config, world World) error {
 
 // newWithIdentity is New with an identity of the SPIFFE Workload API, if that is where it comes
 // from.
-func newWithIdentity(ctx context.Context, cfg Config, world World) (*Node, error) {
-	if cfg.Identity == workloadAPI {
+func newWithIdentity(ctx context.Context, cfg config.Config, world World) (*Node, error) {
+	if cfg.Identity == config.WorkloadAPI {
 		var err error
 		if world.Identity, err = identity.FromWorkloadAPI(ctx, identity.RoleNode, world.withDefaults(cfg).Logger); err != nil {
 			return nil, err
@@ -107,7 +108,7 @@ const keepersLook = 5 * time.Second
 // its share and returns. It writes no file. Nothing changes if the node has a root key, so it
 // may run before each start of `dsvnode serve`. It fails with
 // dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
-func Bootstrap(ctx context.Context, cfg Config, world World) error {
+func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
@@ -142,8 +143,8 @@ func Bootstrap(ctx context.Context, cfg Config, world World) error {
 
 // BootstrapLimits reads how long a node without a root key tries to reach each keeper. Where
 // a DSV_ variable is not set, the matching variable of SPIKE (github.com/spiffe/spike) is used.
-func BootstrapLimits(env Env) (keeper.Limits, error) {
-	f, l := &Faults{}, keeper.DefaultLimits
+func BootstrapLimits(env config.Env) (keeper.Limits, error) {
+	f, l := &config.Faults{}, keeper.DefaultLimits
 	read := func(names []string, parse func(string) bool, want string) {
 		for _, name := range names {
 			if v, ok := env(name); ok {

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/tests/configtest"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
 )
@@ -39,7 +40,7 @@ func TestBrokerRefusesKeepers(t *testing.T) {
 		t.Fatal(err)
 	}
 	as := func(role identity.Role, name string) *identity.Identity {
-		id, err := identity.Load(issue(t, ca, t.TempDir(), role, name))
+		id, err := identity.Load(configtest.Issue(t, ca, t.TempDir(), role, name))
 		if err != nil {
 			t.Fatal(err)
 		}

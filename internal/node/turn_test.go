@@ -4,16 +4,18 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/dsvault/dsv/internal/config"
 )
 
 // Whenever a new log appears, no two of five nodes restart for it within the same second.
 func TestNodesTakeTurns(t *testing.T) {
-	members := []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}
+	members := []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}, {ID: "n4"}, {ID: "n5"}}
 	for ms := range 5000 {
 		now := time.UnixMilli(1_800_000_000_000 + int64(ms))
 		var at []time.Duration
 		for _, m := range members {
-			n := &Node{cfg: Config{Members: members}}
+			n := &Node{cfg: config.Config{Members: members}}
 			n.cfg.Node.ID = m.ID
 			at = append(at, n.turn(now))
 		}
@@ -28,7 +30,7 @@ func TestNodesTakeTurns(t *testing.T) {
 
 // A node that is no member yet waits as well.
 func TestANewNodeWaitsForItsTurn(t *testing.T) {
-	n := &Node{cfg: Config{Members: []Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
+	n := &Node{cfg: config.Config{Members: []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
 	n.cfg.Node.ID = "n4"
 	for ms := range 5000 {
 		if d := n.turn(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
@@ -41,7 +43,7 @@ func TestANewNodeWaitsForItsTurn(t *testing.T) {
 // the address of none.
 func TestATurnWithoutMembers(t *testing.T) {
 	n := &Node{}
-	n.inForce.Store(new([]Member))
+	n.inForce.Store(new([]config.Member))
 	if d := n.turn(time.Now()); d <= 0 || d > lookForLog {
 		t.Errorf("it looks after %v", d)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
@@ -31,7 +32,7 @@ type World struct {
 	// Hangups are the signals to reload; nil has none.
 	Hangups <-chan os.Signal
 	// Config reads the configuration again at each of them; with nil it stays as it is.
-	Config func() (Config, error)
+	Config func() (config.Config, error)
 	// LogKey, GossipKey and MemberKey, if set, replace the files of Config.Keys.
 	LogKey, GossipKey, MemberKey dsv.Secret
 	// Identity, if set, replaces the files of Config.Identity.
@@ -46,12 +47,12 @@ type World struct {
 	Bootstrap keeper.Limits
 }
 
-func (w World) withDefaults(c Config) World {
+func (w World) withDefaults(c config.Config) World {
 	if w.Logger == nil {
 		w.Logger, _ = NewLogger(c.Telemetry, os.Stderr)
 	}
 	if w.Config == nil {
-		w.Config = func() (Config, error) { return c, nil }
+		w.Config = func() (config.Config, error) { return c, nil }
 	}
 	if w.Listen == nil {
 		w.Listen = net.Listen
@@ -60,7 +61,7 @@ func (w World) withDefaults(c Config) World {
 }
 
 // NewLogger returns the logger for a telemetry section, and its level, which may be changed.
-func NewLogger(t TelemetryConfig, out io.Writer) (*slog.Logger, *slog.LevelVar) {
+func NewLogger(t config.TelemetryConfig, out io.Writer) (*slog.Logger, *slog.LevelVar) {
 	level := new(slog.LevelVar)
 	_ = level.UnmarshalText([]byte(t.LogLevel)) // an unknown word leaves it at info
 	opts := &slog.HandlerOptions{Level: level}

@@ -184,7 +184,7 @@ func (g *Gathering) Close() {
 	p, size := g.peers, int64(answerSize+g.ShardSize) // g must not stay in memory: it has the caller's key
 	for d, giveUp := range g.giveUp {
 		p.owed.Take(d, size, math.MaxInt64) // it is on its way, so it cannot be refused
-		giveUp(func() { p.owed.Give(d, size) })
+		giveUp(func() { p.owed.Release(d, size) })
 	}
 	clear(g.giveUp)
 	g.closed.Store(true)

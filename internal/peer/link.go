@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -37,7 +37,7 @@ type link struct {
 func (p *Pool) handshake(ctx context.Context, raw net.Conn, side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) (l link, err error) {
 	l = link{nc: raw, raw: raw, config: config}
 	if config != nil {
-		metered := crowd.Meter(raw, crowd.Handshake)
+		metered := limit.Meter(raw, limit.Handshake)
 		tc := side(metered, config)
 		if err := tc.HandshakeContext(ctx); err != nil {
 			return l, err

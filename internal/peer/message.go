@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -99,7 +100,7 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	if len(b) > shardSize+maxSmallAnswer || wire.Unmarshal(b, m, replica.MaxStaged) != nil || copy(a.Store[:], m.Store) != len(a.Store) {
 		return a, errMessage
 	}
-	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, replica.ShardState(m.State), m.Shard
+	a.Decided, a.OwnersChangedAt, a.State, a.Shard = m.Decided, m.Owners, state.ShardState(m.State), m.Shard
 	for _, b := range m.Staged {
 		t, err := dsv.TxIDFromBytes(b)
 		if err != nil {
@@ -110,11 +111,11 @@ func decodeAnswer(b []byte, shardSize int) (a replica.Answer, err error) {
 	return a, nil
 }
 
-func encodeLost(l replica.Lost) *wire.Lost {
+func encodeLost(l state.ShardRef) *wire.Lost {
 	return &wire.Lost{Namespace: l.Path.NS.String(), Key: l.Path.Key.String(), Version: l.Version, ShareSet: l.Set.Bytes()}
 }
 
-func decodeLost(m *wire.Lost) (l replica.Lost, err error) {
+func decodeLost(m *wire.Lost) (l state.ShardRef, err error) {
 	l.Version = m.GetVersion()
 	l.Set, _ = dsv.ShareSetFromBytes(m.GetShareSet()) // else it is not named
 	l.Path, err = dsv.ParsePath(m.GetNamespace(), m.GetKey())
@@ -134,7 +135,7 @@ func decodeHelp(b []byte) (q replica.HelpRequest, err error) {
 	if wire.Unmarshal(b, m, MaxLost+255) != nil {
 		return q, errMessage
 	}
-	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Lost: make([]replica.Lost, len(m.Lost))}
+	q = replica.HelpRequest{Rank: int(m.Rank), Stores: map[int]dsv.StoreID{}, Lost: make([]state.ShardRef, len(m.Lost))}
 	for _, h := range m.Helpers {
 		if len(h.Store) != len(dsv.StoreID{}) {
 			return q, errMessage

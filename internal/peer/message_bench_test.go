@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -15,7 +16,7 @@ import (
 func fetchPair(b *testing.B) (replica.FetchRequest, *wire.Proof, replica.Answer) {
 	q, proof := testStage(b)
 	return replica.FetchRequest{Path: testPath(b), Set: dsv.ShareSet{Tx: q.Tx, Op: 1}}, proof,
-		replica.Answer{Store: dsv.StoreID{1}, Decided: 1 << 20, State: replica.ShardGood, Shard: make([]byte, 300)}
+		replica.Answer{Store: dsv.StoreID{1}, Decided: 1 << 20, State: state.ShardGood, Shard: make([]byte, 300)}
 }
 
 // BenchmarkFetchMessages encodes and decodes a fetch and its answer.

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -67,7 +68,7 @@ func TestMessagesComeBackAsTheyWent(t *testing.T) {
 	if d := cmp.Diff(f, f2, comparing); d != "" {
 		t.Error(d)
 	}
-	a := replica.Answer{Store: dsv.StoreID{1}, Decided: -1, Staged: []dsv.TxID{q.Tx, dsv.TxIDOf(1, 2, "n1", nil)}, State: replica.ShardGood, Shard: []byte("x")}
+	a := replica.Answer{Store: dsv.StoreID{1}, Decided: -1, Staged: []dsv.TxID{q.Tx, dsv.TxIDOf(1, 2, "n1", nil)}, State: state.ShardGood, Shard: []byte("x")}
 	a2, err := decodeAnswer(encodeAnswer(a), len(a.Shard))
 	if err != nil {
 		t.Fatal(err)

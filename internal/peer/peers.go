@@ -8,9 +8,10 @@ import (
 	"sync/atomic"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
@@ -21,11 +22,11 @@ type Peers struct {
 	// nil adds nothing.
 	Describe func(*wire.Info)
 	// Remake makes a shard of this node again if it is lost. Set it before Open.
-	Remake func(context.Context, replica.Lost) error
+	Remake func(context.Context, state.ShardRef) error
 
 	self    dsv.NodeID
 	pool    *Pool
-	owed    crowd.Share // bytes: see maxOwed
+	owed    limit.Quota // bytes: see maxOwed
 	rep     atomic.Pointer[replica.Replica]
 	reading sync.Map                        // dsv.NodeID -> *sync.Mutex, held while a PREPARE of it is read: a false one takes much time and memory
 	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
@@ -104,11 +105,11 @@ func (p *Peers) proof(proof Proof, ns dsv.Namespace, to dsv.NodeID) (*wire.Proof
 
 var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Detail: "this node is sealed"}
 
-// Revoke asks a holder to drop what was staged there. It does not wait for the answer.
-func (p *Peers) Revoke(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
+// Abort asks a holder to drop what was staged there. It does not wait for the answer.
+func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			_ = rep.Revoke(ctx, p.self, t)
+			_ = rep.Abort(ctx, p.self, t)
 		}
 		return
 	}
@@ -149,7 +150,7 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 
 // AskRemake asks a holder to make its shard of a version again before all others. It returns when
 // that is done.
-func (p *Peers) AskRemake(ctx context.Context, to dsv.NodeID, l replica.Lost) error {
+func (p *Peers) AskRemake(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
 	if to == p.self {
 		return p.Remake(ctx, l)
 	}

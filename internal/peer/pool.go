@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/limit"
 )
 
 // Handler answers the requests of peers. It runs on a goroutine of the pool,
@@ -68,8 +68,8 @@ type Pool struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup // everything the pool started
-	handshakes crowd.Crowd    // connections not authenticated yet
-	refusals   crowd.Lines
+	handshakes limit.Conns    // connections not authenticated yet
+	refusals   limit.Lines
 
 	remotes atomic.Pointer[map[dsv.NodeID]*remote] // a new map each time
 

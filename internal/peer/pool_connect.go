@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -34,7 +34,7 @@ type remote struct {
 	// These outlive a connection, as its handlers do. Else a peer would get more with each new one.
 	handling atomic.Int32
 	held     atomic.Int64 // bytes of the requests that are handled, and of answers that are not queued yet
-	lines    crowd.Lines
+	lines    limit.Lines
 
 	mu     sync.Mutex  // for setting cur
 	newest *wire.Hello // that was let in

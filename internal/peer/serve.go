@@ -39,7 +39,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err1 != nil || err2 != nil {
 			return nil, errMessage
 		}
-		return nil, rep.Revoke(ctx, from, t)
+		return nil, rep.Abort(ctx, from, t)
 	case kindHelp:
 		q, err := decodeHelp(req)
 		if err != nil {
@@ -130,7 +130,7 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 
 // awaitBook waits until this node knows the tokens that the coordinator has judged by.
 func awaitBook(ctx context.Context, rep *replica.Replica, proof *wire.Proof) error {
-	if err := rep.Judging(); err != nil || rep.Book().Revision() >= proof.GetRevision() {
+	if err := rep.CanAuthenticate(); err != nil || rep.Tokens().Revision() >= proof.GetRevision() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
@@ -150,7 +150,7 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 	if err := awaitBook(ctx, rep, proof); err != nil {
 		return err
 	}
-	caller, err := rep.Book().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), rep.OwnStores(rep.PartitionOf(path.NS))...)
+	caller, err := rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), rep.OwnStores(rep.PartitionOf(path.NS))...)
 	if err != nil {
 		return err
 	}
@@ -159,8 +159,8 @@ func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Pro
 
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
 	st := rep.Stats()
-	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Book().Revision(), Epoch: rep.Config().Epoch, Whole: rep.Whole(), Owners: rep.Owners(), Changes: rep.RecentChanges(),
-		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.Judging() != nil, Displaced: rep.Displaced(), Level: meta.Level, Clock: time.Now().Unix(), SettingsStopped: rep.Diverged(commitlog.Control) != ""}
+	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Tokens().Revision(), Epoch: rep.Config().Epoch, Whole: rep.Whole(), Owners: rep.Owners(), Changes: rep.RecentChanges(),
+		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.CanAuthenticate() != nil, Displaced: rep.Displaced(), Level: meta.Level, Clock: time.Now().Unix(), SettingsStopped: rep.Diverged(commitlog.Control) != ""}
 	if p.Describe != nil {
 		p.Describe(i)
 	}

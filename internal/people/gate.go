@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dsvault/dsv/internal/crowd"
 	"github.com/dsvault/dsv/internal/keeper"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/lists"
 )
 
@@ -47,7 +47,7 @@ type Gate struct {
 	mu    sync.Mutex
 	known *keeper.Check     // of the root key that the store is under; nil if the node does not remember it
 	given map[string][]byte // shares by their digest: secret; nil unless the node waits for them
-	talks crowd.Crowd
+	talks limit.Conns
 }
 
 // Wait begins to take shares; known is the check of the root key, nil if the node does

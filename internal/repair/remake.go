@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // maxChoices bounds the choices of helpers for one page.
@@ -18,7 +19,7 @@ const maxChoices = 64
 
 // job is a lost shard that is made again.
 type job struct {
-	replica.Hole
+	state.MissingShard
 	lacks []int   // helpers that are not asked again now: most have lost theirs, too
 	wrong [][]int // choices of helpers whose parts did not fit, or of which one refused
 	later bool    // a helper could not tell, or refused: it is worth another try soon
@@ -27,10 +28,10 @@ type job struct {
 }
 
 // remake makes shards of this node in one partition again. It returns how many, and of how many too few holders that answer have one.
-func (r *Repairer) remake(ctx context.Context, holes []replica.Hole) (made, unreadable int) {
+func (r *Repairer) remake(ctx context.Context, holes []state.MissingShard) (made, unreadable int) {
 	ctx, cancel := context.WithTimeout(ctx, remakeFor)
 	defer cancel()
-	jobs := lists.Map(holes, func(h replica.Hole) *job { return &job{Hole: h} })
+	jobs := lists.Map(holes, func(h state.MissingShard) *job { return &job{MissingShard: h} })
 	p := holes[0].Set.Tx.Partition
 	for conf := r.rep.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many go into one question
@@ -103,10 +104,10 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	if away || wait == storeless && new(job).helpers(others, q) == nil || ctx.Err() != nil {
 		return made
 	}
-	var lost []replica.Hole
+	var lost []state.MissingShard
 	for _, j := range jobs {
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
-			lost = append(lost, j.Hole)
+			lost = append(lost, j.MissingShard)
 			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
 				"If nobody can read that version, and no disk can come back, nor a store that was put aside or lies under a mount point, see \"A new machine, or a new disk\" in docs/OPERATIONS.md, and destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
@@ -160,7 +161,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		q.Stores[helper%r.rep.Quorum().N] = r.rep.StoreOf(jobs[0].Set.Tx.Partition, holders[helper]).ID
 	}
 	for _, j := range jobs {
-		if q.Lost = append(q.Lost, j.Lost); len(j.wrong) > 0 {
+		if q.Lost = append(q.Lost, j.ShardRef); len(j.wrong) > 0 {
 			q.Lost[len(q.Lost)-1].Set = dsv.ShareSet{} // so each helper checks its own shard against its digest
 		}
 	}
@@ -193,12 +194,12 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
 		for at, helper := range choice {
-			switch state := replica.ShardState(answers[at][i].GetState()); {
+			switch found := state.ShardState(answers[at][i].GetState()); {
 			case refused[at]: // maybe because it does not know the store of another helper
 				j.later = true
-			case state == replica.ShardGood:
+			case found == state.ShardGood:
 				parts[helper%r.rep.Quorum().N] = answers[at][i].Part
-			case state == replica.ShardNotAsked:
+			case found == state.ShardNotAsked:
 				j.later, j.lacks = true, append(j.lacks, helper)
 			default:
 				j.lacks = append(j.lacks, helper)
@@ -209,7 +210,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			if err == nil {
 				defer clear(b)
 				r.blame(holders, choice, j)
-				remade, j.unreadable = append(remade, replica.Remade{Lost: j.Lost, Shard: b}), false
+				remade, j.unreadable = append(remade, replica.Remade{ShardRef: j.ShardRef, Shard: b}), false
 				continue
 			}
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // Config of a repairer.
@@ -75,14 +76,14 @@ func (r *Repairer) Unreadable() (n int64) {
 // Observe is told what holders said of their shards of the newest version, by rank, when a
 // read has its answer. If some are lost, all holders that did not show a good one make theirs
 // again. Observe waits until more than k are good, 50 ms at most.
-func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]replica.ShardState) {
+func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]state.ShardState) {
 	others, good := r.doubtful(v, states)
 	answers := make(chan error, len(others))
 	for _, n := range others {
 		began := r.tasks.Go(func() {
 			ctx, cancel := context.WithTimeout(r.tasks.Ctx, remakeFor)
 			defer cancel()
-			answers <- r.cfg.Peers.AskRemake(ctx, n, replica.Lost{Path: v.Path, Version: v.Number}) // its loop tries again
+			answers <- r.cfg.Peers.AskRemake(ctx, n, state.ShardRef{Path: v.Path, Version: v.Number}) // its loop tries again
 		})
 		if !began {
 			return
@@ -107,8 +108,8 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]r
 
 // doubtful returns the holders that did not show a good shard, and how many holders did. It
 // returns none if nothing is lost or the repair is not urgent.
-func (r *Repairer) doubtful(v meta.Version, states map[int]replica.ShardState) (others []dsv.NodeID, good int) {
-	lost := func(s replica.ShardState) bool { return s == replica.ShardMissing || s == replica.ShardDamaged }
+func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (others []dsv.NodeID, good int) {
+	lost := func(s state.ShardState) bool { return s == state.ShardMissing || s == state.ShardDamaged }
 	if !slices.ContainsFunc(slices.Collect(maps.Values(states)), lost) || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
 		return nil, 0
 	}
@@ -124,7 +125,7 @@ func (r *Repairer) doubtful(v meta.Version, states map[int]replica.ShardState) (
 		if !lost(states[rank]) {
 			left++
 		}
-		if states[rank] == replica.ShardGood {
+		if states[rank] == state.ShardGood {
 			good++
 		} else {
 			others = append(others, h)
@@ -137,7 +138,7 @@ func (r *Repairer) doubtful(v meta.Version, states map[int]replica.ShardState) (
 }
 
 // remakeFirst makes one shard of this node again for a read, if it is lost.
-func (r *Repairer) remakeFirst(ctx context.Context, l replica.Lost) error {
+func (r *Repairer) remakeFirst(ctx context.Context, l state.ShardRef) error {
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
@@ -151,7 +152,7 @@ func (r *Repairer) remakeFirst(ctx context.Context, l replica.Lost) error {
 	if err != nil || !ok {
 		return err
 	}
-	if made, _ := r.remake(ctx, []replica.Hole{h}); made == 0 {
+	if made, _ := r.remake(ctx, []state.MissingShard{h}); made == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few other holders have a good shard of this version")
 	}
 	return nil

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -178,7 +179,7 @@ type applied struct {
 	joins    []dsv.Partition // where the stores in force may have changed
 	walks    []dsv.Partition // where this node has got a rank
 	unstaged []dsv.TxID      // whose row is removed
-	freed    []*staged       // whose shards are removed or kept for good
+	freed    []*state.Staged // whose shards are removed or kept for good
 	events   []Event
 	settings bool
 	granted  []auth.Grant
@@ -225,7 +226,7 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	for p, rec := range newest {
 		topic := r.cfg.Log.TopicID(p)
 		row := append(binary.BigEndian.AppendUint32(nil, uint32(rec.Epoch)), topic[:]...)
-		if err := tx.Put(epochKey(p), row); err != nil {
+		if err := tx.Put(state.EpochKey(p), row); err != nil {
 			return nil, err
 		}
 	}
@@ -241,7 +242,7 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	err := r.View(func(tx store.Txn) error {
 		for _, p := range r.all() {
 			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At, Epoch: -1}
-			row, err := store.Value(tx, epochKey(p.id))
+			row, err := store.Value(tx, state.EpochKey(p.id))
 			if err != nil {
 				return err
 			}
@@ -287,14 +288,14 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		}
 		if j.Node == r.cfg.Node && j.Replaces == r.keys.ID {
 			r.part(rec.Partition).replaced.Store(true) // joinLoop may still run
-			if err := tx.Put(storeSeedKey, nil); err != nil {
+			if err := tx.Put(state.StoreSeedKey, nil); err != nil {
 				return err
 			}
 			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s, or has run with another data directory. If that was you, and it is off, start this node again", r.keys.ID, j.StoreID, j.Node)
 		}
 	}
 	out.heads = append(out.heads, eff.Head)
-	return keepInTail(tx, rec.Record, eff.Void != "")
+	return state.KeepInTail(tx, rec.Record, eff.Void != "")
 }
 
 // publish updates the state in memory and informs those who wait, after the commit.
@@ -310,13 +311,13 @@ func (r *Replica) publish(out *applied) {
 	r.stats.staged.Add(out.delta.staged)
 	r.stats.damaged.Add(out.delta.damaged)
 	for _, st := range out.freed {
-		r.stats.stagedBytes.Give(st.Coordinator, int64(st.Bytes))
+		r.stats.stagedBytes.Release(st.Coordinator, int64(st.Bytes))
 	}
 	for _, p := range out.walks {
 		r.part(p).walk.Store(true)
 	}
 	if out.revision > 0 {
-		r.book.Store(r.Book().With(out.revision, out.granted, out.revoked))
+		r.book.Store(r.Tokens().With(out.revision, out.granted, out.revoked))
 	}
 	for _, p := range out.joins {
 		err := store.ErrExpired

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
@@ -123,7 +124,7 @@ func TestSettingsRevision(t *testing.T) {
 		n := c.Nodes[0]
 		token, id := c.Grant("reader", auth.Read, "app")
 		n.Applied(commitlog.Control, 3)
-		rev := n.Rep.Book().Revision()
+		rev := n.Rep.Tokens().Revision()
 		if rev != 4 {
 			t.Errorf("revision %d after the settings at 1 to 3", rev)
 		}
@@ -131,19 +132,19 @@ func TestSettingsRevision(t *testing.T) {
 		void := []*metapb.Setting{
 			{Type: "unknown", Id: "x", Revision: 1, Value: []byte("y")},
 			{Type: auth.TokenType, Id: "0123456789abcdef", Revision: 1, Value: []byte("no token")},
-			{Type: auth.TokenType, Id: id, Revision: 2, Value: make([]byte, replica.MaxSetting+1)},
+			{Type: auth.TokenType, Id: id, Revision: 2, Value: make([]byte, control.MaxSetting+1)},
 		}
 		for _, s := range void {
 			c.Append(commitlog.Control, c.Signed(s))
 		}
 		last := c.Tick(commitlog.Control)
 		n.Applied(commitlog.Control, last)
-		if got := n.Rep.Book().Revision(); got != rev {
+		if got := n.Rep.Tokens().Revision(); got != rev {
 			t.Errorf("revision %d after records that change nothing", got)
 		}
 		c.RevokeToken(id)
 		c.Must(n.Rep.WaitApplied(context.Background(), dsv.Position{Partition: commitlog.Control, Offset: last + 1}))
-		if got := n.Rep.Book().Revision(); got != uint64(last)+2 {
+		if got := n.Rep.Tokens().Revision(); got != uint64(last)+2 {
 			t.Errorf("revision %d, want %d", got, last+2)
 		}
 		if _, err := n.Coord.Authenticate(context.Background(), token); dsv.KindOf(err) != dsv.KindUnauthenticated {
@@ -151,7 +152,7 @@ func TestSettingsRevision(t *testing.T) {
 		}
 		n.Stop()
 		n.Start()
-		if got := n.Rep.Book().Revision(); got != uint64(last)+2 {
+		if got := n.Rep.Tokens().Revision(); got != uint64(last)+2 {
 			t.Errorf("revision %d after a restart, want %d", got, last+2)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -73,7 +74,7 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 	if row.GetWhole() <= 0 {
 		return true, nil
 	}
-	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, seenKey(p)) })
+	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, state.SeenKey(p)) })
 	if err != nil {
 		return false, err
 	}
@@ -84,7 +85,7 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 		}
 	}
 	return false, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-		return tx.Put(seenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
+		return tx.Put(state.SeenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
 	})
 }
 
@@ -140,9 +141,9 @@ func (r *Replica) cut(p dsv.Partition, row *metapb.CheckpointRow) bool {
 	return begin > r.cfg.Log.First() && row.GetWhole() < begin
 }
 
-// Cut reports whether any partition is cut. Nodes that have read the lost records go on, but a node
+// LogTruncated reports whether any partition is cut. Nodes that have read the lost records go on, but a node
 // with an empty disk cannot start.
-func (r *Replica) Cut() bool {
+func (r *Replica) LogTruncated() bool {
 	return slices.ContainsFunc(r.all(), func(p *part) bool {
 		row, err := r.checkpoint(p.id)
 		return err == nil && r.cut(p.id, row)
@@ -192,7 +193,7 @@ func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark ent
 		began = time.Now()
 		return ctx.Err()
 	}
-	sums, err := StateSums(tx, p.id, pause)
+	sums, err := state.SnapshotSums(tx, p.id, pause)
 	r.summing.Unlock()
 	if err != nil {
 		return err
@@ -208,7 +209,7 @@ func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark ent
 		return err
 	}
 	began = time.Now()
-	return EachOfState(tx, p.id, sums, func(piece *metapb.State) error {
+	return state.EachChunk(tx, p.id, sums, func(piece *metapb.State) error {
 		if err := r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_State{State: piece}}); err != nil {
 			return err
 		}

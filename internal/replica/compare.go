@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -18,10 +17,10 @@ import (
 // Nodes compare their copies every second, since Kafka may hold records back from one of them, or give it other
 // ones. Only the owners of a partition count there. Decision 26 has the rule, and tests/model/forks.pml its model.
 
-// Judging returns an error if this node may not check tokens: its copy of the settings has
+// CanAuthenticate returns an error if this node may not check tokens: its copy of the settings has
 // stopped while k others read on, or is older than those of k others. A token that was revoked would be
 // valid here. Where all copies have stopped, none can be revoked, and the cluster goes on.
-func (r *Replica) Judging() error {
+func (r *Replica) CanAuthenticate() error {
 	b := r.behind.Load()
 	if d := r.Diverged(commitlog.Control); d != "" && (b == nil || b.readOn >= r.cfg.Quorum.K || d == outvoted) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogDiverged, Detail: "this node's copy of the settings no longer matches the log: " + d}
@@ -36,7 +35,7 @@ func (r *Replica) Judging() error {
 	if untold || unread {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Detail: "this node has a new disk or key, and has not joined the cluster or read its tokens yet; use another node"}
 	}
-	if own := r.Book().Revision(); b != nil && (b.atStart > own && !r.control.complete.Load() || b.revision > own && time.Since(b.since) >= maxBehind) {
+	if own := r.Tokens().Revision(); b != nil && (b.atStart > own && !r.control.complete.Load() || b.revision > own && time.Since(b.since) >= maxBehind) {
 		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
 			Detail: "the tokens have changed, and this node cannot read the change from the log; use another node"}
 	}
@@ -51,9 +50,9 @@ func (r *Replica) LeftBehind() error {
 	return nil
 }
 
-// CutOff returns an error if this node may have missed a revocation; it is for requests that no holder judges. Once
+// CheckIsolation returns an error if this node may have missed a revocation; it is for requests that no holder judges. Once
 // fewer than k-1 others have borne its settings out for a minute, it asks the log each time, for a second at most.
-func (r *Replica) CutOff() error {
+func (r *Replica) CheckIsolation() error {
 	if b := r.behind.Load(); b == nil || b.cutOff.IsZero() || time.Since(b.cutOff) < time.Minute {
 		return nil
 	}
@@ -118,10 +117,10 @@ func (r *Replica) HeardOf(from map[dsv.NodeID]*wire.Info) {
 		b.alone = lists.Count(said, func(i *wire.Info) bool { return !i.GetSettingsStopped() && !i.GetStalled() }) >= q.K
 	}
 	b.revision, b.atStart = toldBy(q.K), max(old.atStart, toldBy(min(q.K, q.N-q.W+1)))
-	if old.revision > r.Book().Revision() {
+	if old.revision > r.Tokens().Revision() {
 		b.revision, b.since = max(b.revision, old.revision), old.since
 	}
-	alike := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= r.Book().Revision() }
+	alike := func(i *wire.Info) bool { return len(i.GetPositions()) > 0 && i.GetSettings() <= r.Tokens().Revision() }
 	if lists.Count(said, alike) < q.K-1 {
 		b.cutOff = cmp.Or(old.cutOff, time.Now())
 	}
@@ -315,7 +314,7 @@ func (r *Replica) Fresh(spare bool) bool {
 // Stalled reports whether this node acknowledges no writes for now: it cannot follow the log, or too few
 // others have read a change of owners.
 func (r *Replica) Stalled() bool {
-	return r.cfg.Log.Down() || cmp.Or(r.Stuck(), r.Judging()) != nil || r.ownersUnknown()
+	return r.cfg.Log.Down() || cmp.Or(r.Stuck(), r.CanAuthenticate()) != nil || r.ownersUnknown()
 }
 
 // compared returns the partitions in the order of Positions.
@@ -346,12 +345,4 @@ func (r *Replica) Differs(at *wire.Position) bool {
 	defer p.mu.Unlock()
 	_, differs := p.match(at)
 	return differs
-}
-
-// Name is what messages call a partition.
-func Name(p dsv.Partition) string {
-	if p == commitlog.Control {
-		return "the settings"
-	}
-	return fmt.Sprintf("partition %d", p)
 }

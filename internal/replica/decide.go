@@ -7,6 +7,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -36,7 +37,7 @@ func (r *Replica) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *
 		if rank < 0 || !meta.HasShards(o.Kind) || have {
 			continue
 		}
-		h := Hole{Lost{o.Path, o.Version, o.ShareSet}, int(ops[i].GetPaddedSize()), ops[i].GetDigests()[rank], ShardMissing, r.due(d.Tx.Partition)}
+		h := state.MissingShard{state.ShardRef{o.Path, o.Version, o.ShareSet}, int(ops[i].GetPaddedSize()), ops[i].GetDigests()[rank], state.ShardMissing, r.due(d.Tx.Partition)}
 		if err := r.putHole(tx, h, out); err != nil {
 			return err
 		}
@@ -46,12 +47,12 @@ func (r *Replica) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *
 
 // dropStaged removes the row of a staged transaction, but not its shards. It returns
 // that row, nil if there was none.
-func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*staged, error) {
-	st, err := readStaged(tx, t)
+func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*state.Staged, error) {
+	st, err := state.ReadStaged(tx, t)
 	if err != nil || st == nil {
 		return nil, err
 	}
-	if _, err := tx.Delete(stagedKey(t)); err != nil {
+	if _, err := tx.Delete(state.StagedKey(t)); err != nil {
 		return nil, err
 	}
 	out.unstaged = append(out.unstaged, t)
@@ -63,7 +64,7 @@ func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*staged, e
 // dropShards removes the shards of share sets, where there are any.
 func dropShards(tx store.Txn, out *applied, sets ...dsv.ShareSet) error {
 	for _, s := range sets {
-		n, err := tx.Delete(shardKey(s))
+		n, err := tx.Delete(state.ShardKey(s))
 		if err != nil {
 			return err
 		}
@@ -72,11 +73,11 @@ func dropShards(tx store.Txn, out *applied, sets ...dsv.ShareSet) error {
 	return nil
 }
 
-func (r *Replica) putHole(tx store.Txn, h Hole, out *applied) error {
-	if r.cfg.Clean || absent(tx, holeKey(h.Set)) { // a store that has lost rows may apply a record again
+func (r *Replica) putHole(tx store.Txn, h state.MissingShard, out *applied) error {
+	if r.cfg.Clean || state.Absent(tx, state.MissingKey(h.Set)) { // a store that has lost rows may apply a record again
 		out.delta.holes++
 	}
-	return tx.Put(holeKey(h.Set), h.encode())
+	return tx.Put(state.MissingKey(h.Set), h.Encode())
 }
 
 // sweepAtOnce is how many staged transactions one store transaction removes at most.
@@ -120,7 +121,7 @@ func (r *Replica) sweepSome(tx store.Txn, late []dsv.TxID, out *applied) error {
 }
 
 // unstageShards removes the shards of a staged transaction.
-func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *staged, out *applied) error {
+func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *state.Staged, out *applied) error {
 	var sets []dsv.ShareSet
 	for i, o := range st.Ops {
 		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Revoked {
@@ -151,7 +152,7 @@ func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) er
 	if err := dropShards(tx, out, set); err != nil {
 		return err
 	}
-	n, err := tx.Delete(holeKey(set))
+	n, err := tx.Delete(state.MissingKey(set))
 	out.delta.holes -= int64(n)
 	return err
 }
@@ -159,19 +160,19 @@ func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) er
 // clearSome removes the shards of the versions above after, up to to. Where it stops, a row tells
 // how to go on.
 func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after, to uint64, left *int, out *applied) error {
-	key := appendPath(gonePrefix(p), path)
+	key := state.AppendPath(state.GonePrefix(p), path)
 	switch row, err := store.Value(tx, key); {
 	case err != nil:
 		return err
 	case len(row) == 16: // of an earlier DESTROY
 		after = binary.BigEndian.Uint64(row)
 	case row != nil:
-		return errRow
+		return state.ErrRow
 	}
 	if n := int(min(uint64(*left), to-after)); n > 0 {
 		sets, err := meta.ShareSets(tx, p, path, after, n)
 		if err == nil && len(sets) < n {
-			err = errRow
+			err = state.ErrRow
 		}
 		if err != nil {
 			return err
@@ -201,9 +202,9 @@ func (r *Replica) clearDestroyed(ctx context.Context) error {
 				return err
 			}
 			key, row := rows[0].Key, rows[0].Value
-			path, err := readPath(key[min(4, len(key)):])
+			path, err := state.ReadPath(key[min(4, len(key)):])
 			if err != nil || len(row) != 16 {
-				return errRow
+				return state.ErrRow
 			}
 			left := clearAtOnce
 			out.clearing = more

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -26,6 +27,6 @@ func (r *Replica) AwaitAudit() {
 
 // Tokens returns the tokens in force.
 func Tokens(tx store.Txn) (list []*metapb.Token, err error) {
-	err = tokens.each(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
+	err = control.ActiveTokens.Each(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
 	return list, err
 }

@@ -80,10 +80,10 @@ func TestADiskFailsAfterASetting(t *testing.T) {
 		var before atomic.Uint64
 		n := c.Nodes[0]
 		n.Stop()
-		n.Store = &dying{Store: n.Store, gone: func() bool { return before.Load() > 0 && n.Rep.Book().Revision() > before.Load() }}
+		n.Store = &dying{Store: n.Store, gone: func() bool { return before.Load() > 0 && n.Rep.Tokens().Revision() > before.Load() }}
 		n.Start()
 		n.Ready()
-		before.Store(n.Rep.Book().Revision())
+		before.Store(n.Rep.Tokens().Revision())
 		_, err := n.Coord.PutSetting(t.Context(), auth.ToSend(c.Signed(auth.Revocation(auth.NewToken().ID)).GetSetting()))
 		if dsv.KindOf(err) != dsv.KindUnknownOutcome {
 			t.Error(err)

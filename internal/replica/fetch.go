@@ -6,23 +6,9 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
-
-// ShardState is the state of a shard at its holder.
-type ShardState uint8
-
-// The states of a shard.
-const (
-	ShardNotAsked ShardState = iota
-	ShardGood
-	ShardMissing
-	ShardDamaged
-)
-
-func (s ShardState) String() string {
-	return [...]string{"not-asked", "good", "missing", "damaged"}[min(s, 3)]
-}
 
 // FetchRequest asks a holder about one key, and for its shard of Set if that is not
 // zero. Without a key it asks about the whole namespace.
@@ -46,7 +32,7 @@ type Answer struct {
 	Decided         int64      // log offset of the newest change of the key that the holder has applied, -1 if none; of a namespace, of the newest record
 	OwnersChangedAt int64      // log offset of the newest change of owners that the holder has applied, 0 if none
 	Staged          []dsv.TxID // transactions that are staged for the key and not decided there; with MaxStaged there may be more
-	State           ShardState
+	State           state.ShardState
 	Shard           []byte
 }
 
@@ -82,7 +68,7 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 		if q.Set.IsZero() {
 			return nil
 		}
-		if a.State, a.Shard, err = r.readShard(tx, q.Path, q.Set, rank); err != nil || a.State == ShardGood {
+		if a.State, a.Shard, err = r.readShard(tx, q.Path, q.Set, rank); err != nil || a.State == state.ShardGood {
 			return err
 		}
 		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
@@ -100,20 +86,20 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 
 // readShard reads this node's shard of a share set that was made for path. A shard of another path
 // counts as damaged and is not handed out.
-func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (ShardState, []byte, error) {
-	row, err := store.Value(tx, shardKey(set))
+func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (state.ShardState, []byte, error) {
+	row, err := store.Value(tx, state.ShardKey(set))
 	if err != nil {
-		return ShardNotAsked, nil, err
+		return state.ShardNotAsked, nil, err
 	}
 	if row == nil {
-		return ShardMissing, nil, nil
+		return state.ShardMissing, nil, nil
 	}
 	b, err := r.seal.open(path, set, rank, row)
 	if err != nil {
-		return ShardDamaged, nil, nil
+		return state.ShardDamaged, nil, nil
 	}
 	if s, err := shard.Parse(b); err != nil || s.Set != set || s.Rank != rank {
-		return ShardDamaged, nil, nil
+		return state.ShardDamaged, nil, nil
 	}
-	return ShardGood, b, nil
+	return state.ShardGood, b, nil
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -41,7 +41,7 @@ func TestLateFill(t *testing.T) {
 
 		h1.Stage(4, 4) // both, twice; the older version of K too
 		quiet(t, n, 2, 1)
-		if a, err := h1.Answer(4, 0); err != nil || a.State != replica.ShardGood {
+		if a, err := h1.Answer(4, 0); err != nil || a.State != state.ShardGood {
 			t.Errorf("%+v, %v", a, err)
 		}
 
@@ -63,11 +63,11 @@ func TestLateFillHealsDamage(t *testing.T) {
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.All())
 		spoil(c, n, h.Set(0))
-		c.Must(n.Rep.NoteHoles(context.Background(), replica.Lost{Path: core.Path("app", "K"), Version: 1}))
+		c.Must(n.Rep.NoteHoles(context.Background(), state.ShardRef{Path: core.Path("app", "K"), Version: 1}))
 		quiet(t, n, 1, 1)
 		h.Stage(0)
 		quiet(t, n, 1, 0)
-		if a, err := h.Answer(0, 0); err != nil || a.State != replica.ShardGood {
+		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardGood {
 			t.Errorf("%+v, %v", a, err)
 		}
 	})

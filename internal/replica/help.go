@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -16,14 +17,7 @@ import (
 type HelpRequest struct {
 	Rank   int                 // of the node that asks
 	Stores map[int]dsv.StoreID // of the helpers, by rank
-	Lost   []Lost
-}
-
-// Lost is a version whose shard a holder has lost.
-type Lost struct {
-	Path    dsv.Path
-	Version uint64
-	Set     dsv.ShareSet // may be zero. With it a helper need not look the version up
+	Lost   []state.ShardRef
 }
 
 // Part is what a helper gives for one lost shard. State is that of the helper's own
@@ -114,37 +108,37 @@ func (r *Replica) helpSecrets(p dsv.Partition, from dsv.NodeID, q HelpRequest) (
 }
 
 // help returns this node's part of one lost shard.
-func (r *Replica) help(tx store.Txn, h *shard.Helpers, l Lost, shared map[int][]byte) (*Part, error) {
-	state, b, err := r.committedShard(tx, l)
+func (r *Replica) help(tx store.Txn, h *shard.Helpers, l state.ShardRef, shared map[int][]byte) (*Part, error) {
+	found, b, err := r.committedShard(tx, l)
 	defer clear(b)
-	if err != nil || state != ShardGood {
-		return &Part{State: uint32(state)}, err
+	if err != nil || found != state.ShardGood {
+		return &Part{State: uint32(found)}, err
 	}
 	s, err := shard.Parse(b)
 	if err != nil {
 		return nil, err
 	}
 	part, err := h.Part(s, shared)
-	return &Part{State: uint32(ShardGood), Part: part}, err
+	return &Part{State: uint32(state.ShardGood), Part: part}, err
 }
 
 // committedShard reads this node's shard of a version that is not destroyed. A shard that is there and is not staged
 // is one, so the version is looked up only in doubt: see docs/decisions/0012-a-lost-shard-is-made-again.md.
-func (r *Replica) committedShard(tx store.Txn, l Lost) (ShardState, []byte, error) {
-	if rank, err := r.Rank(l.Path.NS); err == nil && !l.Set.IsZero() && absent(tx, stagedKey(l.Set.Tx)) {
-		if state, b, err := r.readShard(tx, l.Path, l.Set, rank); state == ShardGood {
-			return state, b, err
+func (r *Replica) committedShard(tx store.Txn, l state.ShardRef) (state.ShardState, []byte, error) {
+	if rank, err := r.Rank(l.Path.NS); err == nil && !l.Set.IsZero() && state.Absent(tx, state.StagedKey(l.Set.Tx)) {
+		if found, b, err := r.readShard(tx, l.Path, l.Set, rank); found == state.ShardGood {
+			return found, b, err
 		}
 	}
 	v, ok, err := meta.LookupVersion(tx, r.PartitionOf(l.Path.NS), l.Path, l.Version)
 	if err != nil || !ok || v.Destroyed {
-		return ShardNotAsked, nil, err
+		return state.ShardNotAsked, nil, err
 	}
-	state, b, err := r.ownShard(tx, v)
-	if state != ShardGood {
+	found, b, err := r.ownShard(tx, v)
+	if found != state.ShardGood {
 		r.reportLost(tx, v)
 	}
-	return state, b, err
+	return found, b, err
 }
 
 // secretWith returns what only this store and another node's store know.

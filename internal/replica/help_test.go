@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -37,9 +38,9 @@ func TestHelp(t *testing.T) {
 				q.Stores[rank] = helper[holders[rank]].Rep.StoreID()
 			}
 			for _, key := range []string{"K", "GONE", "LOST", "NEVER"} {
-				q.Lost = append(q.Lost, replica.Lost{Path: core.Path("app", key), Version: 1})
+				q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", key), Version: 1})
 			}
-			q.Lost = append(q.Lost, replica.Lost{Path: core.Path("app", "K"), Version: 2})
+			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 2})
 			if change != nil {
 				change(&q)
 			}
@@ -49,9 +50,9 @@ func TestHelp(t *testing.T) {
 		if err != nil || len(parts) != 5 {
 			t.Fatalf("%v, %v", parts, err)
 		}
-		for i, want := range []replica.ShardState{replica.ShardGood, replica.ShardNotAsked, replica.ShardMissing, replica.ShardNotAsked, replica.ShardNotAsked} {
-			if p := parts[i]; replica.ShardState(p.GetState()) != want || (want == replica.ShardGood) != (len(p.GetPart()) > 0) {
-				t.Errorf("%d: %v with %d bytes, want %v", i, replica.ShardState(p.GetState()), len(p.GetPart()), want)
+		for i, want := range []state.ShardState{state.ShardGood, state.ShardNotAsked, state.ShardMissing, state.ShardNotAsked, state.ShardNotAsked} {
+			if p := parts[i]; state.ShardState(p.GetState()) != want || (want == state.ShardGood) != (len(p.GetPart()) > 0) {
+				t.Errorf("%d: %v with %d bytes, want %v", i, state.ShardState(p.GetState()), len(p.GetPart()), want)
 			}
 		}
 		for name, c := range map[string]struct {
@@ -82,7 +83,7 @@ func TestHelpByShareSet(t *testing.T) {
 			q.Stores[m.Rank(h.NS)] = m.Rep.StoreID()
 		}
 		gives := func(key string, set dsv.ShareSet) bool {
-			q.Lost = []replica.Lost{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
+			q.Lost = []state.ShardRef{{Path: core.Path("app", key), Version: 2, Set: set}} // no lookup finds this version
 			parts, err := n.Rep.Help(t.Context(), c.Nodes[4].ID, q)
 			c.Must(err)
 			return len(parts[0].GetPart()) > 0
@@ -108,7 +109,7 @@ func TestHelpForEachInTurn(t *testing.T) {
 		n.Applied(0, at)
 		holders, own := c.Config().Holders(core.Path("app", "K").NS), n.Rank(core.Path("app", "K").NS)
 		ask := func(rank int) error {
-			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.StoreID()}, Lost: []replica.Lost{{Path: core.Path("app", "K"), Version: 1}}}
+			q := replica.HelpRequest{Rank: rank, Stores: map[int]dsv.StoreID{own: n.Rep.StoreID()}, Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}}}
 			for _, m := range c.Nodes {
 				if r := m.Rank(core.Path("app", "K").NS); r != rank && len(q.Stores) < 3 {
 					q.Stores[r] = m.Rep.StoreID()
@@ -148,9 +149,9 @@ func TestHelpWithCopiedMaskKey(t *testing.T) {
 		liar, at := c.Replace(nodes[holders[1]], func(s *proof.Store) { s.Mask = copied })
 		n := nodes[holders[3]]
 		n.Applied(0, at)
-		parts, err := n.Rep.Help(context.Background(), holders[0], replica.HelpRequest{Lost: []replica.Lost{{Path: core.Path("app", "K"), Version: 1}},
+		parts, err := n.Rep.Help(context.Background(), holders[0], replica.HelpRequest{Lost: []state.ShardRef{{Path: core.Path("app", "K"), Version: 1}},
 			Stores: map[int]dsv.StoreID{1: liar.ID, 2: nodes[holders[2]].Rep.StoreID(), 3: n.Rep.StoreID()}})
-		if err != nil || replica.ShardState(parts[0].GetState()) != replica.ShardGood {
+		if err != nil || state.ShardState(parts[0].GetState()) != state.ShardGood {
 			t.Fatalf("%v, %v", parts, err)
 		}
 		share := h.Shard(0, 3)[36:68]

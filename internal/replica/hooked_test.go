@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/auth"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -101,7 +101,7 @@ func TestAnswerIsNotTorn(t *testing.T) {
 		if !slices.Contains(a.Staged, h.Tx) && a.Decided < off {
 			t.Errorf("neither staged nor decided: d = %d, COMMIT at %d", a.Decided, off)
 		}
-		if a.State != replica.ShardGood {
+		if a.State != state.ShardGood {
 			t.Errorf("its shard is %v", a.State)
 		}
 	})
@@ -122,7 +122,7 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		if s := n.Rep.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Revoke(leave(), core.Coordinator, h.Tx)
+		_ = n.Rep.Abort(leave(), core.Coordinator, h.Tx)
 		c.Settled(time.Minute)
 		quiet(t, n, 0, 0)
 
@@ -133,7 +133,7 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		_, _ = n.Rep.Stage(leave(), h.StageRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
-		_ = n.Rep.NoteHoles(leave(), replica.Lost{Path: core.Path("app", "K"), Version: 1})
+		_ = n.Rep.NoteHoles(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		quiet(t, n, 1, 1)
 	})
 }
@@ -146,7 +146,7 @@ func TestRevocationIsDurable(t *testing.T) {
 		tokens := func(want int) {
 			t.Helper()
 			c.Eventually(time.Minute, func() error {
-				if n := len(c.Nodes[0].Rep.Book().IDs("")); n != want {
+				if n := len(c.Nodes[0].Rep.Tokens().IDs("")); n != want {
 					return fmt.Errorf("%d tokens", n)
 				}
 				return nil

@@ -217,8 +217,8 @@ func TestNoTokenSignsItself(t *testing.T) {
 	own := r.founding()
 	founder.Sign(r.conf.ClusterID, own.GetSetting())
 	for i, rec := range []*metapb.Record{r.first, own, r.founding()} {
-		if err := r.record(commitlog.Control, rec); err != nil || r.rep.Book().Has(founder.ID) != (i == 2) {
-			t.Errorf("record %d: %v, the token counts: %v", i, err, r.rep.Book().Has(founder.ID))
+		if err := r.record(commitlog.Control, rec); err != nil || r.rep.Tokens().Has(founder.ID) != (i == 2) {
+			t.Errorf("record %d: %v, the token counts: %v", i, err, r.rep.Tokens().Has(founder.ID))
 		}
 	}
 }
@@ -292,7 +292,7 @@ func TestNoRecordStopsTheReplica(t *testing.T) {
 			must(fmt.Sprintf("%T, %s", rec.Body, m.name), r.record(0, rec))
 		}
 	}
-	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(r.rep.Book().IDs("")) == 0 {
+	if st := r.rep.Stats(); int64(st.Partitions[0].Head.Void) == st.Partitions[0].Head.Offset+1 || len(r.rep.Tokens().IDs("")) == 0 {
 		t.Errorf("nothing had an effect: %+v", st)
 	}
 }
@@ -336,8 +336,8 @@ func TestSettingOfAHigherLevel(t *testing.T) {
 		rec := r.founding()
 		rec.Version = version
 		e := entry{Record: commitlog.Record{Partition: commitlog.Control, Offset: 1, AppendTime: 1_700_000_000_000_000}, m: rec}
-		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || len(r.rep.Book().IDs("")) != want {
-			t.Errorf("version %d: %d tokens, %v", version, len(r.rep.Book().IDs("")), err)
+		if err := r.rep.applySome(t.Context(), []entry{e}); err != nil || len(r.rep.Tokens().IDs("")) != want {
+			t.Errorf("version %d: %d tokens, %v", version, len(r.rep.Tokens().IDs("")), err)
 		}
 	}
 }

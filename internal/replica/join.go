@@ -17,6 +17,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -26,10 +27,10 @@ import (
 // that have not read its JOIN.
 func (r *Replica) openStoreKeys() error {
 	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		seeds, err1 := store.Value(tx, storeSeedKey)
-		home, err2 := store.Value(tx, homeKey)
-		elsewhere, err3 := store.Value(tx, elsewhereKey)
-		unchecked, err4 := store.Value(tx, uncheckedKey)
+		seeds, err1 := store.Value(tx, state.StoreSeedKey)
+		home, err2 := store.Value(tx, state.HomeKey)
+		elsewhere, err3 := store.Value(tx, state.ElsewhereKey)
+		unchecked, err4 := store.Value(tx, state.UncheckedKey)
 		if err := errors.Join(err1, err2, err3, err4, r.compareKeys(tx)); err != nil {
 			return err
 		}
@@ -38,14 +39,14 @@ func (r *Replica) openStoreKeys() error {
 			if !r.cfg.Clean {
 				elsewhere = seeds
 			}
-			if err := errors.Join(tx.Put(homeKey, []byte(r.cfg.Home)), tx.Put(elsewhereKey, elsewhere)); err != nil {
+			if err := errors.Join(tx.Put(state.HomeKey, []byte(r.cfg.Home)), tx.Put(state.ElsewhereKey, elsewhere)); err != nil {
 				return err
 			}
 		}
 		if len(seeds) == 0 || !r.cfg.Clean {
 			var err error
 			if seeds, err = r.renewSeeds(tx, seeds); err == nil && !r.cfg.Clean {
-				r.tookState, err = len(unchecked) > 0, tx.Put(uncheckedKey, unchecked)
+				r.tookState, err = len(unchecked) > 0, tx.Put(state.UncheckedKey, unchecked)
 			}
 			if err != nil {
 				return err
@@ -88,7 +89,7 @@ func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	}
 	seeds := slices.Concat(fresh, inForce, others)
 	seeds = seeds[:min(len(seeds), maxSeeds*proof.SeedSize)]
-	return seeds, tx.Put(storeSeedKey, seeds)
+	return seeds, tx.Put(state.StoreSeedKey, seeds)
 }
 
 // joined reports whether this store is the current one of this node in a partition.
@@ -194,7 +195,7 @@ func (r *Replica) Displaced() string {
 // has answered.
 func (r *Replica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
 	if r.Ended(p) {
-		return ErrEnded
+		return state.ErrEnded
 	}
 	body, err := meta.Encode(rec)
 	if err != nil {
@@ -267,23 +268,23 @@ func (r *Replica) Readable() error {
 	stopped := lists.Count(r.parts, func(p *part) bool { return p.diverged.Load() != nil })
 	switch {
 	case stopped == len(r.parts):
-		return r.Sound()
+		return r.CheckPartitions()
 	case conf > 0:
 		return fmt.Errorf("reading the log: %d of %d partitions have no configuration yet; if this does not change, run dsvctl log rebuild if the cluster has lived or is being restored, else dsvctl init", conf, len(r.parts))
-	case r.Book().Revision() == 0: // if all are revoked, a key of the operator must be able to make one
+	case r.Tokens().Revision() == 0: // if all are revoked, a key of the operator must be able to make one
 		return errors.New("reading the settings from the log: no token is known yet")
 	}
 	return nil
 }
 
-// Sound returns an error if partitions have stopped for good, or the settings: the log does not
+// CheckPartitions returns an error if partitions have stopped for good, or the settings: the log does not
 // have any more what this node has applied of them.
-func (r *Replica) Sound() error {
+func (r *Replica) CheckPartitions() error {
 	var stopped []string
 	why := ""
 	for _, p := range r.all() {
 		if d := p.diverged.Load(); d != nil {
-			name := Name(p.id)
+			name := state.PartitionName(p.id)
 			if p == r.control {
 				name += ", so no token can be made or revoked"
 			}

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -32,7 +33,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		if n.Rep.StoreID() == old {
 			t.Fatal("an unclean store kept its id")
 		}
-		if a, err := live.Answer(0, 0); err != nil || a.State != replica.ShardGood || a.Store == old {
+		if a, err := live.Answer(0, 0); err != nil || a.State != state.ShardGood || a.Store == old {
 			t.Errorf("a live shard after it: %+v, %v", a, err)
 		}
 		for _, m := range c.Nodes {
@@ -163,11 +164,11 @@ func TestRowsDoNotMove(t *testing.T) {
 			t.Error("a shard lies open in its row")
 		}
 		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), stolen) })
-		if a, err := h.Answer(0, 0); err != nil || a.State != replica.ShardDamaged {
+		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardDamaged {
 			t.Errorf("a row of another node: %+v, %v", a, err)
 		}
 		change(c, c.Nodes[0], func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte{}) })
-		if a, err := h.Answer(0, 0); err != nil || a.State != replica.ShardDamaged {
+		if a, err := h.Answer(0, 0); err != nil || a.State != state.ShardDamaged {
 			t.Errorf("an empty row: %+v, %v", a, err)
 		}
 	})

@@ -7,9 +7,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -21,13 +22,13 @@ func TestKeysInAState(t *testing.T) {
 	now := c.Config()
 	tx, err := n.Store.Begin(t.Context(), store.ReadOnly)
 	c.Must(err)
-	configs, err := replica.Configs(tx)
+	configs, err := control.Configs(tx)
 	c.Must(err)
 	good := func(p dsv.Partition) (tokens []string) {
-		sums, err := replica.StateSums(tx, p, replica.GoOn)
+		sums, err := state.SnapshotSums(tx, p, state.NoPause)
 		c.Must(err)
-		c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-			ids, err := replica.JudgeState(p, piece, configs, now, now.Generation+1)
+		c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
+			ids, err := state.ValidateChunk(p, piece, configs, now, now.Generation+1)
 			tokens = append(tokens, ids...)
 			return err
 		}))
@@ -42,7 +43,7 @@ func TestKeysInAState(t *testing.T) {
 	later.Removed = []dsv.NodeID{"gone"}
 	b, err := proto.Marshal(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "gone"}}})
 	c.Must(err)
-	if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later, later.Generation+1); err != nil {
+	if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{{Key: append(meta.Prefix(0), 'j'), Value: b}}}, configs, later, later.Generation+1); err != nil {
 		t.Errorf("the store of a member that was removed: %v", err)
 	}
 
@@ -65,7 +66,7 @@ func TestKeysInAState(t *testing.T) {
 	put("a token under another id", "dtoken:0123456789abcdef", conf(&metapb.Token{Id: c.Admin.ID}))
 	put("a token that no id names", "dtoken:x", conf(&metapb.Token{Id: "x"}))
 	for name, piece := range pieces {
-		if _, err := replica.JudgeState(commitlog.Control, piece, configs, now, now.Generation+1); err == nil {
+		if _, err := state.ValidateChunk(commitlog.Control, piece, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}
@@ -74,7 +75,7 @@ func TestKeysInAState(t *testing.T) {
 		"a store of no member":   {Key: append(meta.Prefix(0), 'j'), Value: conf(&metapb.StoresRow{Stores: []*metapb.StoreEntry{{Node: "zz"}}})},
 		"stores that are no row": {Key: append(meta.Prefix(0), 'j'), Value: []byte("x")},
 	} {
-		if _, err := replica.JudgeState(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now, now.Generation+1); err == nil {
+		if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{r}}, configs, now, now.Generation+1); err == nil {
 			t.Errorf("%s: taken", name)
 		}
 	}

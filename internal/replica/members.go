@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -87,9 +89,9 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 	out.joins = append(out.joins, rec.Partition)
 	// With a new rank this node has to look which shards it lacks. A partition without CONFIG has no versions.
 	if p := rec.Partition; eff.Before.Epoch > 0 && eff.Before.Rank(p, r.cfg.Node) < 0 && eff.Config.Rank(p, r.cfg.Node) >= 0 {
-		out.walks, err = append(out.walks, p), tx.Put(walkKey(p), nil)
+		out.walks, err = append(out.walks, p), tx.Put(state.WalkKey(p), nil)
 	}
-	return errors.Join(err, putMessage(tx, configKey(seenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
+	return errors.Join(err, control.PutMessage(tx, control.ConfigKey(control.SeenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
 }
 
 // settled reports whether each partition has the newest CONFIG, and this node knows which shards it
@@ -130,7 +132,7 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 	}
 	err := r.auditPartition(ctx, p.id, 0)
 	if err == nil {
-		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(walkKey(p.id)); return err })
+		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.WalkKey(p.id)); return err })
 	}
 	if err == nil {
 		p.walk.Store(false)
@@ -140,7 +142,7 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 
 // appendNextConfig appends the CONFIG of epoch+1, which it takes from the control topic.
 func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
-	all, err := Read(r, Configs)
+	all, err := Read(r, control.Configs)
 	if err != nil || int(epoch) >= len(all) {
 		return err
 	}
@@ -196,12 +198,9 @@ func (r *Replica) Lost() bool {
 func (r *Replica) Leave(generation int) {
 	if own := r.cfg.Log.Generation(); own <= generation {
 		r.cfg.Log.Leave()
-		_ = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(leftKey(own), nil) })
+		_ = r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(state.LeftKey(own), nil) })
 	}
 }
-
-// ErrEnded refuses a record after the end of a closed log: nobody would read it.
-var ErrEnded = errors.New("replica: the log is closed")
 
 // Ended reports whether this node has applied a partition to the end of a closed log. What came after
 // it is in another log.

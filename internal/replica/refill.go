@@ -5,12 +5,13 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // Remade is a shard of this node that was made again, and fits its digest.
 type Remade struct {
-	Lost
+	state.ShardRef
 	Shard []byte
 }
 
@@ -27,7 +28,7 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 	return r.changeShards(ctx, store.ReadWrite, noSync, func(tx store.Txn, out *applied) error {
 		tx = meta.InOrder(tx, "rs") // it asks for each shard once, before it writes it
 		for i, m := range list {
-			if err := r.refill(tx, m.Lost, rows[i], out); err != nil {
+			if err := r.refill(tx, m.ShardRef, rows[i], out); err != nil {
 				return err
 			}
 		}
@@ -36,8 +37,8 @@ func (r *Replica) Refill(ctx context.Context, list []Remade) error {
 }
 
 // refill stores one sealed shard and ends its hole. A hole goes when the shards of a destroyed version go.
-func (r *Replica) refill(tx store.Txn, l Lost, row []byte, out *applied) error {
-	n, err := tx.Delete(holeKey(l.Set))
+func (r *Replica) refill(tx store.Txn, l state.ShardRef, row []byte, out *applied) error {
+	n, err := tx.Delete(state.MissingKey(l.Set))
 	if err != nil {
 		return err
 	}
@@ -46,21 +47,21 @@ func (r *Replica) refill(tx store.Txn, l Lost, row []byte, out *applied) error {
 			return err
 		}
 	}
-	if absent(tx, shardKey(l.Set)) {
+	if state.Absent(tx, state.ShardKey(l.Set)) {
 		out.delta.shards++
 	}
-	return tx.Put(shardKey(l.Set), row)
+	return tx.Put(state.ShardKey(l.Set), row)
 }
 
 // PutOff leaves holes alone for a while: no choice of helpers makes their shards again.
-func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...Hole) error {
+func (r *Replica) PutOff(ctx context.Context, wait time.Duration, holes ...state.MissingShard) error {
 	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, _ *applied) error {
 		for _, h := range holes {
-			key := holeKey(h.Set)
+			key := state.MissingKey(h.Set)
 			h.Due = time.Now().Add(wait)
 			old, err := store.Value(tx, key)
 			if old != nil { // else it is destroyed, or filled after all
-				err = tx.Put(key, h.encode())
+				err = tx.Put(key, h.Encode())
 			}
 			if err != nil {
 				return err

@@ -16,9 +16,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/crowd"
+	"github.com/dsvault/dsv/internal/limit"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -68,7 +69,7 @@ type Replica struct {
 	wait       *waiters
 	parts      []*part
 	control    *part
-	book       atomic.Pointer[auth.Book]
+	book       atomic.Pointer[auth.TokenSet]
 	behind     atomic.Pointer[behind]
 	oldLog     atomic.Bool   // k others have told of a later log
 	keys       proof.Store   // of this store
@@ -93,7 +94,7 @@ type Replica struct {
 
 	tasks         *Tasks
 	ownersChanged chan struct{}         // has one element after a change of owners
-	missing       chan Lost             // to be noted by missingLoop
+	missing       chan state.ShardRef   // to be noted by missingLoop
 	helping       sync.Map              // by member: a chan struct{} that is full while Help is at work for it
 	stuck         atomic.Pointer[error] // why no record is applied for now
 	failed        context.Context       // ends with the reason why the replica cannot go on
@@ -104,7 +105,7 @@ type Replica struct {
 
 type counters struct {
 	shards, holes, staged, damaged atomic.Int64
-	stagedBytes                    crowd.Share // by coordinator, so that one that stages without end cannot keep the others from writing
+	stagedBytes                    limit.Quota // by coordinator, so that one that stages without end cannot keep the others from writing
 }
 
 // New reads the state from the store. It checks all metadata, and returns ErrDamaged if some are lost.
@@ -122,7 +123,7 @@ func New(cfg Config) (*Replica, error) {
 
 		tasks:         NewTasks(),
 		ownersChanged: make(chan struct{}, 1),
-		missing:       make(chan Lost, maxMissing),
+		missing:       make(chan state.ShardRef, maxMissing),
 	}
 	r.failed, r.setFailed = context.WithCancelCause(context.Background())
 	r.life, r.end = context.WithCancel(r.failed)
@@ -166,44 +167,44 @@ func (r *Replica) load(tx store.Txn) error {
 			return err
 		}
 	}
-	if !absent(tx, leftKey(r.cfg.Log.Generation())) {
+	if !state.Absent(tx, state.LeftKey(r.cfg.Log.Generation())) {
 		r.cfg.Log.Leave()
 	}
-	filled, err1 := store.Value(tx, filledKey)
+	filled, err1 := store.Value(tx, state.FilledKey)
 	shards, err2 := tx.Count([]byte("rs"))
-	holes, err3 := Lacks(tx)
+	holes, err3 := state.CountMissing(tx)
 	r.filled.Store(filled != nil)
 	r.stats.shards.Store(int64(shards))
 	r.stats.holes.Store(int64(holes))
-	return errors.Join(err1, err2, err3, r.loadSettings(tx), eachStaged(tx, r.loadStaged))
+	return errors.Join(err1, err2, err3, r.loadSettings(tx), state.EachStaged(tx, r.loadStaged))
 }
 
 // loadPart reads the head and the stores of a partition, and this node's notes on it.
 func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	head, err1 := meta.ReadHead(tx, p.id)
-	walk, err2 := store.Value(tx, walkKey(p.id))
-	known, err3 := store.Value(tx, knownKey(p.id))
+	walk, err2 := store.Value(tx, state.WalkKey(p.id))
+	known, err3 := store.Value(tx, state.KnownKey(p.id))
 	p.setHead(head)
 	p.walk.Store(walk != nil)
 	if len(known) == 8 {
 		p.ownersConfirmedAt.Store(min(int64(binary.BigEndian.Uint64(known)), head.OwnersChangedAt)) // the note may be of a state that was given up
 	} else if known != nil {
-		err3 = errRow
+		err3 = state.ErrRow
 	}
 	return errors.Join(err1, err2, err3, r.loadStores(tx, p.id))
 }
 
 // loadStaged counts a staged transaction, and adds it to the index.
-func (r *Replica) loadStaged(t dsv.TxID, s *staged) error {
-	paths, err := changedBy(s)
+func (r *Replica) loadStaged(t dsv.TxID, s *state.Staged) error {
+	paths, err := state.ChangedBy(s)
 	if err != nil || int(t.Partition) >= len(r.parts) {
-		return errRow
+		return state.ErrRow
 	}
 	if t.T0 > r.parts[t.Partition].headNow().E+meta.MaxSkew+meta.MaxStep { // a new log has set the clock back: it can neither commit nor expire
 		paths = nil
 	}
 	r.stats.staged.Add(1)
-	r.stats.stagedBytes.Give(s.Coordinator, -int64(s.Bytes))
+	r.stats.stagedBytes.Release(s.Coordinator, -int64(s.Bytes))
 	index := r.parts[t.Partition].index
 	index.begin(t, paths, time.UnixMicro(s.SinceUs)) // the brokers can make a node start again
 	index.written(t, true)
@@ -296,8 +297,8 @@ func (r *Replica) storeError(err error) error {
 	return err
 }
 
-// Book returns the tokens in force.
-func (r *Replica) Book() *auth.Book { return r.book.Load() }
+// Tokens returns the tokens in force.
+func (r *Replica) Tokens() *auth.TokenSet { return r.book.Load() }
 
 // These return parts of the Config, and the id of this store.
 func (r *Replica) Node() dsv.NodeID     { return r.cfg.Node }

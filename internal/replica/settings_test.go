@@ -51,10 +51,10 @@ func TestCopiesOfOldTokenRecords(t *testing.T) {
 			step.do()
 			n.Ready()
 			n.Applied(commitlog.Control, last)
-			if _, err := n.Rep.Book().Authenticate(caller, time.Now().UnixMicro()); err == nil {
+			if _, err := n.Rep.Tokens().Authenticate(caller, time.Now().UnixMicro()); err == nil {
 				t.Errorf("%s: a revoked token counts again", step.name)
 			}
-			if rev := n.Rep.Book().Revision(); rev != 5 {
+			if rev := n.Rep.Tokens().Revision(); rev != 5 {
 				t.Errorf("%s: revision %d after copies of old records, want 5", step.name, rev)
 			}
 		}
@@ -99,7 +99,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 			forge(s)
 			at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 			n.Applied(commitlog.Control, at)
-			if n.Rep.Book().Has(s.Id) {
+			if n.Rep.Tokens().Has(s.Id) {
 				t.Errorf("signed by %s: it counts", name)
 			}
 		}
@@ -108,7 +108,7 @@ func TestSettingsNeedAnAdministrator(t *testing.T) {
 		second.Sign(c.Config().ClusterID, s)
 		at := c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}})
 		n.Applied(commitlog.Control, at)
-		if !n.Rep.Book().Has(stranger.ID) {
+		if !n.Rep.Tokens().Has(stranger.ID) {
 			t.Error("what the second administrator has signed does not count")
 		}
 		n.As(reader) // nothing of this has touched others
@@ -124,7 +124,7 @@ func TestStrangersLearnOfNoToken(t *testing.T) {
 		c.RevokeToken(gone)
 		n, stranger := c.Nodes[0], auth.NewToken()
 		time.Sleep(time.Second)
-		if book := n.Rep.Book(); !book.Has(there) || book.Has(gone) {
+		if book := n.Rep.Tokens(); !book.Has(there) || book.Has(gone) {
 			t.Fatal("the tokens are not as the log has them")
 		}
 		for _, id := range []string{there, gone, stranger.ID} {
@@ -156,7 +156,7 @@ func TestOperatorStandsAboveTokens(t *testing.T) {
 			c.Must(err)
 			auth.SignAs(auth.Operator, key, n.Rep.Config().ID(), s)
 			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Version: 1, Body: &metapb.Record_Setting{Setting: s}}))
-			return n.Rep.Book().Has(tok.ID)
+			return n.Rep.Tokens().Has(tok.ID)
 		}
 		_, stranger, err := ed25519.GenerateKey(nil)
 		c.Must(err)
@@ -202,7 +202,7 @@ func TestSettingsReadFewRows(t *testing.T) {
 		}
 		until := func(known bool) {
 			c.Eventually(time.Minute, func() error {
-				if n.Rep.Book().Has(last) != known {
+				if n.Rep.Tokens().Has(last) != known {
 					return fmt.Errorf("the last token: known is not %v", known)
 				}
 				return nil
@@ -212,8 +212,8 @@ func TestSettingsReadFewRows(t *testing.T) {
 		before := s.scanned.Load()
 		c.RevokeToken(last)
 		until(false)
-		if rows := s.scanned.Load() - before; rows > 0 || len(n.Rep.Book().IDs("")) != 51 {
-			t.Errorf("%d rows scanned; %d tokens are left", rows, len(n.Rep.Book().IDs("")))
+		if rows := s.scanned.Load() - before; rows > 0 || len(n.Rep.Tokens().IDs("")) != 51 {
+			t.Errorf("%d rows scanned; %d tokens are left", rows, len(n.Rep.Tokens().IDs("")))
 		}
 	})
 }
@@ -230,11 +230,11 @@ func TestATokenIsSignedForOneConfig(t *testing.T) {
 		c.Enforce(c.Config(), commitlog.Control, 0)
 		c.Append(commitlog.Control, kept)
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, revocation))
-		if book := n.Rep.Book(); book.Has(tok.ID) || book.Has(there) {
+		if book := n.Rep.Tokens(); book.Has(tok.ID) || book.Has(there) {
 			t.Errorf("the old token counts: %v; the revoked one: %v", book.Has(tok.ID), book.Has(there))
 		}
 		n.Applied(commitlog.Control, c.Append(commitlog.Control, c.Signed(s)))
-		if !n.Rep.Book().Has(tok.ID) {
+		if !n.Rep.Tokens().Has(tok.ID) {
 			t.Error("a token that is signed for the CONFIG in force does not count")
 		}
 	})
@@ -258,11 +258,11 @@ func TestUnsignedSettingIsNotRead(t *testing.T) {
 func TestANodeOpensWithoutAnyToken(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		for _, id := range append([]string{c.Signer(c.Token).ID}, n.Rep.Book().IDs("")...) { // the administrator's own one last
+		for _, id := range append([]string{c.Signer(c.Token).ID}, n.Rep.Tokens().IDs("")...) { // the administrator's own one last
 			c.RevokeToken(id)
 		}
 		time.Sleep(time.Second)
-		if left := n.Rep.Book().IDs(""); len(left) > 0 {
+		if left := n.Rep.Tokens().IDs(""); len(left) > 0 {
 			t.Fatalf("not revoked: %v", left)
 		}
 		for _, stop := range []func(){n.Stop, n.Wipe} {

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 )
@@ -134,12 +135,12 @@ const opBytes = 300
 
 // stageRows returns the rows to store: one for each shard, encrypted, and one for the
 // transaction.
-func (r *Replica) stageRows(q StageRequest, rank int, level uint32) (*staged, []store.Row, error) {
+func (r *Replica) stageRows(q StageRequest, rank int, level uint32) (*state.Staged, []store.Row, error) {
 	ops := q.Msg.GetOps()
 	if len(q.Shards) != len(ops) {
 		return nil, nil, dsv.Invalid("shards", "must be one for each operation")
 	}
-	st := &staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes, SinceUs: time.Now().UnixMicro()}
+	st := &state.Staged{Coordinator: string(q.From), Prepare: q.Digest[:], Namespace: q.NS.String(), Bytes: uint32(len(ops)) * opBytes, SinceUs: time.Now().UnixMicro()}
 	rows := make([]store.Row, 0, 1+len(ops))
 	for i, o := range ops {
 		if o.GetKind() == metapb.OpKind_DESTROY && o.KnownVersion == nil && level >= 3 { // it could be kept, and take later versions
@@ -158,17 +159,17 @@ func (r *Replica) stageRows(q StageRequest, rank int, level uint32) (*staged, []
 		}
 		row := r.seal.seal(q.Path(i), set, rank, q.Shards[i])
 		st.Bytes += uint32(len(row))
-		rows = append(rows, store.Row{Key: shardKey(set), Value: row})
+		rows = append(rows, store.Row{Key: state.ShardKey(set), Value: row})
 	}
-	return st, append(rows, store.Row{Key: stagedKey(q.Tx), Value: wire.Marshal(st)}), nil
+	return st, append(rows, store.Row{Key: state.StagedKey(q.Tx), Value: wire.Marshal(st)}), nil
 }
 
-func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *staged, rows []store.Row) (durable bool, err error) {
+func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, rank int, st *state.Staged, rows []store.Row) (durable bool, err error) {
 	var status meta.TxStatus
-	var again *staged
+	var again *state.Staged
 	err = r.View(func(tx store.Txn) (err error) {
 		if status, err = meta.LookupTx(tx, q.Tx); err == nil {
-			again, err = readStaged(tx, q.Tx)
+			again, err = state.ReadStaged(tx, q.Tx)
 		}
 		return err
 	})
@@ -187,7 +188,7 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	case q.Tx.T0 > r.EstimateE(p.id)+meta.MaxSkew:
 		return false, ErrTooEarly
 	}
-	paths, err := changedBy(st)
+	paths, err := state.ChangedBy(st)
 	if err != nil {
 		return false, err
 	}
@@ -201,7 +202,7 @@ func (r *Replica) stageLatched(ctx context.Context, q StageRequest, p *part, ran
 	err = r.put(ctx, rows)
 	p.index.written(q.Tx, err == nil)
 	if err != nil {
-		r.stats.stagedBytes.Give(string(q.From), int64(st.Bytes))
+		r.stats.stagedBytes.Release(string(q.From), int64(st.Bytes))
 		return false, err
 	}
 	r.stats.staged.Add(1)
@@ -253,10 +254,10 @@ func (r *Replica) fill(ctx context.Context, q StageRequest, rank int, status met
 // later could else destroy an acknowledged write at the holders that have not read its COMMIT.
 const revokeWithin = time.Minute
 
-// Revoke removes the shards of a transaction for which its coordinator has handed no COMMIT to
+// Abort removes the shards of a transaction for which its coordinator has handed no COMMIT to
 // the log, and never will. Reads still name the transaction until its time is over: a false
 // coordinator could commit it all the same.
-func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
+func (r *Replica) Abort(ctx context.Context, from dsv.NodeID, t dsv.TxID) error {
 	if int(t.Partition) >= len(r.parts) {
 		return dsv.Invalid("txid", "names a partition that does not exist")
 	}
@@ -265,7 +266,7 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 	}
 	defer r.latch.lock(t)()
 	return r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
-		st, err := readStaged(tx, t)
+		st, err := state.ReadStaged(tx, t)
 		if err != nil || st == nil || st.Revoked || time.Since(time.UnixMicro(st.SinceUs)).Abs() > revokeWithin {
 			return err // decided, never here, done, or left to the log's clock
 		}
@@ -276,8 +277,8 @@ func (r *Replica) Revoke(ctx context.Context, from dsv.NodeID, t dsv.TxID) error
 			return err
 		}
 		left := min(st.Bytes, uint32(len(st.Ops))*opBytes)
-		out.freed = append(out.freed, &staged{Coordinator: st.Coordinator, Bytes: st.Bytes - left})
+		out.freed = append(out.freed, &state.Staged{Coordinator: st.Coordinator, Bytes: st.Bytes - left})
 		st.Bytes, st.Revoked = left, true
-		return tx.Put(stagedKey(t), wire.Marshal(st))
+		return tx.Put(state.StagedKey(t), wire.Marshal(st))
 	})
 }

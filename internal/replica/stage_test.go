@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -189,7 +190,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).Stage(0)
 		rep := c.Nodes[0].Rep
-		if err := rep.Revoke(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
+		if err := rep.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
 		}
 		if st := rep.Stats(); st.Staged != 1 || st.Shards != 1 {
@@ -198,7 +199,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 		if err := h.Revoke(0); err != nil {
 			t.Fatal(err)
 		}
-		if a, err := h.Answer(0, 0); err != nil || len(a.Staged) != 1 || a.State != replica.ShardMissing {
+		if a, err := h.Answer(0, 0); err != nil || len(a.Staged) != 1 || a.State != state.ShardMissing {
 			t.Errorf("%+v, %v; want no shard, and the transaction still named to readers", a, err)
 		}
 		if err := h.TryStage(0); !errors.Is(err, replica.ErrTooLate) {
@@ -216,7 +217,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Revoke(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := rep.Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -228,22 +229,22 @@ func TestDecisionMovesRows(t *testing.T) {
 		n, other := c.Nodes[0], c.Nodes[4]
 		h1 := c.Begin("app", create("K", "one"))
 		h1.Stage(0, 1, 2, 3)
-		if a, err := h1.Answer(0, 0); err != nil || a.State != replica.ShardGood || len(a.Staged) != 1 || a.Staged[0] != h1.Tx || a.Decided != -1 {
+		if a, err := h1.Answer(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 1 || a.Staged[0] != h1.Tx || a.Decided != -1 {
 			t.Errorf("staged: %+v, %v", a, err)
 		}
 		off := h1.Commit()
 		n.Applied(0, off)
 		other.Applied(0, off)
-		if a, err := h1.Answer(0, 0); err != nil || a.State != replica.ShardGood || len(a.Staged) != 0 || a.Decided != off {
+		if a, err := h1.Answer(0, 0); err != nil || a.State != state.ShardGood || len(a.Staged) != 0 || a.Decided != off {
 			t.Errorf("committed: %+v, %v", a, err)
 		}
-		if a, err := h1.Answer(4, 0); err != nil || a.State != replica.ShardMissing || a.Decided != off {
+		if a, err := h1.Answer(4, 0); err != nil || a.State != state.ShardMissing || a.Decided != off {
 			t.Errorf("not staged: %+v, %v", a, err)
 		}
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
 		holes, _, err := other.Rep.Holes(0, nil, 10)
-		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != replica.ShardMissing {
+		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != state.ShardMissing {
 			t.Fatalf("holes %+v, %v", holes, err)
 		}
 
@@ -289,11 +290,11 @@ func TestStageRacesDecision(t *testing.T) {
 				t.Fatalf("round %d: %+v, %v", i, a, ferr)
 			}
 			switch {
-			case !commit && a.State != replica.ShardMissing:
+			case !commit && a.State != state.ShardMissing:
 				t.Fatalf("round %d: the shard of a rejected transaction stayed", i)
 			case commit && err != nil:
 				t.Fatalf("round %d: stage: %v", i, err)
-			case commit && a.State != replica.ShardGood:
+			case commit && a.State != state.ShardGood:
 				t.Fatalf("round %d: acknowledged, committed and %v", i, a.State)
 			case commit:
 				live++
@@ -318,7 +319,7 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Revoke(ctx, core.Coordinator, h.Tx) })
+			wg.Go(func() { _ = n.Rep.Abort(ctx, core.Coordinator, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}

@@ -64,7 +64,7 @@ func (r *Replica) loadStores(tx store.Txn, p dsv.Partition) error {
 
 // Hello signs binding with the key of this store, and with those of earlier ones, and tells the revision of the settings.
 func (r *Replica) Hello(binding []byte) *wire.Hello {
-	return &wire.Hello{Settings: r.Book().Revision(), Stores: lists.Map(append([]proof.Store{r.keys}, r.former...), func(s proof.Store) *wire.StoreProof {
+	return &wire.Hello{Settings: r.Tokens().Revision(), Stores: lists.Map(append([]proof.Store{r.keys}, r.former...), func(s proof.Store) *wire.StoreProof {
 		return &wire.StoreProof{StoreId: s.ID[:], Signature: proof.Sign(s.Sign, proof.Hello, r.cfg.ClusterID, binding)}
 	})}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -34,18 +35,18 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 		var found, old, again []dsv.ShareSet
 		err := r.View(func(tx store.Txn) (err error) {
 			var rows []store.Row
-			if rows, more, err = tx.Scan(partKey('s', p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
+			if rows, more, err = tx.Scan(state.PartKey('s', p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
 				return err
 			}
 			for _, row := range rows {
 				after = row.Key
 				set, err := dsv.ShareSetFromBytes(row.Key[2:])
 				if err != nil {
-					return errRow
+					return state.ErrRow
 				}
 				_, ok := slices.BinarySearch(known, tagOf(set))
 				ok = ok || set.Tx.T0 >= e-meta.MaxSkew
-				switch since, err := tx.Get(strayKey(set)); {
+				switch since, err := tx.Get(state.StrayKey(set)); {
 				case errors.Is(err, store.ErrNotFound):
 					if !ok {
 						found = append(found, set)
@@ -53,7 +54,7 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 				case err != nil:
 					return err
 				case len(since) != 8:
-					return errRow
+					return state.ErrRow
 				case ok:
 					again = append(again, set)
 				case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > strayFor:
@@ -76,12 +77,12 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareSet) error {
 	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error {
 		for _, s := range found {
-			if err := tx.Put(strayKey(s), binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))); err != nil {
+			if err := tx.Put(state.StrayKey(s), binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))); err != nil {
 				return err
 			}
 		}
 		for _, s := range slices.Concat(old, again) {
-			if _, err := tx.Delete(strayKey(s)); err != nil {
+			if _, err := tx.Delete(state.StrayKey(s)); err != nil {
 				return err
 			}
 		}

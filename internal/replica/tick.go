@@ -11,7 +11,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -58,11 +57,6 @@ func (r *Replica) needsTick(p *part) bool {
 // A barrier shows whether it has lost them.
 func (r *Replica) standsBehind(p *part) bool {
 	return p.complete.Load() && r.Applied(p.id) < p.ahead.Load() && r.Idle(p.id) >= settleEvery && r.LeftBehind() == nil
-}
-
-// TickRecord returns a new TICK, a record that changes nothing but the clock of its partition.
-func TickRecord() *metapb.Record {
-	return &metapb.Record{Version: 1, Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}}
 }
 
 // ErrLogSilent refuses a request that needs the log while the log does not answer.
@@ -134,7 +128,7 @@ func (r *Replica) sendBarrier(p dsv.Partition) (dsv.Position, error) {
 	if err := r.Usable(p); err != nil { // the one before may have found a loss, and more TICKs would hide that from other nodes
 		return dsv.Position{}, err
 	}
-	before, tick := r.Applied(p), TickRecord()
+	before, tick := r.Applied(p), meta.TickRecord()
 	tick.GetTick().Nonce = rand.Uint64() | 1
 	r.part(p).barNonce.Store(tick.GetTick().Nonce)
 	offset, _, err := r.send(r.tasks.Ctx, p, tick)
@@ -185,4 +179,13 @@ func (r *Replica) SyncClock(ctx context.Context, p dsv.Partition) error {
 	_, err := r.Barrier(ctx, p)
 	pt.synced.CompareAndSwap(false, err == nil)
 	return err
+}
+
+// ClockAhead returns how far the log clock t is ahead of this node's, 0 for less than 10 s.
+func ClockAhead(t int64) time.Duration {
+	d := time.Until(time.UnixMicro(t))
+	if d < 10*time.Second {
+		return 0
+	}
+	return d
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -22,7 +22,7 @@ func TestTheListOfUndecidedChangesIsBounded(t *testing.T) {
 			c.Begin("app", ops...).Stage(0)
 		}
 		c.Nodes[0].View(func(tx store.Txn) error {
-			named, _, more, err := replica.Undecided(tx)
+			named, _, more, err := state.Undecided(tx)
 			if len(named) > 21_000 || len(named)+more != 100*len(ops) {
 				t.Errorf("%d are named, and %d more", len(named), more)
 			}

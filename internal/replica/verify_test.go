@@ -9,9 +9,11 @@ import (
 
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -41,7 +43,7 @@ func TestLostMetadataIsNoticed(t *testing.T) {
 					_, err := tx.Delete(first(tx, kind))
 					return err
 				})
-				if err := n.Open(n.Config()); !errors.Is(err, replica.ErrDamaged) {
+				if err := n.Open(n.Config()); !errors.Is(err, state.ErrDamaged) {
 					t.Errorf("it starts, or says %v", err)
 				}
 			})
@@ -83,7 +85,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 			return err
 		})
 		for start := range 3 {
-			if err := n.Open(n.Config()); !errors.Is(err, replica.ErrDamaged) {
+			if err := n.Open(n.Config()); !errors.Is(err, state.ErrDamaged) {
 				t.Fatalf("start %d: it starts, or says %v", start+1, err)
 			}
 			n.Reopen()
@@ -105,7 +107,7 @@ func TestOlderMetadataIsNoticed(t *testing.T) {
 		n.Applied(0, c.Begin("app", update("K", "w")).All())
 		n.Crash()
 		change(c, n, func(tx store.Txn) error { return tx.Put(old.Key, old.Value) })
-		if err := n.Open(n.Config()); !errors.Is(err, replica.ErrDamaged) {
+		if err := n.Open(n.Config()); !errors.Is(err, state.ErrDamaged) {
 			t.Errorf("it starts, or says %v", err)
 		}
 	})
@@ -114,7 +116,7 @@ func TestOlderMetadataIsNoticed(t *testing.T) {
 // Rows that change under a running node, as after a merge of damaged tables, stop it within a minute. Its close
 // is clean then, and yet the next start must not believe them.
 func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
-	for prefix, next := range map[string]error{"m\x00\x00v": replica.ErrDamaged, "dtoken:": nil} { // tokens come back from the log
+	for prefix, next := range map[string]error{"m\x00\x00v": state.ErrDamaged, "dtoken:": nil} { // tokens come back from the log
 		bubble(t, core.Options{Disk: true}, func(t *testing.T, c *core.Cluster) {
 			n := c.Nodes[0]
 			n.Applied(0, c.Begin("app", create("K", "v")).All())
@@ -127,7 +129,7 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 				_, err = tx.Delete(items[0].Key)
 				return err
 			})
-			if time.Sleep(time.Minute + time.Second); !errors.Is(n.Rep.Err(), replica.ErrDamaged) {
+			if time.Sleep(time.Minute + time.Second); !errors.Is(n.Rep.Err(), state.ErrDamaged) {
 				t.Fatalf("without a row of %q it goes on, or says %v", prefix, n.Rep.Err())
 			}
 			n.Stop()
@@ -135,7 +137,7 @@ func TestRowsAreCheckedWhileTheNodeRuns(t *testing.T) {
 				t.Fatalf("without a row of %q the next start says %v", prefix, err)
 			} else if err == nil {
 				n.Ready()
-				if got := n.Rep.Book().IDs(""); len(got) != 2 {
+				if got := n.Rep.Tokens().IDs(""); len(got) != 2 {
 					t.Errorf("the tokens are %v", got)
 				}
 			}
@@ -183,7 +185,7 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		settings(kept)
 		state := func(n *core.Node) (at meta.Place) { // with the sum that finds damage at the next start
 			n.View(func(tx store.Txn) (err error) {
-				at, err = replica.Place(tx, commitlog.Control)
+				at, err = state.Place(tx, commitlog.Control)
 				return err
 			})
 			return at
@@ -191,9 +193,9 @@ func TestRevokedTokenStaysRevoked(t *testing.T) {
 		if x, y := state(n), state(c.Nodes[1]); x != y {
 			t.Errorf("the settings are %v, and those of another node %v", x, y)
 		}
-		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(n.Rep.Book().IDs("")) != 3 {
-			t.Errorf("%d tokens in the book, %v", len(n.Rep.Book().IDs("")), err)
-		} else if _, err := n.Rep.Book().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
+		if tok, err := auth.ParseToken(text.Reveal()); err != nil || len(n.Rep.Tokens().IDs("")) != 3 {
+			t.Errorf("%d tokens in the book, %v", len(n.Rep.Tokens().IDs("")), err)
+		} else if _, err := n.Rep.Tokens().Authenticate(auth.NewSigner(c.Config().ClusterID, tok), time.Now().UnixMicro()); err == nil {
 			t.Error("a revoked token is taken")
 		}
 	})
@@ -207,7 +209,7 @@ func TestDamagedSettingsOfManyTokens(t *testing.T) {
 		for i := range 45 {
 			change(c, n, func(tx store.Txn) (err error) {
 				for j := 0; j < 1000 && err == nil; j++ {
-					err = tx.Put(fmt.Appendf(nil, "%s%08d%08d", replica.RemovedTokens, i, j), fmt.Appendf(nil, "\x0a\x10%08d%08d", i, j))
+					err = tx.Put(fmt.Appendf(nil, "%s%08d%08d", control.RemovedTokens, i, j), fmt.Appendf(nil, "\x0a\x10%08d%08d", i, j))
 				}
 				return err
 			})

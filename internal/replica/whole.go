@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
@@ -20,7 +21,7 @@ import (
 // log, has ended the check after an unclean close, and has no holes. If a part of the log is
 // damaged, no node is whole: a replacement node could not read that part again.
 func (r *Replica) Whole() bool {
-	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.Sound()) == nil && !slices.ContainsFunc(r.all(), (*part).doubtful)
+	return r.audited() && r.stats.holes.Load() == 0 && cmp.Or(r.Ready(), r.CheckPartitions()) == nil && !slices.ContainsFunc(r.all(), (*part).doubtful)
 }
 
 // audited reports whether this node knows which shards it lacks.
@@ -35,7 +36,7 @@ func (r *Replica) EndFilling() error {
 	if !r.Filling() || !r.audited() {
 		return nil
 	}
-	if err := r.change(r.tasks.Ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(filledKey, nil) }); err != nil {
+	if err := r.change(r.tasks.Ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(state.FilledKey, nil) }); err != nil {
 		return err
 	}
 	r.filled.Store(true)
@@ -71,13 +72,13 @@ func (r *Replica) mayFollow(before meta.Store) bool {
 // filling remembers that over any number of starts: see mayFollow.
 func (r *Replica) compareKeys(tx store.Txn) error {
 	own := r.member.Public().(ed25519.PublicKey)
-	last, err1 := store.Value(tx, memberKey)
-	filled, err2 := store.Value(tx, filledKey)
+	last, err1 := store.Value(tx, state.MemberKey)
+	filled, err2 := store.Value(tx, state.FilledKey)
 	r.rekeyed = last != nil && !bytes.Equal(last, own)
 	if err := errors.Join(err1, err2); err != nil || last != nil && (!r.rekeyed || filled == nil) {
 		return err
 	}
-	return tx.Put(memberKey, own)
+	return tx.Put(state.MemberKey, own)
 }
 
 // due is when a shard that did not come with its COMMIT is made again. While this node reads what

@@ -59,7 +59,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 	apply(r.founding())
 	set := func(s *metapb.Setting) string {
 		apply(&metapb.Record{Body: &metapb.Record_Setting{Setting: s}})
-		if r.rep.Book().Has(s.GetId()) != (s.GetValue() != nil) {
+		if r.rep.Tokens().Has(s.GetId()) != (s.GetValue() != nil) {
 			t.Fatal("a setting has had no effect")
 		}
 		return s.GetId()

@@ -11,8 +11,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -32,7 +32,7 @@ func TestNewLogLostWhileAllTakeItsState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, k, ctx := newApart(t), core.Path("app", "K"), t.Context()
 		var settings []*metapb.State
-		a.Must(a.reports()[4].source.Rows(ctx, rescue.State, commitlog.Control, func(p *metapb.State) error { settings = append(settings, p); return nil }))
+		a.Must(a.reports()[4].source.Rows(ctx, recovery.State, commitlog.Control, func(p *metapb.State) error { settings = append(settings, p); return nil }))
 		a.Tick(commitlog.Control)
 		time.Sleep(time.Second)
 		for i := range 4 {
@@ -42,7 +42,7 @@ func TestNewLogLostWhileAllTakeItsState(t *testing.T) {
 		a.Must(err)
 		a.stopAll()
 		for _, p := range settings { // and only n5 has not read the last record of the control topic
-			a.Must(replica.AddState(ctx, a.Nodes[4].Store, commitlog.Control, p))
+			a.Must(state.AddChunk(ctx, a.Nodes[4].Store, commitlog.Control, p))
 		}
 		a.fillLog(a.reports(), 0)
 		var all sync.WaitGroup
@@ -115,7 +115,7 @@ func TestTrustOutlastsABrokenConnection(t *testing.T) {
 		a := stopApart(t)
 		nodes := a.honest(0, 1, 2, 3)
 		nodes[4] = a.node(4, a.dropTail())
-		nodes[4].source, a.tool.trust = &coy{nodes[4].source.(*rescue.Source), 1}, []string{"n5"}
+		nodes[4].source, a.tool.trust = &coy{nodes[4].source.(*recovery.Source), 1}, []string{"n5"}
 		if got := a.taken(nodes, true); got != "n5" && !strings.HasPrefix(got, "refused") {
 			t.Errorf("with --trust n5 it takes %s, and says:\n%s", got, a.said)
 		}

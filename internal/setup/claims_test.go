@@ -9,8 +9,8 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -56,12 +56,12 @@ func TestAClaimedShardIsNamed(t *testing.T) {
 
 // shy fails the questions for its state while refuse is above 0.
 type shy struct {
-	*rescue.Source
+	*recovery.Source
 	refuse *int
 }
 
 func (s shy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == rescue.State && p == 0 && *s.refuse > 0 {
+	if what == recovery.State && p == 0 && *s.refuse > 0 {
 		*s.refuse--
 		return context.DeadlineExceeded
 	}
@@ -83,7 +83,7 @@ func TestAnUnreadStateHidesNoHole(t *testing.T) {
 		for _, refuse := range []int{0, 9} {
 			nodes, left := a.honest(0, 1, 2)[:3], refuse
 			for _, n := range nodes {
-				n.Restored, n.source = true, shy{n.source.(*rescue.Source), &left}
+				n.Restored, n.source = true, shy{n.source.(*recovery.Source), &left}
 			}
 			a.said.Reset()
 			_, _, err := a.tool.commonStates(t.Context(), nodes, false)
@@ -131,7 +131,7 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 			v[len(v)-1] ^= 1
 			return tx.Put(rows[0].Key, v)
 		})(n.Store)
-		a.Must(n.Rep.NoteHoles(t.Context(), replica.Lost{Path: k, Version: 1}))
+		a.Must(n.Rep.NoteHoles(t.Context(), state.ShardRef{Path: k, Version: 1}))
 		if n.Rep.Stats().Holes != 1 {
 			t.Fatal("no hole")
 		}

@@ -21,8 +21,8 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/version"
 )
 
 // known returns the CONFIGs that commands in this directory have seen in force or have sent, and the newest of them;
@@ -86,14 +86,14 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
 	defer cancel()
 	nodes, err := r.nodes(key)
-	look(ctx, nodes, 0, (*rescue.Node).Report)
+	look(ctx, nodes, 0, (*recovery.Node).Report)
 	if later := those(nodes, func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
 		return conflict("the log", "is an old one, so nothing was done: "+ids(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+r.lay.Topology())
 	} else if later = those(nodes, func(n *reported) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
 		return conflict("the log", "lacks a change that "+ids(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")
-	} else if later = those(nodes, func(n *reported) bool { return errors.Is(n.err, rescue.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
+	} else if later = those(nodes, func(n *reported) bool { return errors.Is(n.err, recovery.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
 		return dsv.Invalid("--with", "does not count for "+ids(later)+", so nothing was done: use the key that has replaced it, or the other key of the operator")
 	}
 	return err
@@ -169,7 +169,7 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
 			return err
 		}
-		if err := appendConfigs(ctx, l.Log, control, pb); err != nil {
+		if err := appendConfigs(ctx, l.Log, controlOnly, pb); err != nil {
 			return err
 		}
 		if err := l.read(ctx); err != nil {
@@ -228,12 +228,12 @@ func (l *configLog) agree(ctx context.Context) error {
 // appendConfigs appends CONFIGs to some partitions, one after the other.
 func appendConfigs(ctx context.Context, l *commitlog.Log, to []dsv.Partition, configs ...*metapb.Config) (err error) {
 	for i := 0; i < len(configs) && err == nil; i++ {
-		err = rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: configs[i]}}, to...)
+		err = recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: configs[i]}}, to...)
 	}
 	return logError("CONFIG", err)
 }
 
-var control = []dsv.Partition{commitlog.Control}
+var controlOnly = []dsv.Partition{commitlog.Control}
 
 func dataPartitions(l *commitlog.Log) []dsv.Partition {
 	return slices.DeleteFunc(slices.Clone(l.Partitions()), func(p dsv.Partition) bool { return p == commitlog.Control })
@@ -251,7 +251,7 @@ func (r *Runner) UpgradeLog(ctx context.Context, key ed25519.PrivateKey) error {
 		if err := r.checkLevels(ctx, key, next.Members); err != nil {
 			return err
 		}
-		next.Level, next.Software = meta.Level, node.Software()
+		next.Level, next.Software = meta.Level, version.Software()
 		err = l.enforce(ctx, next, key)
 	} else { // an earlier run may have come so far
 		err = l.spread(ctx)
@@ -268,7 +268,7 @@ func (r *Runner) checkLevels(ctx context.Context, key []byte, members []dsv.Node
 	if err != nil {
 		return err
 	}
-	look(ctx, nodes, 0, (*rescue.Node).Report)
+	look(ctx, nodes, 0, (*recovery.Node).Report)
 	var lack []string
 	for _, m := range members {
 		i := slices.IndexFunc(nodes, func(n *reported) bool { return n.ID == m })
@@ -283,7 +283,7 @@ func (r *Runner) checkLevels(ctx context.Context, key []byte, members []dsv.Node
 	}
 	if len(lack) > 0 {
 		return dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf("nothing was done, because not all nodes understand records of level %d:\n  %s\nStart %s on them, and run this again",
-			meta.Level, strings.Join(lack, "\n  "), node.Software()))
+			meta.Level, strings.Join(lack, "\n  "), version.Software()))
 	}
 	return nil
 }

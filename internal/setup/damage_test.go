@@ -13,11 +13,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -25,20 +25,20 @@ import (
 // reportsOf are the answers of all nodes to the tool.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Outvoted: n.Rep.Outvoted, Follows: func() bool { return !n.Rep.Lost() }}
+		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Outvoted: n.Rep.Outvoted, Follows: func() bool { return !n.Rep.Lost() }}
 		r, err := s.Report()
-		out = append(out, &reported{Node: rescue.Node{ID: n.ID}, Report: r, err: err, source: &s})
+		out = append(out, &reported{Node: recovery.Node{ID: n.ID}, Report: r, err: err, source: &s})
 	}
 	return out
 }
 
 func eachPiece(n *core.Node, each func(*metapb.State) error) {
 	n.View(func(tx store.Txn) error {
-		sums, err := replica.StateSums(tx, 0, replica.GoOn)
+		sums, err := state.SnapshotSums(tx, 0, state.NoPause)
 		if err != nil {
 			return err
 		}
-		return replica.EachOfState(tx, 0, sums, each)
+		return state.EachChunk(tx, 0, sums, each)
 	})
 }
 
@@ -51,7 +51,7 @@ func closeCore(c *core.Cluster) (*Runner, *strings.Builder) {
 	}
 	time.Sleep(20 * time.Second)
 	out := new(strings.Builder)
-	r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+	r := &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 	r.t.Cluster.ID = c.Config().ClusterID
 	for _, n := range c.Nodes {
 		r.t.Nodes = append(r.t.Nodes, Node{ID: n.ID})
@@ -90,7 +90,7 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		out.Reset()
 		nodes := reportsOf(c)
-		nodes[0].err, nodes[1].err = rescue.ErrNotOpen, rescue.ErrNotOpen
+		nodes[0].err, nodes[1].err = recovery.ErrNotOpen, recovery.ErrNotOpen
 		if _, _, _, err := r.states(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
 			t.Errorf("with these two silent it says %v:\n%s", err, out)
 		}
@@ -109,7 +109,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
 		loseASetting(c)
-		if c.Nodes[0].Rep.Sound() == nil {
+		if c.Nodes[0].Rep.CheckPartitions() == nil {
 			t.Fatal("the control topic is not damaged")
 		}
 		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)
@@ -120,7 +120,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
 		eachPiece(c.Nodes[0], func(p *metapb.State) error {
-			_, err := replica.JudgeState(0, p, configs, now, now.Generation+1)
+			_, err := state.ValidateChunk(0, p, configs, now, now.Generation+1)
 			return err
 		})
 	})
@@ -184,7 +184,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 		r, out := closeCore(c)
 		_, from, _, err2 := r.states(t.Context(), reportsOf(c), false)
 		c.Must(err2)
-		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Book().Has(id) {
+		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Tokens().Has(id) {
 			t.Errorf("the settings of %s are taken, with the token; it says: %s", ids(from[1]), out)
 		}
 	})
@@ -217,7 +217,7 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 		_, _, err = c.Nodes[0].Rep.PutSetting(t.Context(), s)
 		time.Sleep(time.Second)
 		if err == nil {
-			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Book().Has(tok.ID))
+			t.Errorf("the replaced key made an administrator; n3 has it: %v", c.Nodes[2].Rep.Tokens().Has(tok.ID))
 		}
 	})
 }
@@ -226,13 +226,13 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 func TestRestoreWaitsForAllBackups(t *testing.T) {
 	top, first, _ := signedConfigs(t)
 	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true, trust: []string{"n1", "n2", "n3"},
-		t: Topology{Cluster: top.Cluster, Nodes: []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+		t: Topology{Cluster: top.Cluster, Nodes: []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
-		return &reported{source: blank{}, Node: rescue.Node{ID: id}, Report: rescue.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
+		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
 	}
-	for _, late := range []error{rescue.ErrNotOpen, rescue.ErrNew} {
-		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: rescue.Node{ID: "n3"}, err: late}}
+	for _, late := range []error{recovery.ErrNotOpen, recovery.ErrNew} {
+		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: recovery.Node{ID: "n3"}, err: late}}
 		if _, _, _, err := r.states(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
 			t.Errorf("%v: %v", late, err)
 		}

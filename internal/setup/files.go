@@ -15,8 +15,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 // files makes all files that are missing.
@@ -137,7 +137,7 @@ func (r *Runner) node(n Node) error {
 	if exists(path) {
 		return nil // the operator may have changed it
 	}
-	var c node.Config // without defaults, so that the file has only what the topology says
+	var c config.Config // without defaults, so that the file has only what the topology says
 	r.t.configure(&c, n)
 	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/OPERATIONS.md.\n"
 	return r.writeYAML(path, head, c)
@@ -189,7 +189,7 @@ func hostOf(address string) string {
 var kafkaFiles = [...]string{"kafka-ca.crt", "kafka.crt", "kafka.key", "kafka.password"}
 
 // kafkaIn returns k with its files in dir.
-func kafkaIn(dir string, k node.KafkaConfig) node.KafkaConfig {
+func kafkaIn(dir string, k config.KafkaConfig) config.KafkaConfig {
 	for i, p := range k.Files() {
 		if *p != "" {
 			*p = filepath.Join(dir, kafkaFiles[i])
@@ -203,7 +203,7 @@ func (t *Topology) topics() string { return t.Log.Kafka.TopicPrefix + t.Cluster.
 
 // checkKafka reads the files that the topology names.
 func (t *Topology) checkKafka() error {
-	f := &node.Faults{}
+	f := &config.Faults{}
 	t.Log.Kafka.CheckFiles(f)
 	return f.Err("topology", "")
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
 
@@ -49,7 +49,7 @@ func (r *Runner) used() (int, error) {
 
 func (l *newLog) begin(ctx context.Context, cfg commitlog.Config, key ed25519.PrivateKey) (err error) {
 	l.cfg = cfg
-	l.Log, l.cfg.Generation, err = rescue.Begin(ctx, cfg, l.now, key, l.used)
+	l.Log, l.cfg.Generation, err = recovery.Begin(ctx, cfg, l.now, key, l.used)
 	return logError("topics", err)
 }
 
@@ -67,7 +67,7 @@ func (l *newLog) fill(ctx context.Context, next *metapb.Config, filled *auth.Set
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	if err := appendConfigs(ctx, l.Log, control, next); err != nil {
+	if err := appendConfigs(ctx, l.Log, controlOnly, next); err != nil {
 		return err
 	}
 	if err := appendSetting(ctx, l.Log, filled); err != nil {
@@ -125,10 +125,10 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 		if configured = configured || meta.HasConfigRow(p, piece); !configured && len(piece.GetRest()) == 0 {
 			return errors.New("it has no CONFIG, so anybody could bring one of their own")
 		}
-		if _, err := replica.JudgeState(p, piece, l.configs, l.now, l.cfg.Generation); err != nil {
+		if _, err := state.ValidateChunk(p, piece, l.configs, l.now, l.cfg.Generation); err != nil {
 			return err
 		}
-		return rescue.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: piece}}, p)
+		return recovery.Append(ctx, l.Log, &metapb.Record{Body: &metapb.Record_State{State: piece}}, p)
 	})
 }
 
@@ -136,13 +136,13 @@ func (l *newLog) fillState(ctx context.Context, p dsv.Partition, from *reported)
 func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb.State) error) error {
 	want := n.Places[min(int(p), len(n.Places)-1)].Sum[:] // the control topic is the last
 	var last []byte
-	return n.source.Rows(ctx, rescue.State, p, func(piece *metapb.State) error {
+	return n.source.Rows(ctx, recovery.State, p, func(piece *metapb.State) error {
 		var ok bool
 		if want, ok = meta.NextPiece(piece, want); !ok {
 			return errors.New("it is not the state that the node has reported")
 		}
 		for _, r := range piece.GetRows() { // else nodes would store other rows than those that are judged here
-			if !replica.InState(p, r.GetKey()) || bytes.Compare(r.GetKey(), last) <= 0 {
+			if !state.InSnapshot(p, r.GetKey()) || bytes.Compare(r.GetKey(), last) <= 0 {
 				return errors.New("it has a row twice, or one of another partition")
 			}
 			last = r.GetKey()
@@ -156,14 +156,14 @@ func (n *reported) state(ctx context.Context, p dsv.Partition, each func(*metapb
 func (l *newLog) revokeOld(ctx context.Context, from *reported, keep []string, key ed25519.PrivateKey) error {
 	var old []string
 	if err := from.state(ctx, commitlog.Control, func(piece *metapb.State) error {
-		ids, err := replica.JudgeState(commitlog.Control, piece, l.configs, l.now, l.cfg.Generation)
+		ids, err := state.ValidateChunk(commitlog.Control, piece, l.configs, l.now, l.cfg.Generation)
 		old = append(old, ids...)
 		return err
 	}); err != nil {
 		return fmt.Errorf("the settings that %s sends: %w", from.ID, err)
 	}
 	old = slices.DeleteFunc(old, func(id string) bool { return slices.Contains(keep, id) })
-	if err := appendConfigs(ctx, l.Log, control, l.configs...); err != nil { // they bring key into force
+	if err := appendConfigs(ctx, l.Log, controlOnly, l.configs...); err != nil { // they bring key into force
 		return err
 	}
 	for _, id := range old {
@@ -214,8 +214,8 @@ func (r *Runner) spoiled(ctx context.Context, cfg commitlog.Config, generation i
 	empty := badger.OpenMemory()
 	defer func() { _ = empty.Close() }()
 	cfg.Generation = generation
-	_, why := rescue.Behind(ctx, empty, cfg)
-	if !errors.Is(why, rescue.ErrNoState) {
+	_, why := recovery.Behind(ctx, empty, cfg)
+	if !errors.Is(why, recovery.ErrNoState) {
 		return false, why
 	}
 	r.say("log   no node can follow the log that was made last, so it is given up: %v", why)

@@ -19,11 +19,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -32,7 +32,7 @@ func newApart(t *testing.T) *apart { return newApartWith(t, core.Options{}) }
 
 func newApartWith(t *testing.T, opt core.Options) *apart {
 	a := &apart{Cluster: core.New(t, opt), said: new(strings.Builder)}
-	a.tool = &Runner{out: a.said, lay: Layout{t.TempDir()}, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+	a.tool = &Runner{out: a.said, lay: Layout{t.TempDir()}, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 	a.tool.t.Cluster.ID = a.Config().ClusterID
 	return a
 }
@@ -54,9 +54,9 @@ func (a *apart) stopAll() (nodes []*reported) {
 
 func (a *apart) reports() (nodes []*reported) {
 	for _, n := range a.Nodes {
-		s := &rescue.Source{Store: n.Store, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
+		s := &recovery.Source{Store: n.Store, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
 		rep, err := s.Report()
-		nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err, source: s})
+		nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: s})
 	}
 	return nodes
 }
@@ -81,12 +81,12 @@ func (a *apart) read(i int, p dsv.Path) string {
 
 // coy refuses the first questions for its state.
 type coy struct {
-	*rescue.Source
+	*recovery.Source
 	refuse int
 }
 
 func (c *coy) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == rescue.State && p == 0 && c.refuse > 0 {
+	if what == recovery.State && p == 0 && c.refuse > 0 {
 		c.refuse--
 		return errors.New("connection reset by peer")
 	}
@@ -109,7 +109,7 @@ func TestALiarHidesFromTheComparison(t *testing.T) {
 			time.Sleep(200 * time.Millisecond)
 			nodes := a.stopAll()
 			nodes[4] = a.node(4, a.ticks(50, time.Now()))
-			nodes[4].source = &coy{nodes[4].source.(*rescue.Source), refuse}
+			nodes[4].source = &coy{nodes[4].source.(*recovery.Source), refuse}
 			if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 				t.Errorf("it hangs up %d times: the tool takes %s", refuse, got)
 			}
@@ -222,7 +222,7 @@ func TestAFalseBackupClaimsToBeOld(t *testing.T) {
 				return tx.Put(hk, b)
 			})(a.Nodes[1].Store)
 			nodes := a.reports()
-			nodes[0].err, nodes[4].err, a.tool.restoring = rescue.ErrNew, rescue.ErrNew, true
+			nodes[0].err, nodes[4].err, a.tool.restoring = recovery.ErrNew, recovery.ErrNew, true
 			for _, n := range nodes {
 				n.Restored = true
 			}

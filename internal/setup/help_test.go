@@ -16,10 +16,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 func refuse(t *testing.T, o Options, kind dsv.Kind, words string) (told string) {
@@ -33,7 +33,7 @@ func refuse(t *testing.T, o Options, kind dsv.Kind, words string) (told string) 
 }
 
 func topology(brokers ...string) Topology {
-	t := Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: brokers, Partitions: 3, TLS: true}}
+	t := Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: brokers, Partitions: 3, TLS: true}}
 	for i, id := range []dsv.NodeID{"n3", "n1", "n2", "n5", "n4"} {
 		t.Nodes = append(t.Nodes, Node{ID: id, Host: "127.0.0.1", Names: []string{"vault.example.com"}, Ports: Ports{API: 8000 + 10*i}})
 	}

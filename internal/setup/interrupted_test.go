@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/faults"
 )
 
@@ -51,7 +51,7 @@ func interrupt(t *testing.T, l Layout, command string, change func(*Runner, meta
 
 func nodeOfTheFirstDay(r *Runner) []*reported {
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
-	return []*reported{{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}}
+	return []*reported{{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}}
 }
 
 // makeAnew leaves the log as a finished log rebuild --close does.
@@ -81,7 +81,7 @@ func makeAnew(t *testing.T, l Layout) {
 	for _, c := range append(n.configs, pb) {
 		noFault(t, appendConfig(ctx, n.Log, c, n.Partitions()...))
 	}
-	noFault(t, appendSetting(ctx, n.Log, rescue.Filled(next, key, n.cfg.Key, false)))
+	noFault(t, appendSetting(ctx, n.Log, recovery.Filled(next, key, n.cfg.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 	noFault(t, err)
 	noFault(t, appendOne(ctx, n.Log, body, commitlog.Control))

@@ -12,11 +12,11 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -25,12 +25,12 @@ import (
 func TestLiarSaysRestored(t *testing.T) {
 	said := func(id dsv.NodeID, next int64, sum byte, restored bool) *reported {
 		at := meta.Place{Next: next, Sum: [32]byte{sum}}
-		return &reported{source: blank{}, Node: rescue.Node{ID: id}, Report: rescue.Report{Places: []meta.Place{at, at}, Configs: make([][]byte, 1), Restored: restored}}
+		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Places: []meta.Place{at, at}, Configs: make([][]byte, 1), Restored: restored}}
 	}
-	dead := &reported{err: rescue.ErrNotOpen}
+	dead := &reported{err: recovery.ErrNotOpen}
 	for _, lie := range []bool{false, true} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		_, from, _, err := r.states(t.Context(), []*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
 		if err == nil {
 			t.Errorf("restored=%v, no --newest: secrets of %s, settings of %s\n%s", lie, ids(from[0]), ids(from[1]), out)
@@ -60,15 +60,15 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		c.Must(tx.Put([]byte("rq"), a[:]))
 		c.Must(tx.Commit())
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		r.t.Cluster.ID = id
 		var nodes []*reported
 		for _, n := range c.Nodes {
-			s := rescue.Source{Store: n.Store, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
+			s := recovery.Source{Store: n.Store, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
 			rep, err := s.Report()
-			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: rep, err: err, source: &s})
+			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: &s})
 		}
-		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = rescue.ErrNotOpen, rescue.ErrNotOpen, true, true
+		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = recovery.ErrNotOpen, recovery.ErrNotOpen, true, true
 		places, from, _, err := r.states(t.Context(), nodes, false)
 		c.Must(err)
 		// The steps of rebuild, without TLS.
@@ -99,21 +99,21 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 				s := issue(c.Admin, auth.Admin)
 				auth.SignAs(auth.Operator, c.Operator, next.ID(), s)
 				c.Must(appendSetting(ctx, l.Log, s))
-				c.Must(appendSetting(ctx, l.Log, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)))
+				c.Must(appendSetting(ctx, l.Log, recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false)))
 			}
 			tx, err := c.Nodes[from[i][0].ID[1]-'1'].Store.Begin(ctx, store.ReadOnly)
 			c.Must(err)
-			sums, err := replica.StateSums(tx, p, replica.GoOn)
+			sums, err := state.SnapshotSums(tx, p, state.NoPause)
 			c.Must(err)
-			c.Must(replica.EachOfState(tx, p, sums, func(piece *metapb.State) error {
-				_, err := replica.JudgeState(p, piece, l.configs, l.now, l.now.Generation+1)
+			c.Must(state.EachChunk(tx, p, sums, func(piece *metapb.State) error {
+				_, err := state.ValidateChunk(p, piece, l.configs, l.now, l.now.Generation+1)
 				c.AppendAs(l.Log, p, &metapb.Record{Body: &metapb.Record_State{State: piece}})
 				return err
 			}))
 			_ = tx.Abort()
 		}
 		for _, n := range c.Nodes {
-			_, err := rescue.Follow(ctx, n.Store, c.LogConfig("tool", dsv.NewIncarnation()), slog.New(slog.DiscardHandler))
+			_, err := recovery.Follow(ctx, n.Store, c.LogConfig("tool", dsv.NewIncarnation()), slog.New(slog.DiscardHandler))
 			c.Must(err)
 			n.Start()
 		}

@@ -15,12 +15,12 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // LogOptions are the input of InitLog.
@@ -187,14 +187,14 @@ func (w *logWork) open(ctx context.Context, ps ...dsv.Partition) (*commitlog.Log
 // logConfig returns the client configuration for the newest log.
 func (w *logWork) logConfig(ctx context.Context) (commitlog.Config, error) {
 	t := &w.Topology
-	c := node.Config{Cluster: t.Cluster, Log: t.Log}
+	c := config.Config{Cluster: t.Cluster, Log: t.Log}
 	cfg, _, err := c.LogClient(w.Identity)
 	cfg.Dial, cfg.Key, cfg.Incarnation, cfg.Logger = w.Dial, w.Key, dsv.NewIncarnation(), w.Logger
 	if err != nil {
 		return cfg, err
 	}
 	cfg.Generation = w.known.Generation
-	if g, err := rescue.Newer(ctx, cfg, w.known); err == nil { // else the caller will find out why
+	if g, err := recovery.Newer(ctx, cfg, w.known); err == nil { // else the caller will find out why
 		cfg.Generation = g
 	}
 	return cfg, nil
@@ -260,7 +260,7 @@ func scan(ctx context.Context, l *commitlog.Log, ps []dsv.Partition, take func(c
 		return nil
 	}
 	var refused error // by take
-	err = rescue.Read(ctx, l, DefaultTimeout, func(rec commitlog.Record, m *metapb.Record) (enough bool, _ error) {
+	err = recovery.Read(ctx, l, DefaultTimeout, func(rec commitlog.Record, m *metapb.Record) (enough bool, _ error) {
 		if end, reading := left[rec.Partition]; reading {
 			if enough, refused = take(rec, m); enough || rec.Offset+1 >= end {
 				delete(left, rec.Partition)
@@ -311,10 +311,10 @@ func logError(what string, err error) error {
 	switch _, wrong := errors.AsType[*commitlog.SettingsError](err); {
 	case err == nil:
 		return nil
-	case errors.Is(err, rescue.ErrUnreadable):
+	case errors.Is(err, recovery.ErrUnreadable):
 		return gone(err.Error())
-	case errors.Is(err, rescue.ErrOther):
-		return conflict(what, rescue.ErrOther.Error())
+	case errors.Is(err, recovery.ErrOther):
+		return conflict(what, recovery.ErrOther.Error())
 	case wrong:
 		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err, Detail: "the topics are not as they must be; in the newest copy of this directory, dsvctl init corrects the settings of those that the nodes follow, and nothing else. If those named here were made in advance and are empty, have them corrected or deleted"}
 	}

@@ -8,10 +8,11 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // maxLosses is how many changes are named of one state: a node can make up any number.
@@ -36,7 +37,7 @@ func readState(ctx context.Context, same []*reported, p dsv.Partition, each func
 
 // compare reads the states that nodes have of a partition, and finds the changes that c lacks.
 func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i int) (l losses) {
-	base, p := c.same[0], rescue.PartitionAt(i, r.t.Log.Partitions)
+	base, p := c.same[0], recovery.PartitionAt(i, r.t.Log.Partitions)
 	if nodes = those(without(nodes, c.witnesses), func(n *reported) bool { return n.Places[i] != base.Places[i] }); len(nodes) == 0 {
 		return losses{}
 	}
@@ -59,7 +60,7 @@ func (r *Runner) compare(ctx context.Context, c candidate, nodes []*reported, i 
 			})
 		}
 		if err != nil {
-			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v", replica.Name(p), ids(same), base.ID, err))
+			l.changes = append(l.changes, fmt.Sprintf("changes in %s that %s has. It could not be compared with %s: %v", state.PartitionName(p), ids(same), base.ID, err))
 		}
 		for _, name := range names {
 			l.changes = append(l.changes, "a change of "+name)
@@ -87,7 +88,7 @@ func (r *Runner) countShards(ctx context.Context, c candidate, nodes []*reported
 	}
 	var kept meta.Kept
 	if err := readState(ctx, c.same, p, kept.Add); err != nil {
-		s.unsure = append(s.unsure, fmt.Sprintf("versions in %s, whose shards could not be counted: %v", replica.Name(p), err))
+		s.unsure = append(s.unsure, fmt.Sprintf("versions in %s, whose shards could not be counted: %v", state.PartitionName(p), err))
 	}
 	holders := map[string][]*reported{} // by share set
 	for _, n := range nodes {
@@ -99,8 +100,8 @@ func (r *Runner) countShards(ctx context.Context, c candidate, nodes []*reported
 			}
 			return nil
 		}
-		if err := n.timed(ctx, func(ctx context.Context) error { return n.source.Rows(ctx, rescue.Shards, p, note) }); err != nil {
-			r.say("%s  has not told its shards of %s: %v", n.ID, replica.Name(p), err)
+		if err := n.timed(ctx, func(ctx context.Context) error { return n.source.Rows(ctx, recovery.Shards, p, note) }); err != nil {
+			r.say("%s  has not told its shards of %s: %v", n.ID, state.PartitionName(p), err)
 		}
 	}
 	for set, path := range kept.Sets {
@@ -127,11 +128,11 @@ func (d tokenDiff) Base(piece *metapb.State) {
 
 func (d tokenDiff) Lacks(piece *metapb.State) (names []string) {
 	for _, r := range piece.GetRows() {
-		id, ok := replica.TokenOfRow(r)
+		id, ok := state.TokenOfRow(r)
 		if !ok {
-			id, ok = strings.CutPrefix(string(r.GetKey()), string(replica.RemovedTokens))
+			id, ok = strings.CutPrefix(string(r.GetKey()), string(control.RemovedTokens))
 		}
-		if ok && !d[string(r.GetKey())] && !d[string(replica.RemovedTokens)+id] {
+		if ok && !d[string(r.GetKey())] && !d[string(control.RemovedTokens)+id] {
 			names = append(names, fmt.Sprintf("the token %.40q", id))
 		}
 	}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
@@ -25,27 +25,27 @@ import (
 
 func rowsOf(n *core.Node) (all []*metapb.State) {
 	n.View(func(tx store.Txn) error {
-		return replica.EachOfCopy(tx, func(p *metapb.State) error { all = append(all, p); return nil })
+		return state.EachBackupChunk(tx, func(p *metapb.State) error { all = append(all, p); return nil })
 	})
 	return all
 }
 
 // restarted is a node that has these rows, and knows of no damage.
-func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
+func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
 	st := badger.OpenMemory()
 	for _, p := range rows {
-		noFault(t, replica.AddRows(t.Context(), st, p))
+		noFault(t, state.AddBackupChunk(t.Context(), st, p))
 	}
 	web := httptest.NewTLSServer(nil) // for its certificate
 	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
 	noFault(t, err)
 	member := identity.NewKey()
-	s := &rescue.Source{Store: st, ClusterID: as.Cluster, Backup: rescue.Backup{Member: member}, Partitions: 1, Follows: func() bool { return false }}
+	s := &recovery.Source{Store: st, ClusterID: as.Cluster, Backup: recovery.Backup{Member: member}, Partitions: 1, Follows: func() bool { return false }}
 	done := make(chan bool)
 	go func() {
 		defer close(done)
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-			rescue.Serve(conn.(*tls.Conn), func() {}, s, slog.New(slog.DiscardHandler))
+			recovery.Serve(conn.(*tls.Conn), func() {}, s, slog.New(slog.DiscardHandler))
 		}
 	}()
 	t.Cleanup(func() { web.Close(); _ = l.Close(); <-done; _ = st.Close() })
@@ -56,12 +56,12 @@ func restarted(t *testing.T, as rescue.Node, rows []*metapb.State) *reported {
 
 // Kafka loses a write and a token, one node reads on far beyond their places, and all restart without a log.
 func TestRebuildComparesRows(t *testing.T) {
-	var as rescue.Node
+	var as recovery.Node
 	var before, lost, far []*metapb.State
 	var token string
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
-		as = rescue.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
+		as = recovery.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
 		put := func(key string) {
 			c.Eventually(time.Minute, func() error { _, err := c.Nodes[0].Put(core.Path("app", key), time.Now().String()); return err })
 			time.Sleep(time.Second)
@@ -97,7 +97,7 @@ func TestRebuildComparesRows(t *testing.T) {
 		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
 	} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		r.t.Cluster.ID = as.Cluster
 		var nodes []*reported
 		for i, rows := range c.rows {

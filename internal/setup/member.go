@@ -14,7 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -72,7 +72,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err != nil {
 		return err
 	}
-	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*rescue.Node).FreshReport))
+	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*recovery.Node).FreshReport))
 	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil || !n.Whole }) {
 		r.say("%s  %v", n.ID, cmp.Or(n.err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
@@ -90,7 +90,7 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	case inherits > 0 && now < 0:
 		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
 			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone. If this one was stolen, run dsvctl nodes new-key for it first")
-	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, rescue.ErrSilent) }):
+	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, recovery.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
 		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
@@ -193,7 +193,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 		return err
 	}
 	err = r.dropMember(ch.Old)
-	if c := l.found.config; c.Fewest(wholeOf(look(ctx, nodes, c.Epoch, (*rescue.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
+	if c := l.found.config; c.Fewest(wholeOf(look(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
 		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
@@ -305,11 +305,11 @@ func (r *Runner) dropMember(old dsv.NodeID) (err error) {
 
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
 func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
-	ready := func(ask func(*rescue.Node, context.Context) (rescue.Report, error)) bool {
+	ready := func(ask func(*recovery.Node, context.Context) (recovery.Report, error)) bool {
 		whole := wholeOf(look(ctx, nodes, c.Epoch, ask))
 		return writesGoOn(c, old, whole) && !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
 	}
-	for said := ""; len(heirs) > 0 && !(ready((*rescue.Node).Report) && ready((*rescue.Node).FreshReport)); { // only the second writes to the log
+	for said := ""; len(heirs) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log
 		var wait []string
 		for _, n := range nodes {
 			switch {

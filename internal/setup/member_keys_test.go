@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // A command asks a node for one key, and never for one that its directory knows to be replaced.
@@ -124,7 +124,7 @@ func TestNothingUnsignedStaysInAConfig(t *testing.T) {
 	noFault(t, err)
 	want := meta.WriteChain(all)
 	padded := func(with ...byte) []*reported {
-		return []*reported{{Report: rescue.Report{Configs: [][]byte{append(bytes.Clone(want[0]), with...)}}}}
+		return []*reported{{Report: recovery.Report{Configs: [][]byte{append(bytes.Clone(want[0]), with...)}}}}
 	}
 	all, _, err = newestChain(padded(0x78, 1), r.t.Cluster.ID) // field 15 = 1
 	noFault(t, err)

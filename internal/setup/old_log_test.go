@@ -12,8 +12,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
@@ -26,7 +26,7 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 	defer st.Close()
 	first, _, err := r.t.config()
 	noFault(t, err)
-	noFault(t, replica.SetGeneration(ctx, st, replica.Generation{Number: 1, Whole: true}, false))
+	noFault(t, state.SetGeneration(ctx, st, state.Generation{Number: 1, Whole: true}, false))
 	noFault(t, store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
 		_, err := meta.KeepConfig(tx, commitlog.Control, 0, first)
 		return err
@@ -35,11 +35,11 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 		for _, n := range r.t.Nodes {
 			if files := Identity(l.Node(n.ID)); address == join(n.Host, n.Ports.API) {
 				member, _ := identity.ReadKeyFile(l.MemberKey(n.ID))
-				source := &rescue.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }, Backup: rescue.Backup{Member: member}}
+				source := &recovery.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }, Backup: recovery.Backup{Member: member}}
 				pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 				here, there := net.Pipe()
-				conf := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}, SessionTicketsDisabled: true}
-				go rescue.Serve(tls.Server(there, conf), func() {}, source, slog.New(slog.DiscardHandler))
+				conf := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{recovery.Protocol}, SessionTicketsDisabled: true}
+				go recovery.Serve(tls.Server(there, conf), func() {}, source, slog.New(slog.DiscardHandler))
 				return here, err
 			}
 		}

@@ -20,8 +20,8 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/version"
 )
 
 // Keys sign in the name of members and of the operator. Each is the seed of an Ed25519 key.
@@ -56,7 +56,7 @@ func public(seed dsv.Secret) []byte { return signer(seed).Public().(ed25519.Publ
 // Found makes the first CONFIG, which names the public keys and is signed by the first
 // operator's, and gives the topology the cluster id that follows from it.
 func (t *Topology) Found(k Keys) error {
-	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: node.Software()}
+	c := meta.Config{Cluster: t.Cluster.Name, Members: t.members(), Q: t.Quorum, Partitions: t.Log.Partitions, Software: version.Software()}
 	c.MemberKeys = lists.Map(c.Members, func(m dsv.NodeID) []byte { return public(k.Members[m]) })
 	c.Operators = lists.Map(k.Operators[:], public)
 	pb, err := c.Sign(signer(k.Operators[0]), meta.Config{})
@@ -226,10 +226,10 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 // tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
 func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now meta.Config) {
 	nodes, _ := r.nodes(key) // after an error all are named
-	look(ctx, nodes, 0, (*rescue.Node).Report)
+	look(ctx, nodes, 0, (*recovery.Node).Report)
 	for _, id := range now.Members {
 		if !slices.ContainsFunc(nodes, func(n *reported) bool {
-			return n.ID == id && n.err == nil && rescue.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
+			return n.ID == id && n.err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
 		}) {
 			r.say("WARNING: %s may not have read this, and would then give up its state for a log that the old key has signed. Now, and until it has, keep strangers from Kafka. "+
 				"Before it starts, delete the topics %s.log.N and %[2]s.control.N with an N above %d, whoever has made them.", id, r.t.topics(), now.Generation)

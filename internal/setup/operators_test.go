@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // One key of the operator is lost: the other one replaces it, and can be replaced by the new
@@ -255,11 +255,11 @@ func TestToolPassesOverTheLogOfAReplacedKey(t *testing.T) {
 	noFault(t, err)
 	noFault(t, appendConfig(ctx, his, log.found.configs[0], commitlog.Control))
 	noFault(t, appendConfig(ctx, his, pb, commitlog.Control))
-	noFault(t, appendSetting(ctx, his, rescue.Filled(fork, stolen, ours.Key, false)))
+	noFault(t, appendSetting(ctx, his, recovery.Filled(fork, stolen, ours.Key, false)))
 	body, err := meta.Encode(&metapb.Record{Body: &metapb.Record_State{State: piece}})
 	noFault(t, err)
 	noFault(t, appendOne(ctx, his, body, commitlog.Control))
-	if g, err := rescue.Newer(ctx, ours, was); g != 0 || err != nil {
+	if g, err := recovery.Newer(ctx, ours, was); g != 0 || err != nil {
 		t.Fatalf("nodes would follow log %d, %v", g, err)
 	}
 
@@ -286,7 +286,7 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 		t.Fatal(err)
 	}
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
-	stopped := &reported{Report: rescue.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
+	stopped := &reported{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
 	configs, _, err := r.closedChain([]*reported{stopped}, key)
 	noFault(t, err)
 	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}); err != nil {
@@ -311,7 +311,7 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	}
 	r := commandIn(t, l, io.Discard)
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
-	node := &reported{Report: rescue.Report{Configs: [][]byte{first}}}
+	node := &reported{Report: recovery.Report{Configs: [][]byte{first}}}
 	if all, now, err := r.closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
 		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(stolen), err)
 	}

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -126,12 +126,12 @@ func TestTrustCounts(t *testing.T) {
 
 // sends gives one piece for partition 0.
 type sends struct {
-	*rescue.Source
+	*recovery.Source
 	piece *metapb.State
 }
 
 func (s sends) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == rescue.State && p == 0 {
+	if what == recovery.State && p == 0 {
 		return each(s.piece)
 	}
 	return s.Source.Rows(ctx, what, p, each)
@@ -192,11 +192,11 @@ func TestDecoysInABackup(t *testing.T) {
 			}))
 			if !strings.HasPrefix(how, "control") {
 				piece := &metapb.State{Rows: decoys}
-				a.Must(liar.source.Rows(t.Context(), rescue.State, 0, func(p *metapb.State) error { piece.Rows = append(piece.Rows, p.Rows...); return nil }))
+				a.Must(liar.source.Rows(t.Context(), recovery.State, 0, func(p *metapb.State) error { piece.Rows = append(piece.Rows, p.Rows...); return nil }))
 				liar.Places[0].Sum = [32]byte(meta.ChainSum(meta.RowsSum(piece), nil))
-				liar.source = sends{liar.source.(*rescue.Source), piece}
+				liar.source = sends{liar.source.(*recovery.Source), piece}
 			}
-			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, rescue.ErrNew, rescue.ErrNew, true
+			nodes[1], nodes[0].err, nodes[4].err, a.tool.restoring = liar, recovery.ErrNew, recovery.ErrNew, true
 			for _, n := range nodes {
 				n.Restored = true
 			}

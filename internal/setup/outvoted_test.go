@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -51,9 +51,9 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 		r, out := closeCore(c)
 		var nodes []*reported
 		for i, n := range c.Nodes {
-			s := rescue.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Outvoted: func(dsv.Partition) bool { return i < 4 }, Follows: func() bool { return false }}
+			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Outvoted: func(dsv.Partition) bool { return i < 4 }, Follows: func() bool { return false }}
 			report, err := s.Report()
-			nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, Report: report, err: err, source: &s})
+			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: report, err: err, source: &s})
 		}
 		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
 			t.Errorf("%v, says:\n%s", err, out)

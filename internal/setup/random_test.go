@@ -13,7 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -55,7 +55,7 @@ func TestRandomForks(t *testing.T) {
 				silent := f.Perm(5)[:max(0, f.IntN(5)-2)]
 				for _, i := range silent {
 					t.Logf("n%d is silent", i+1)
-					nodes[i].err = rescue.ErrNotOpen
+					nodes[i].err = recovery.ErrNotOpen
 				}
 				newest := f.obey(nodes)
 				said := f.said.String()

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
 
@@ -81,7 +81,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
 		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. If an earlier run has made that log, and for any other log, leave it out, and look through dsvctl token list")
 	}
-	made, err := rescue.Newer(ctx, cfg, l.now)
+	made, err := recovery.Newer(ctx, cfg, l.now)
 	if err != nil {
 		return logError("topics", err)
 	}
@@ -163,7 +163,7 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	r.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", cfg.Brokers)
 	pb, err := next.Sign(key, l.now)
 	if err == nil && restored {
-		if err = appendConfigs(ctx, l.Log, control, pb); err == nil {
+		if err = appendConfigs(ctx, l.Log, controlOnly, pb); err == nil {
 			w.Operator = key
 			err = w.tokens(ctx, l.Log, &surveyed{}, next.ID())
 		}
@@ -171,12 +171,12 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, rescue.Filled(next, key, cfg.Key, restored), from); err != nil {
+	if err := l.fill(ctx, pb, recovery.Filled(next, key, cfg.Key, restored), from); err != nil {
 		return err
 	}
 	for _, known := range []meta.Config{l.now, next} { // as the nodes will look for it, and as this directory will
-		if made, err := rescue.Newer(ctx, cfg, known); err != nil || made != l.cfg.Generation {
-			return logError("topics", cmp.Or(err, rescue.ErrOther))
+		if made, err := recovery.Newer(ctx, cfg, known); err != nil || made != l.cfg.Generation {
+			return logError("topics", cmp.Or(err, recovery.ErrOther))
 		}
 	}
 	if spoiled, err := r.spoiled(ctx, cfg, l.cfg.Generation); spoiled || err != nil {
@@ -200,7 +200,7 @@ func (r *Runner) moved() error {
 // newestLog returns the newest log that nodes say they follow.
 func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
 	for _, n := range r.answered(nodes) {
-		if n.Generation <= signed.Generation+rescue.Ahead {
+		if n.Generation <= signed.Generation+recovery.Ahead {
 			newest = max(newest, n.Generation)
 		}
 	}
@@ -213,7 +213,7 @@ func (r *Runner) mayClose(nodes []*reported, newest bool) error {
 		return r.errNoRestore()
 	}
 	for _, n := range nodes {
-		if n.err != nil && !errors.Is(n.err, rescue.ErrNew) && (!newest || r.trusts(n) || len(r.answered(nodes)) == 0) {
+		if n.err != nil && !errors.Is(n.err, recovery.ErrNew) && (!newest || r.trusts(n) || len(r.answered(nodes)) == 0) {
 			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed by this run (if an earlier one has closed it, writes wait): start all nodes and run this again, or add --newest and leave it out of --trust, which needs at least one node that counts", n.ID))
 		}
 		if n.err == nil && n.LacksKeepers > 0 {

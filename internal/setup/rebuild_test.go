@@ -13,19 +13,19 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // One node claims newer settings, in which it could be an administrator, and another state at the place
 // of all others. Neither counts, also with --newest.
 func TestRebuildBesideALiar(t *testing.T) {
 	said := func(settings, sum byte) *reported {
-		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
+		return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
 	}
-	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}
+	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}
 	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
 	if _, _, _, err := r.states(t.Context(), nodes, false); err == nil {
 		t.Error("nobody is told")
@@ -42,9 +42,9 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 	said := func(next int64, lie byte) *reported {
 		sum := blankSum
 		sum[0] += lie
-		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
+		return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: 9}, {Next: next, Sum: sum}}, Configs: make([][]byte, 1)}}
 	}
-	dead := &reported{err: rescue.ErrNotOpen}
+	dead := &reported{err: recovery.ErrNotOpen}
 	for name, c := range map[string]struct {
 		nodes []*reported // the first is honest
 		agree bool
@@ -57,7 +57,7 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 		"two agree":                       {[]*reported{said(5, 0), said(5, 0), dead, dead, dead}, true},
 		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, true},
 	} {
-		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
+		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
 		if _, _, _, err := r.states(t.Context(), c.nodes, false); err == nil {
 			t.Errorf("%s: nobody is told", name)
 		}
@@ -109,7 +109,7 @@ func signedConfigs(t *testing.T) (top Topology, first []byte, sign func(change f
 func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 	top, first, sign := signedConfigs(t)
 	second := sign(func(*meta.Config) {})
-	said := func(configs ...[]byte) *reported { return &reported{Report: rescue.Report{Configs: configs}} }
+	said := func(configs ...[]byte) *reported { return &reported{Report: recovery.Report{Configs: configs}} }
 	all, last, err := newestChain([]*reported{said(first), said(first, second), said([]byte("junk"))}, top.Cluster.ID)
 	if err != nil || len(all) != 2 || last.Epoch != 2 {
 		t.Errorf("%d, epoch %d, %v", len(all), last.Epoch, err)
@@ -138,22 +138,22 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 func TestRebuildTakesTheNewestState(t *testing.T) { synctest.Test(t, rebuildTakesTheNewestState) }
 
 func rebuildTakesTheNewestState(t *testing.T) {
-	said := func(next int64, change ...func(*rescue.Report)) *reported {
-		n := &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
+	said := func(next int64, change ...func(*recovery.Report)) *reported {
+		n := &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: next}, {Next: 1}}, Configs: make([][]byte, 1)}}
 		for _, c := range change {
 			c(&n.Report)
 		}
 		return n
 	}
-	follows := func(r *rescue.Report) { r.Follows, r.Places = true, nil }
+	follows := func(r *recovery.Report) { r.Follows, r.Places = true, nil }
 	top, first, sign := signedConfigs(t)
-	restored := func(r *rescue.Report) { r.Restored, r.Configs, r.Places[0].Sum = true, [][]byte{first}, blankSum }
+	restored := func(r *recovery.Report) { r.Restored, r.Configs, r.Places[0].Sum = true, [][]byte{first}, blankSum }
 	last := sign(func(c *meta.Config) { c.Closed = true })
-	ended := func(r *rescue.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
-	damaged := func(r *rescue.Report) { r.Places[0].Sum[0]++ }
-	plain := func(r *rescue.Report) { r.Places[0].Sum = blankSum } // it can be compared, and has no change
-	cut := func(r *rescue.Report) { r.Damaged = []int{0} }
-	silent, empty := &reported{err: rescue.ErrNotOpen}, &reported{err: rescue.ErrNew}
+	ended := func(r *recovery.Report) { r.Ended, r.Configs = []int{0, 1}, [][]byte{first, last} }
+	damaged := func(r *recovery.Report) { r.Places[0].Sum[0]++ }
+	plain := func(r *recovery.Report) { r.Places[0].Sum = blankSum } // it can be compared, and has no change
+	cut := func(r *recovery.Report) { r.Damaged = []int{0} }
+	silent, empty := &reported{err: recovery.ErrNotOpen}, &reported{err: recovery.ErrNew}
 	for name, c := range map[string]struct {
 		nodes       []*reported
 		want, trust int64 // Next of partition 0; trust with --newest; 0: refused
@@ -182,7 +182,7 @@ func rebuildTakesTheNewestState(t *testing.T) {
 		"one says it is from a backup":    {[]*reported{said(9), said(9), said(4, restored), said(9)}, 0, 9},
 	} {
 		// Of four nodes, three have the shards of a secret: two of them can read it.
-		r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+		r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 		r.restoring = strings.HasPrefix(name, "from ")
 		for i, n := range c.nodes {
 			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil || r.restoring && i == 0 {
@@ -204,7 +204,7 @@ func rebuildTakesTheNewestState(t *testing.T) {
 	}
 
 	// Who has closed a log is not told to add the flag that he has given.
-	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "add --close") {
 		t.Errorf("a closed log that one reads: %v", err)
 	}
@@ -215,7 +215,7 @@ func rebuildTakesTheNewestState(t *testing.T) {
 func TestRebuildSaysWhatIsLost(t *testing.T) {
 	top, first, _ := signedConfigs(t)
 	said := func(next, settings int64, damaged ...int) *reported {
-		return &reported{source: blank{}, Report: rescue.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
+		return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: next}, {Next: settings}}, Configs: [][]byte{first}, Damaged: damaged}}
 	}
 	for words, nodes := range map[string][]*reported{
 		"revoked last may count again": {said(9, 5), said(9, 4), said(9, 4), said(9, 4)},
@@ -225,7 +225,7 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 			n.ID = dsv.NodeID(fmt.Sprint("n", i+1))
 		}
 		var out strings.Builder
-		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: node.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
 		_, _, _, err := r.states(t.Context(), nodes, false)
 		if err == nil || !strings.Contains(err.Error(), words) || !strings.Contains(err.Error(), "nothing else is lost") {
 			t.Errorf("%s: before: %v", words, err)
@@ -249,7 +249,7 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) // it may be closed again with another key
-	configs, now, err := toolOf(top.Cluster.ID).closedChain([]*reported{{Report: rescue.Report{Configs: [][]byte{first}}}}, other)
+	configs, now, err := toolOf(top.Cluster.ID).closedChain([]*reported{{Report: recovery.Report{Configs: [][]byte{first}}}}, other)
 	if err != nil {
 		t.Fatal(err)
 	}

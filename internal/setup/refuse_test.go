@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 func TestInitRefuses(t *testing.T) {
@@ -100,7 +100,7 @@ func TestInitRefuses(t *testing.T) {
 	})
 	t.Run("no password", func(t *testing.T) {
 		top := topology("127.0.0.1:1")
-		top.Log.Kafka = node.KafkaConfig{Mechanism: "PLAIN", User: "dsv", PasswordFile: filepath.Join(t.TempDir(), "none")}
+		top.Log.Kafka = config.KafkaConfig{Mechanism: "PLAIN", User: "dsv", PasswordFile: filepath.Join(t.TempDir(), "none")}
 		refuse(t, Options{Dir: filepath.Join(t.TempDir(), "new"), Topology: top}, dsv.KindInvalid, "kafka.password_file: password file")
 	})
 	t.Run("no topology and no directory", func(t *testing.T) {

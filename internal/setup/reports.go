@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
@@ -27,8 +27,8 @@ const followTime = 2 * time.Minute
 
 // reported is a node and what it has said.
 type reported struct {
-	rescue.Node
-	rescue.Report
+	recovery.Node
+	recovery.Report
 	err    error
 	source interface { // of its rows: the node itself, or a copy that this tool has made
 		Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error
@@ -49,7 +49,7 @@ func (n *reported) timed(ctx context.Context, transfer func(context.Context) err
 	defer cancel()
 	began := time.Now()
 	err := transfer(ctx)
-	for tries := 1; err != nil && !errors.Is(err, rescue.ErrNew) && !errors.Is(err, rescue.ErrKey) && tries < 3 && sleep.For(ctx, time.Second); tries++ {
+	for tries := 1; err != nil && !errors.Is(err, recovery.ErrNew) && !errors.Is(err, recovery.ErrKey) && tries < 3 && sleep.For(ctx, time.Second); tries++ {
 		err = transfer(ctx)
 	}
 	n.spent += time.Since(began)
@@ -64,11 +64,11 @@ func (r *Runner) nodes(key ed25519.PrivateKey) (out []*reported, err error) {
 		return nil, err
 	}
 	for _, n := range cluster.Nodes {
-		conf, err := cluster.TLS(n.ID, rescue.Protocol)
+		conf, err := cluster.TLS(n.ID, recovery.Protocol)
 		if err != nil {
 			return nil, err
 		}
-		node := rescue.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Member: r.memberKey(n.ID)}
+		node := recovery.Node{ID: n.ID, API: n.API, TLS: conf, Cluster: cluster.ID, Author: auth.Operator, Key: key, Dial: r.Dial, Member: r.memberKey(n.ID)}
 		// The file counts if it is newer than all CONFIGs here, as after a restore. Else another copy may have replaced its key.
 		// Without both, no key counts: somebody has deleted the list, and those of the first CONFIG may have been replaced.
 		if node.Member == nil || named(all, node.Member) {
@@ -84,7 +84,7 @@ func (r *Runner) ask(ctx context.Context, nodes []*reported, patience bool) {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
 		for end := time.Now().Add(openTime); ; time.Sleep(time.Second) {
 			n.err = n.timed(ctx, func(ctx context.Context) (err error) { n.Report, err = n.Node.Report(ctx); return err })
-			wait := errors.Is(n.err, rescue.ErrNotOpen) || n.err == nil && n.Follows
+			wait := errors.Is(n.err, recovery.ErrNotOpen) || n.err == nil && n.Follows
 			if !wait || !patience || time.Now().After(end) || ctx.Err() != nil {
 				return
 			}
@@ -112,7 +112,7 @@ func (r *Runner) following(nodes []*reported) []*reported {
 func leave(ctx context.Context, nodes []*reported) error {
 	errs := make([]error, len(nodes))
 	lists.AtOnce(nodes, func(i int, n *reported) {
-		var now rescue.Report
+		var now recovery.Report
 		err := new(reported).timed(ctx, func(ctx context.Context) (err error) { now, err = n.Leave(ctx, n.Generation); return err }) // n may have used up its time for rows
 		if err != nil || len(now.Undecided) > len(n.Undecided) || !slices.EqualFunc(now.Places, n.Places, func(a, b meta.Place) bool { return a == b || a.Next <= 0 }) {
 			errs[i] = conflict(string(n.ID), "does not confirm the state that it has told, so no new log was made. Writes wait: run this again, with --close if it asks for that. If this comes back, stop that node")
@@ -150,7 +150,7 @@ func (r *Runner) awaitNodes(ctx context.Context, nodes []*reported, generation i
 }
 
 // look asks each node once for its report. A node that has not applied the CONFIG of epoch counts as failed.
-func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*rescue.Node, context.Context) (rescue.Report, error)) []*reported {
+func look(ctx context.Context, nodes []*reported, epoch uint64, ask func(*recovery.Node, context.Context) (recovery.Report, error)) []*reported {
 	lists.AtOnce(nodes, func(_ int, n *reported) {
 		if n.Report, n.err = ask(&n.Node, ctx); n.err == nil && uint64(len(n.Configs)) < epoch {
 			n.err = errors.New("has not read the newest CONFIG yet")

@@ -21,15 +21,15 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 // Backup is a backup of a node in which no damage was found.
 type Backup struct {
 	File   string
 	SHA256 string // of all that it has, in hex
-	rescue.Header
+	recovery.Header
 }
 
 // copies reads whose the backups are, and takes the cluster's id from them.
@@ -96,7 +96,7 @@ func (r *Runner) sameConfigs() error {
 
 // sameShape refuses a topology under which the nodes would refuse each other, or look for shards in
 // other places.
-func (r *Runner) sameShape(path string, h rescue.Header) error {
+func (r *Runner) sameShape(path string, h recovery.Header) error {
 	was, err := h.Config()
 	if err != nil {
 		return dsv.Invalid("BACKUP", path+": "+err.Error())
@@ -186,7 +186,7 @@ func (r *Runner) vouched(ctx context.Context, nodes []*reported, taken *reported
 		rows[n.ID] = map[string]string{}
 		if err := n.state(ctx, commitlog.Control, func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
-				if id, ok := replica.TokenOfRow(row); ok && slices.Contains(keep, id) {
+				if id, ok := state.TokenOfRow(row); ok && slices.Contains(keep, id) {
 					rows[n.ID][id] = string(row.GetValue())
 				} else if ok && n == taken {
 					others = append(others, describeToken(id, row.GetValue()))

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // Backups are taken only if the nodes can work with them: for the shape that the cluster had, and of
@@ -37,7 +37,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	of := func(id dsv.NodeID) Backup {
-		return Backup{File: "file", Header: rescue.Header{Cluster: "prod", ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}}
+		return Backup{File: "file", Header: recovery.Header{Cluster: "prod", ClusterID: was.Cluster.ID, Node: id, Configs: [][]byte{first}}}
 	}
 	ids := was.members()
 	moved := of(ids[2])
@@ -120,7 +120,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 	second := sign(func(c *meta.Config) { *c, _, _ = c.Add("n6", public(identity.NewKey())).Appoint("n2", "n6") })
 	top.Nodes = append(top.Nodes, Node{ID: "n6", Host: "127.0.0.6"})
 	of := func(id dsv.NodeID, at int64, lacks int) Backup {
-		return Backup{File: "file", Header: rescue.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
+		return Backup{File: "file", Header: recovery.Header{ClusterID: top.Cluster.ID, Node: id, Time: time.Unix(at, 0), Lacks: lacks, Configs: [][]byte{first, second}}}
 	}
 	for name, c := range map[string]struct {
 		files []Backup
@@ -141,7 +141,7 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 		for _, b := range c.files {
 			places := slices.Repeat([]meta.Place{{Next: b.Time.Unix(), Sum: blankSum}}, top.Log.Partitions+1)
 			r.trust = append(r.trust, string(b.Node))
-			nodes = append(nodes, &reported{source: blank{}, Node: rescue.Node{ID: b.Node}, Report: rescue.Report{Configs: b.Configs, Places: places}})
+			nodes = append(nodes, &reported{source: blank{}, Node: recovery.Node{ID: b.Node}, Report: recovery.Report{Configs: b.Configs, Places: places}})
 		}
 		if places, _, err := r.commonStates(t.Context(), nodes, false); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
 			t.Errorf("%s: the state is %v, %v", name, places, err)

@@ -20,10 +20,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 // TestNodesStartFromWhatInitWrites: each node's file passes the node's own
@@ -33,7 +33,7 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 	l := Layout{dir}
 	do(t, Options{Dir: dir, Topology: topology("127.0.0.1:9094"), Offline: true})
 	for _, id := range []dsv.NodeID{"n1", "n2", "n3", "n4", "n5"} {
-		c, err := node.LoadConfig(l.NodeConfig(id), nil)
+		c, err := config.Load(l.NodeConfig(id), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -49,13 +49,13 @@ func TestNodesStartFromWhatInitWrites(t *testing.T) {
 		}
 	}
 	for _, id := range []dsv.NodeID{"k1", "k2", "k3"} {
-		c := node.DefaultKeeperConfig()
+		c := config.DefaultKeeperConfig()
 		c.Identity = Identity(l.Keeper(id))
 		if _, err := c.Load(); err != nil {
 			t.Error(err)
 		}
 	}
-	b := node.DefaultBrokerConfig()
+	b := config.DefaultBrokerConfig()
 	b.DataDir, b.TLS = dir, Identity(l.Broker())
 	if _, err := b.Load(); err != nil {
 		t.Error(err)

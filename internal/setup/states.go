@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 const ifOffline = ". Only if the old topics cannot be mended: stop all writers, delete both topics of the old log, and run dsvctl log rebuild"
@@ -61,7 +61,7 @@ func (r *Runner) states(ctx context.Context, nodes []*reported, newest bool) (pl
 		return nil, nil, false, r.errNoRestore()
 	}
 	for _, n := range nodes {
-		if errors.Is(n.err, rescue.ErrNew) {
+		if errors.Is(n.err, recovery.ErrNew) {
 			r.say("%s  has an empty disk. Unless dsvctl keys rotate has done that: is its disk only not mounted? What is newer there would be lost", n.ID)
 		}
 	}

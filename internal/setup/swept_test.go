@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -53,7 +53,7 @@ func trustAfterCut(t *testing.T, closed, stopped bool) {
 		t.Errorf("with --trust n1: %s; it says:\n%s", got, a.said)
 	}
 	if a.tool.trust = nil; stopped {
-		nodes[2].err, nodes[3].err, nodes[4].err = rescue.ErrNotOpen, rescue.ErrNotOpen, rescue.ErrNotOpen
+		nodes[2].err, nodes[3].err, nodes[4].err = recovery.ErrNotOpen, recovery.ErrNotOpen, recovery.ErrNotOpen
 	}
 	a.said.Reset()
 	a.rebuild(nodes)
@@ -64,12 +64,12 @@ func trustAfterCut(t *testing.T, closed, stopped bool) {
 
 // breaks fails the first question for its tail.
 type breaks struct {
-	*rescue.Source
+	*recovery.Source
 	broken bool
 }
 
 func (b *breaks) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what == rescue.Tail && !b.broken {
+	if what == recovery.Tail && !b.broken {
 		b.broken = true
 		return errors.New("connection reset by peer")
 	}
@@ -82,7 +82,7 @@ func TestABrokenConnectionDropsNoWrite(t *testing.T) {
 		a := stopApart(t)
 		a.rows[1], a.rows[2] = a.rows[0], a.rows[0]
 		nodes := a.honest(0, 1, 2, 3)
-		nodes[3].source = &breaks{Source: nodes[3].source.(*rescue.Source)}
+		nodes[3].source = &breaks{Source: nodes[3].source.(*recovery.Source)}
 		if got := a.taken(nodes, true); got != "n4" {
 			t.Errorf("it takes %s, and says:\n%s", got, a.said)
 		}
@@ -98,7 +98,7 @@ func TestABrokenConnectionRestoresNothingOlder(t *testing.T) {
 		for _, n := range nodes {
 			n.Restored = true
 		}
-		nodes[0].source = &coy{nodes[0].source.(*rescue.Source), 1}
+		nodes[0].source = &coy{nodes[0].source.(*recovery.Source), 1}
 		if got := a.taken(nodes, false); got != "n2" {
 			t.Errorf("it takes %s, and says:\n%s", got, a.said)
 		}

@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // The replacement is in force in the control topic. Before the same command reads it back, the thief of the
@@ -62,7 +62,7 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 	noFault(t, err)
 	proves := func(all ...*metapb.Config) bool {
 		list := meta.WriteChain(all)
-		return after.Fingerprint == "" || rescue.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
+		return after.Fingerprint == "" || recovery.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
 	}
 	if _, now, _ := r.known(); now.Sum == fork.Sum {
 		t.Errorf("log.config has the thief's CONFIG in place of the one sent. True backups fit: %v, the thief's: %v", proves(ours...), proves(ours[0], pb))

@@ -12,7 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // A key of the operator was replaced, and log.config knows it. Its thief, with the log key and Kafka, empties the
@@ -80,7 +80,7 @@ func judge(t *testing.T, l Layout, before *people.Cluster, ours, his []*metapb.C
 	noFault(t, err)
 	proves := func(all []*metapb.Config) bool {
 		list := meta.WriteChain(all)
-		return rescue.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
+		return recovery.Header{ClusterID: after.ID, Configs: list}.Proves(after.Fingerprint)
 	}
 	if after.Fingerprint != before.Fingerprint {
 		t.Errorf("people/cluster.yaml: %.8s became %.8s (topology %.8s). True backups fit: %v. The thief's fit: %v",

@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/faults"
@@ -57,7 +57,7 @@ func (r *robbed) replaceKey() ed25519.PrivateKey {
 func (r *robbed) tool() commitlog.Config { return r.LogConfig("tool", dsv.NewIncarnation()) }
 
 // follow stops a node and has it choose its log, as its next start would. It must not lose rows.
-func (r *robbed) follow(n *core.Node) (replica.Generation, error) {
+func (r *robbed) follow(n *core.Node) (state.Generation, error) {
 	if n.Stop(); n.Store == nil {
 		n.Reopen()
 	}
@@ -66,7 +66,7 @@ func (r *robbed) follow(n *core.Node) (replica.Generation, error) {
 		return count
 	}
 	before := rows()
-	g, err := rescue.Follow(r.t.Context(), n.Store, r.tool(), slog.New(slog.DiscardHandler))
+	g, err := recovery.Follow(r.t.Context(), n.Store, r.tool(), slog.New(slog.DiscardHandler))
 	if rows() < before {
 		r.t.Errorf("%s has given up its state for one of log %d: %d rows of %d are left, %v", n.ID, g.Number, rows(), before, err)
 	}
@@ -113,8 +113,8 @@ func (r *robbed) higherLog() {
 	for _, c := range append(r.chain, pb) {
 		r.Must(appendConfig(ctx, his, c, his.Partitions()...))
 	}
-	r.Must(appendSetting(ctx, his, rescue.Filled(fork, r.stolen, r.tool().Key, false)))
-	r.Must(rescue.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, his.Partitions()...))
+	r.Must(appendSetting(ctx, his, recovery.Filled(fork, r.stolen, r.tool().Key, false)))
+	r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, his.Partitions()...))
 }
 
 // rewrite deletes all records of the present log. In their place it puts a history with members' keys of the thief, and a state that these confirm.
@@ -143,9 +143,9 @@ func (r *robbed) rewrite(state func(end int64) *metapb.State) {
 		piece := state(end)
 		for _, id := range r.old.Members[:3] {
 			c := meta.NewConfirm(r.old.ClusterID, 0, id, end, meta.ChainSum(meta.RowsSum(piece), nil), member)
-			r.Must(rescue.Append(ctx, his, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
+			r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: c}}, 0))
 		}
-		r.Must(rescue.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, 0))
+		r.Must(recovery.Append(ctx, his, &metapb.Record{Body: &metapb.Record_State{State: piece}}, 0))
 	})
 }
 
@@ -206,7 +206,7 @@ func TestNodesThatKnowOfTheReplacementFollowTheOperator(t *testing.T) {
 				closeCore(r.Cluster)
 				want := r.fillLog(reportsOf(r.Cluster), 0).cfg.Generation
 				for _, n := range r.Nodes {
-					if g, err := rescue.Newer(r.t.Context(), r.tool(), n.Rep.Config()); g != want || err != nil {
+					if g, err := recovery.Newer(r.t.Context(), r.tool(), n.Rep.Config()); g != want || err != nil {
 						r.t.Errorf("%s sees log %d, not %d: %v", n.ID, g, want, err)
 					}
 					if g, err := r.follow(n); g.Number != want || err != nil {
@@ -223,12 +223,12 @@ func TestAReplacedKeyGetsNoState(t *testing.T) {
 	for name, replace := range replacements {
 		t.Run(name, func(t *testing.T) {
 			var rows []*metapb.State
-			thief := rescue.Node{Author: auth.Operator}
+			thief := recovery.Node{Author: auth.Operator}
 			rob(t, func(r *robbed) {
 				replace(r)
 				rows, thief.Cluster, thief.Key = rowsOf(r.Nodes[4]), r.old.ClusterID, r.stolen
 			})
-			if err := restarted(t, thief, rows).Node.Rows(t.Context(), rescue.State, 0, func(*metapb.State) error { return nil }); err == nil || errors.Is(err, rescue.ErrUnproven) {
+			if err := restarted(t, thief, rows).Node.Rows(t.Context(), recovery.State, 0, func(*metapb.State) error { return nil }); err == nil || errors.Is(err, recovery.ErrUnproven) {
 				t.Errorf("the replaced key is not refused: %v", err)
 			}
 		})
@@ -239,7 +239,7 @@ func TestAReplacedKeyGetsNoState(t *testing.T) {
 // backup must tell of it: else no log could be made of its state.
 func TestABackupHasEveryConfig(t *testing.T) {
 	var rows []*metapb.State
-	as := rescue.Node{Author: auth.Operator}
+	as := recovery.Node{Author: auth.Operator}
 	rob(t, func(r *robbed) {
 		loseASetting(r.Cluster)
 		as.Key = r.replaceKey()

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 )
 
 // firstTokens are the tokens that a cluster begins with: one signs changes, the other is for every day.
@@ -72,7 +72,7 @@ func (w *logWork) tokens(ctx context.Context, l *commitlog.Log, found *surveyed,
 }
 
 func appendSetting(ctx context.Context, l *commitlog.Log, s *metapb.Setting) error {
-	return logError("setting", rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control))
+	return logError("setting", recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control))
 }
 
 // firstTokens returns the first tokens and keeps them in files. These are written before the

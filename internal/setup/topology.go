@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/node"
 )
 
 // Ports where a topology names none.
@@ -27,7 +27,7 @@ const (
 // a node's configuration file, but for nodes, from which members follows.
 type Topology struct {
 	// Name of the cluster. Its id is left out at first: init makes it.
-	Cluster node.ClusterConfig `yaml:"cluster"`
+	Cluster config.ClusterConfig `yaml:"cluster"`
 	// The first CONFIG, from which the id follows, signed. Left out at first.
 	Config string `yaml:"config,omitempty"`
 	// See people.Cluster. Left out until a key of the operator is replaced.
@@ -35,7 +35,7 @@ type Topology struct {
 	// By default init takes what suits the number of nodes.
 	Quorum dsv.Quorum `yaml:"quorum"`
 	// The files of log.kafka are here, and each node gets copies.
-	Log node.LogConfig `yaml:"log"`
+	Log config.LogConfig `yaml:"log"`
 	// The nodes.
 	Nodes []Node `yaml:"nodes"`
 	// All nodes use the same keepers.
@@ -70,24 +70,24 @@ func LoadTopology(path string) (Topology, error) {
 	if err != nil {
 		return Topology{}, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "topology", Path: path, Detail: "cannot be read", Err: err}
 	}
-	f := &node.Faults{}
-	t := Topology{Log: node.LogConfig{TLS: true}}
+	f := &config.Faults{}
+	t := Topology{Log: config.LogConfig{TLS: true}}
 	f.DecodeYAML(text, &t)
 	if !f.Unread {
 		t.check(f)
 	}
-	node.Resolve(disk.Abs(filepath.Dir(path)), t.Log.Kafka.Files()...)
+	config.Resolve(disk.Abs(filepath.Dir(path)), t.Log.Kafka.Files()...)
 	return t, f.Err("topology", path)
 }
 
 // Check fills in the defaults. The error lists every fault.
 func (t *Topology) Check() error {
-	f := &node.Faults{}
+	f := &config.Faults{}
 	t.check(f)
 	return f.Err("topology", "")
 }
 
-func (t *Topology) check(f *node.Faults) {
+func (t *Topology) check(f *config.Faults) {
 	t.fill()
 	for i, n := range t.Nodes {
 		at := fmt.Sprintf("nodes[%d]", i)
@@ -98,7 +98,7 @@ func (t *Topology) check(f *node.Faults) {
 	}
 	if len(t.Nodes) == 0 {
 		f.Add("nodes", "is missing: list id and host of every node")
-		node.CheckQuorum(f, t.Quorum, 0)
+		config.CheckQuorum(f, t.Quorum, 0)
 		return
 	}
 	t.checkAsConfig(f)
@@ -106,7 +106,7 @@ func (t *Topology) check(f *node.Faults) {
 
 // checkAsConfig checks the node configuration that will be written. What it says of members is
 // about nodes.
-func (t *Topology) checkAsConfig(f *node.Faults) {
+func (t *Topology) checkAsConfig(f *config.Faults) {
 	c := t.NodeConfig(t.Nodes[0])
 	c.Cluster.ID = cmp.Or(c.Cluster.ID, "made-later")
 	err := c.Check()
@@ -129,7 +129,7 @@ func inTopology(s string) string {
 }
 
 func (t *Topology) fill() {
-	d := node.DefaultConfig()
+	d := config.Default()
 	t.Log.Partitions, t.Log.Keep = cmp.Or(t.Log.Partitions, d.Log.Partitions), cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
@@ -159,11 +159,11 @@ func quorumFor(nodes int) dsv.Quorum {
 	}
 }
 
-func checkHost(f *node.Faults, path, host string) {
+func checkHost(f *config.Faults, path, host string) {
 	switch {
 	case host == "":
 		f.Add(path, "is missing: use a name or an address")
-	case !node.IsHost(host):
+	case !config.IsHost(host):
 		f.Add(path, "%q must be a name or an address, without a port", host)
 	}
 }
@@ -177,21 +177,21 @@ func (t *Topology) members() []dsv.NodeID {
 
 // configure sets in c what follows from the topology for one node. Paths are relative to
 // the node's folder.
-func (t *Topology) configure(c *node.Config, n Node) {
+func (t *Topology) configure(c *config.Config, n Node) {
 	c.Cluster, c.Quorum, c.Log, c.Keepers = t.Cluster, t.Quorum, t.Log, t.Keepers
 	c.Log.Kafka = kafkaIn("", t.Log.Kafka)
-	c.Node = node.SelfConfig{ID: n.ID, DataDir: n.DataDir}
-	c.Members = lists.Map(t.Nodes, func(m Node) node.Member {
-		return node.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer), Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)}
+	c.Node = config.SelfConfig{ID: n.ID, DataDir: n.DataDir}
+	c.Members = lists.Map(t.Nodes, func(m Node) config.Member {
+		return config.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer), Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)}
 	})
 	c.Identity = Identity("")
-	c.Keys = node.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
+	c.Keys = config.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
 }
 
 // NodeConfig returns the configuration of a node with all defaults. Paths are relative to
 // the node's folder.
-func (t *Topology) NodeConfig(n Node) node.Config {
-	c := node.DefaultConfig()
+func (t *Topology) NodeConfig(n Node) config.Config {
+	c := config.Default()
 	t.configure(&c, n)
 	return c
 }
@@ -221,7 +221,7 @@ func ParseQuorum(s string) (q dsv.Quorum, err error) {
 }
 
 func parseList(flag, s string) (out []Node, err error) {
-	f := &node.Faults{}
+	f := &config.Faults{}
 	for i, item := range strings.Split(s, ",") {
 		id, host, ok := strings.Cut(strings.TrimSpace(item), "=")
 		port := 0

@@ -11,7 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -151,11 +151,11 @@ func TestARestoreNamesAHole(t *testing.T) {
 
 // A node lists its shards over its real connection, without their bytes.
 func TestListOfShards(t *testing.T) {
-	var as rescue.Node
+	var as recovery.Node
 	var none, many []*metapb.State
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		as = rescue.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
+		as = recovery.Node{Cluster: c.Config().ClusterID, Author: auth.Operator, Key: append([]byte(nil), c.Operator...)}
 		time.Sleep(time.Second)
 		none = rowsOf(c.Nodes[0])
 		for i := range 30 {
@@ -171,7 +171,7 @@ func TestListOfShards(t *testing.T) {
 	})
 	for want, rows := range map[int][]*metapb.State{0: none, 30: many} {
 		n, got := restarted(t, as, rows), 0
-		err := n.source.Rows(t.Context(), rescue.Shards, 0, func(p *metapb.State) error {
+		err := n.source.Rows(t.Context(), recovery.Shards, 0, func(p *metapb.State) error {
 			for _, r := range p.Rows {
 				if got++; len(r.Value) > 0 {
 					t.Error("a shard is sent")

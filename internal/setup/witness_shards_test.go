@@ -8,7 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -56,7 +56,7 @@ func TestASilentNodeIsNoShard(t *testing.T) {
 			n.Reopen()
 		}
 		nodes := a.reports()
-		nodes[2].err = rescue.ErrNotOpen
+		nodes[2].err = recovery.ErrNotOpen
 		a.tool.trust = []string{"n1", "n2"}
 		if got := a.taken(nodes, false); !strings.Contains(got, "shards") || !strings.Contains(a.said.String(), "app:K") {
 			t.Errorf("%s; it says:\n%s", got, a.said)

@@ -9,8 +9,8 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
@@ -49,10 +49,10 @@ func (r *Runner) candidates(ctx context.Context, nodes []*reported, p int) (all 
 func leadTo(ctx context.Context, same []*reported, older []candidate, i int) (witnesses []*reported) {
 	p := dsv.Partition(i)
 	for _, n := range same {
-		var tail *replica.Tail
+		var tail *state.Tail
 		if n.timed(ctx, func(ctx context.Context) error {
-			tail = new(replica.Tail)
-			return n.source.Rows(ctx, rescue.Tail, p, tail.Add)
+			tail = new(state.Tail)
+			return n.source.Rows(ctx, recovery.Tail, p, tail.Add)
 		}) != nil {
 			continue
 		}
@@ -66,14 +66,14 @@ func leadTo(ctx context.Context, same []*reported, older []candidate, i int) (wi
 }
 
 // reaches reports whether the records of a tail lead from the state of this node to another.
-func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *replica.Tail, goal meta.Place) bool {
+func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *state.Tail, goal meta.Place) bool {
 	records := tail.Between(p, n.Generation, n.Places[p].Next, goal.Next)
 	if records == nil {
 		return false
 	}
 	st := badger.OpenMemory()
 	defer func() { _ = st.Close() }()
-	if copyState(ctx, st, p, n) != nil || replica.Replay(ctx, st, records) != nil {
+	if copyState(ctx, st, p, n) != nil || state.Replay(ctx, st, records) != nil {
 		return false
 	}
 	at, err := placeIn(ctx, st, p)
@@ -82,11 +82,11 @@ func (n *reported) reaches(ctx context.Context, p dsv.Partition, tail *replica.T
 
 // copyState writes into a store the state of a partition that all of same have.
 func copyState(ctx context.Context, st store.Store, p dsv.Partition, same ...*reported) error {
-	return readState(ctx, same, p, func(piece *metapb.State) error { return replica.AddState(ctx, st, p, piece) })
+	return readState(ctx, same, p, func(piece *metapb.State) error { return state.AddChunk(ctx, st, p, piece) })
 }
 
 func placeIn(ctx context.Context, st store.Store, p dsv.Partition) (at meta.Place, err error) {
-	err = store.View(ctx, st, func(tx store.Txn) (err error) { at, err = replica.Place(tx, p); return err })
+	err = store.View(ctx, st, func(tx store.Txn) (err error) { at, err = state.Place(tx, p); return err })
 	return at, err
 }
 
@@ -134,7 +134,7 @@ func (r *Runner) errUnproven(nodes []*reported, p int) error {
 func (r *Runner) trusts(n *reported) bool { return slices.Contains(r.trust, string(n.ID)) }
 
 func (r *Runner) partitionName(p int) string {
-	return replica.Name(rescue.PartitionAt(p, r.t.Log.Partitions))
+	return state.PartitionName(recovery.PartitionAt(p, r.t.Log.Partitions))
 }
 
 // catchUp mends the states of partitions in which the last log was lost before the nodes had read its first CONFIG.
@@ -144,17 +144,17 @@ func (l *newLog) catchUp(ctx context.Context, st store.Store, places []meta.Plac
 		if !slices.ContainsFunc(same, func(n *reported) bool { return n.Generation < l.now.Generation || slices.Contains(n.Unopened, i) }) {
 			continue
 		}
-		p := rescue.PartitionAt(i, l.now.Partitions)
+		p := recovery.PartitionAt(i, l.now.Partitions)
 		if err = copyState(ctx, st, p, same...); err == nil {
-			err = replica.CatchUp(ctx, st, p, l.configs)
+			err = state.CatchUp(ctx, st, p, l.configs)
 		}
 		if err == nil {
 			places[i], err = placeIn(ctx, st, p)
 		}
 		if err != nil {
-			return fmt.Errorf("%s: %w", replica.Name(p), err)
+			return fmt.Errorf("%s: %w", state.PartitionName(p), err)
 		}
-		from[i] = []*reported{{Node: same[0].Node, Report: rescue.Report{Places: places}, source: &rescue.Source{Store: st}}}
+		from[i] = []*reported{{Node: same[0].Node, Report: recovery.Report{Places: places}, source: &recovery.Source{Store: st}}}
 	}
 	return nil
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/core"
@@ -30,7 +30,7 @@ type blank struct{}
 var blankSum = [32]byte(meta.ChainSum(meta.RowsSum(nil), nil))
 
 func (blank) Rows(_ context.Context, what string, _ dsv.Partition, each func(*metapb.State) error) error {
-	if what != rescue.State {
+	if what != recovery.State {
 		return nil
 	}
 	return each(new(metapb.State))
@@ -62,21 +62,21 @@ func (a *apart) node(i int, change func(store.Store)) *reported {
 	st := badger.OpenMemory()
 	a.T.Cleanup(func() { _ = st.Close() })
 	for _, p := range a.rows[i] {
-		a.Must(replica.AddRows(a.T.Context(), st, p))
+		a.Must(state.AddBackupChunk(a.T.Context(), st, p))
 	}
 	if change != nil {
 		change(st)
 	}
-	s := &rescue.Source{Store: st, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
+	s := &recovery.Source{Store: st, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
 	r, err := s.Report()
 	a.Must(err)
-	return &reported{Node: rescue.Node{ID: a.Nodes[i].ID}, Report: r, source: s}
+	return &reported{Node: recovery.Node{ID: a.Nodes[i].ID}, Report: r, source: s}
 }
 
 // honest are the reports of some nodes. The others are silent.
 func (a *apart) honest(some ...int) (nodes []*reported) {
 	for i, n := range a.Nodes {
-		nodes = append(nodes, &reported{Node: rescue.Node{ID: n.ID}, err: rescue.ErrNotOpen})
+		nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, err: recovery.ErrNotOpen})
 		if slices.Contains(some, i) {
 			nodes[i] = a.node(i, nil)
 		}
@@ -193,15 +193,15 @@ func TestAFalseStateIsNeverTaken(t *testing.T) {
 
 // withShardsOf tells of the shards in another store.
 type withShardsOf struct {
-	*rescue.Source
+	*recovery.Source
 	later store.Store
 }
 
 func (w withShardsOf) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
-	if what != rescue.Shards {
+	if what != recovery.Shards {
 		return w.Source.Rows(ctx, what, p, each)
 	}
-	return (&rescue.Source{Store: w.later}).Rows(ctx, what, p, each)
+	return (&recovery.Source{Store: w.later}).Rows(ctx, what, p, each)
 }
 
 // n4 goes on from its true state with records of its own, to be further than n5 and leave out the last write.
@@ -211,7 +211,7 @@ func TestOtherRecordsDropNoWrite(t *testing.T) {
 		nodes := a.honest(0, 1, 2, 4)
 		nodes[3] = a.node(3, a.ticks(50, time.Now()))
 		for i, n := range nodes { // their rows were copied before they staged the later writes
-			n.source = withShardsOf{n.source.(*rescue.Source), a.Nodes[i].Store}
+			n.source = withShardsOf{n.source.(*recovery.Source), a.Nodes[i].Store}
 		}
 		if got := a.taken(nodes, true); !strings.Contains(got, "--trust") {
 			t.Errorf("unasked: %s; it says:\n%s", got, a.said)
@@ -301,7 +301,7 @@ func (a *apart) makeLog(nodes []*reported, after int) *newLog {
 }
 
 func (a *apart) follow(n *core.Node, log slog.Handler) error {
-	_, err := rescue.Follow(a.T.Context(), n.Store, a.LogConfig("tool", dsv.NewIncarnation()), slog.New(log))
+	_, err := recovery.Follow(a.T.Context(), n.Store, a.LogConfig("tool", dsv.NewIncarnation()), slog.New(log))
 	return err
 }
 
@@ -322,7 +322,7 @@ func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	next.Generation, next.Places = l.cfg.Generation, places
 	pb, err := next.Sign(c.Operator, l.now)
 	c.Must(err)
-	c.Must(l.fill(ctx, pb, rescue.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false), from))
+	c.Must(l.fill(ctx, pb, recovery.Filled(next, c.Operator, c.LogConfig("tool", dsv.NewIncarnation()).Key, false), from))
 	l.configs = append(l.configs, pb)
 	return l
 }

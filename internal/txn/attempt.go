@@ -104,7 +104,7 @@ func (a *attempt) askLog() error {
 	}
 	a.probed = true
 	log := a.log // the log keeps the function for as long as it is away, and a has the caller's key
-	if err := a.r.rep.Append(a.tx.Partition, replica.TickRecord(), func(_ int64, err error) { log <- err }); err != nil {
+	if err := a.r.rep.Append(a.tx.Partition, meta.TickRecord(), func(_ int64, err error) { log <- err }); err != nil {
 		return replica.LogError(err)
 	}
 	return nil

@@ -72,7 +72,7 @@ var errStopped = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, P
 func (a *attempt) revoke() {
 	for _, h := range slices.Concat(a.holders, a.heirs) {
 		if h != "" {
-			a.r.tasks.Go(func() { a.r.peers.Revoke(a.r.tasks.Ctx, h, a.tx) })
+			a.r.tasks.Go(func() { a.r.peers.Abort(a.r.tasks.Ctx, h, a.tx) })
 		}
 	}
 }

@@ -82,7 +82,7 @@ func (c *Coordinator) put(q *metapb.Setting) {
 	c.tokens[q.Id] = t
 }
 
-func (c *Coordinator) book() *auth.Book {
+func (c *Coordinator) book() *auth.TokenSet {
 	var grants []auth.Grant
 	for _, t := range c.tokens {
 		g, err := auth.FromProto(t)
@@ -91,7 +91,7 @@ func (c *Coordinator) book() *auth.Book {
 		}
 		grants = append(grants, g)
 	}
-	return auth.NewBook(1, grants)
+	return auth.NewTokenSet(1, grants)
 }
 
 // FailWith has f asked before every call by its name ("create", "get", …); an
@@ -316,7 +316,7 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 	if err == nil {
-		err = c.book().JudgeAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
+		err = c.book().VerifyAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
 	}
 	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
 		err = errNotFound

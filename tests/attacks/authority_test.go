@@ -25,8 +25,8 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
@@ -64,7 +64,7 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 	must(t, err)
 	backup, err := os.ReadFile(string(bytes.TrimSpace(name)))
 	must(t, err)
-	r, err := rescue.NewReader(bytes.NewReader(backup))
+	r, err := recovery.NewReader(bytes.NewReader(backup))
 	must(t, err)
 	st := stateWith(t, r.Header, token)
 	must(t, c.LoseLog(ctx))
@@ -79,19 +79,19 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 			member, err = identity.ReadKeyFile(lay.MemberKey(c.NodeID(i)))
 			must(t, err)
 		}
-		source := &rescue.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: rescue.Backup{Member: member}, Follows: func() bool { return false },
-			NextLog: func(int) (rescue.Report, error) { return rescue.Report{}, nil }, Outvoted: func(p dsv.Partition) bool { return p != commitlog.Control }}
+		source := &recovery.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: recovery.Backup{Member: member}, Follows: func() bool { return false },
+			NextLog: func(int) (recovery.Report, error) { return recovery.Report{}, nil }, Outvoted: func(p dsv.Partition) bool { return p != commitlog.Control }}
 		cert, key, err := ca.Issue(identity.RoleNode, string(c.NodeID(i)), nil, time.Hour)
 		must(t, err)
 		pair, err := tls.X509KeyPair(cert, key)
 		must(t, err)
-		l, err := tls.Listen("tcp", strings.TrimPrefix(c.Endpoint(i), "https://"), &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}})
+		l, err := tls.Listen("tcp", strings.TrimPrefix(c.Endpoint(i), "https://"), &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{recovery.Protocol}})
 		must(t, err)
 		defer l.Close()
 		listeners = append(listeners, l)
 		go func() {
 			for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
-				go rescue.Serve(conn.(*tls.Conn), func() {}, source, slog.New(slog.DiscardHandler))
+				go recovery.Serve(conn.(*tls.Conn), func() {}, source, slog.New(slog.DiscardHandler))
 			}
 		}()
 	}
@@ -120,13 +120,13 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 }
 
 // stateWith makes the state of a cluster without secrets, in which one token may do everything.
-func stateWith(t *testing.T, h rescue.Header, token auth.Token) store.Store {
+func stateWith(t *testing.T, h recovery.Header, token auth.Token) store.Store {
 	configs, now, err := meta.ReadChain(h.Configs, h.ClusterID)
 	must(t, err)
 	st := badger.OpenMemory()
 	t.Cleanup(func() { _ = st.Close() })
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
-		must(t, replica.CatchUp(t.Context(), st, p, configs))
+		must(t, state.CatchUp(t.Context(), st, p, configs))
 	}
 	key := token.Public()
 	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(&metapb.Token{Id: token.ID, Key: key[:], Name: "thief", Prefixes: []string{""}, Verbs: auth.AllVerbs.Names()})

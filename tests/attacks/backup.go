@@ -10,7 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
@@ -32,7 +32,7 @@ func (w *world) backUp(ctx context.Context) error {
 // in it. If too few of them open, the thief tries an empty one.
 func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte) (v meta.Version, err error) {
 	b, err1 := os.ReadFile(path)
-	r, err2 := rescue.NewReader(bytes.NewReader(b))
+	r, err2 := recovery.NewReader(bytes.NewReader(b))
 	if err := cmp.Or(err1, err2); err != nil {
 		return v, err
 	}
@@ -43,7 +43,7 @@ func (t *thief) restore(ctx context.Context, path string, shards map[int][]byte)
 	root := keysOf(key)
 	n := &stolen{thief: t, id: r.Node, rows: root("shard rows"), store: badger.OpenMemory()}
 	defer n.close()
-	if err := rescue.Restore(ctx, path, n.store, root("backup")); err != nil {
+	if err := recovery.Restore(ctx, path, n.store, root("backup")); err != nil {
 		return v, err
 	}
 	if v, err = n.version(); err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -187,7 +187,7 @@ func pose(ctx context.Context, t *thief) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	l, err := t.asNode(rescue.Protocol)
+	l, err := t.asNode(recovery.Protocol)
 	if err != nil {
 		return "", err
 	}
@@ -196,7 +196,7 @@ func pose(ctx context.Context, t *thief) (string, error) {
 	go func() {
 		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 			if q, err := cluster.Pose(conn.(*tls.Conn), t.top.Cluster.ID, member); err == nil {
-				_ = q.Send(json.Marshal(rescue.Report{Error: words}))
+				_ = q.Send(json.Marshal(recovery.Report{Error: words}))
 			}
 			_ = conn.Close()
 		}

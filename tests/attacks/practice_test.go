@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/cluster"
 )
@@ -137,7 +137,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 
 	l := logOf(w.ctx, t, w.living, 0)
 	for _, m := range signed {
-		must(t, rescue.Append(w.ctx, l, m, l.Partitions()...))
+		must(t, recovery.Append(w.ctx, l, m, l.Partitions()...))
 	}
 	cl, err := w.living.Client()
 	must(t, err)
@@ -160,7 +160,7 @@ func TestAPracticeSignsNothingThatCountsElsewhere(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 			for _, m := range copies {
-				if err := rescue.Append(ctx, l, m, commitlog.Control); err != nil {
+				if err := recovery.Append(ctx, l, m, commitlog.Control); err != nil {
 					t.Errorf("the thief in log %d: %v", generation, err)
 				}
 			}
@@ -190,7 +190,7 @@ func TestARestoreSignsNoConfigTwice(t *testing.T) {
 	l := logOf(w.ctx, t, w.restored, 1)
 	for _, m := range signed {
 		if m.GetConfig() != nil {
-			must(t, rescue.Append(w.ctx, l, m, commitlog.Control))
+			must(t, recovery.Append(w.ctx, l, m, commitlog.Control))
 		}
 	}
 	w.restore(lay.Dir, "the new topics have all of it")
@@ -222,7 +222,7 @@ func signedRecords(ctx context.Context, t *testing.T, c *cluster.Cluster, genera
 	l := logOf(ctx, t, c, generation)
 	end, err := l.EndOffset(ctx, commitlog.Control)
 	must(t, err)
-	must(t, rescue.Read(ctx, l, 10*time.Second, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+	must(t, recovery.Read(ctx, l, 10*time.Second, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		if rec.Partition == commitlog.Control && (m.GetConfig() != nil || m.GetSetting() != nil) {
 			all = append(all, m)
 		}

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/cluster"
 )
@@ -62,25 +62,25 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 		seed, _ := identity.ReadKeyFile(lay.MemberKey(c.NodeID(i)))
 		return seed
 	}
-	node := func(i int) *rescue.Node {
-		return &rescue.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
+	node := func(i int) *recovery.Node {
+		return &recovery.Node{ID: c.NodeID(i), API: strings.TrimPrefix(c.Endpoint(i), "https://"), Cluster: top.Cluster.ID, Author: auth.Operator, Key: op,
 			Member: ed25519.NewKeyFromSeed(member(i).Reveal()).Public().(ed25519.PublicKey),
-			TLS:    &tls.Config{InsecureSkipVerify: true, NextProtos: []string{rescue.Protocol}}}
+			TLS:    &tls.Config{InsecureSkipVerify: true, NextProtos: []string{recovery.Protocol}}}
 	}
-	var report rescue.Report
+	var report recovery.Report
 	for end := time.Now().Add(15 * time.Second); report.Places == nil && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
 		report, err = node(0).Report(ctx)
 		must(t, err)
 	}
 	state := map[dsv.Partition][]*metapb.State{}
 	for _, p := range []dsv.Partition{0, 1, commitlog.Control} {
-		must(t, node(0).Rows(ctx, rescue.State, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
+		must(t, node(0).Rows(ctx, recovery.State, p, func(s *metapb.State) error { state[p] = append(state[p], s); return nil }))
 	}
 	must(t, c.Node(0).Kill())
 	files := setup.Identity(lay.Node("n1"))
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	must(t, err)
-	l, err := tls.Listen("tcp", node(0).API, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{rescue.Protocol}})
+	l, err := tls.Listen("tcp", node(0).API, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{recovery.Protocol}})
 	must(t, err)
 	defer l.Close()
 	var says atomic.Int64
@@ -131,7 +131,7 @@ func TestOneLiarSplitsNoCluster(t *testing.T) {
 	const round = 5 * time.Second // nodes look for a new log in turn, by the clock: n2 is next
 	time.Sleep(time.Until(time.Now().Truncate(round).Add(round)))
 	for _, s := range state[commitlog.Control] {
-		must(t, rescue.Append(ctx, old, &metapb.Record{Body: &metapb.Record_State{State: s}}, commitlog.Control))
+		must(t, recovery.Append(ctx, old, &metapb.Record{Body: &metapb.Record_State{State: s}}, commitlog.Control))
 	}
 	const follows = "this node follows it\""
 	for end := time.Now().Add(12 * time.Second); time.Now().Before(end) && !(c.Node(1).Said(follows) && c.Node(2).Said(follows)); {

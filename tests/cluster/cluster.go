@@ -25,9 +25,9 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/kafka"
 )
@@ -229,7 +229,7 @@ func (c *Cluster) plan() error {
 		return listens, c.opt.Front(what, loopback(port), listens)
 	}
 	q := c.opt.Quorum
-	c.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: node.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	c.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "test"}, Quorum: dsv.Quorum{N: q.N, K: q.K, W: q.W}, Log: config.LogConfig{Partitions: c.opt.Partitions, Keep: c.opt.KeepLog, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	data := cmp.Or(c.opt.Data, c.lay.Node(""))
 	for i := range c.opt.Nodes {
 		id := dsv.NodeID("n" + strconv.Itoa(i+1))

@@ -194,7 +194,7 @@ func (h *Hand) Commit() int64 {
 
 // Revoke revokes at node i.
 func (h *Hand) Revoke(i int) error {
-	return h.c.Nodes[i].Rep.Revoke(context.Background(), h.from, h.Tx)
+	return h.c.Nodes[i].Rep.Abort(context.Background(), h.from, h.Tx)
 }
 
 // All runs the whole transaction at all holders that run and returns the

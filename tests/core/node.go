@@ -19,6 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/txn"
@@ -102,7 +103,7 @@ func (n *Node) Open(rc replica.Config) error {
 	lc := c.LogConfig(n.Host, rc.Incarnation)
 	tx, err := n.Store.Begin(context.Background(), store.ReadOnly)
 	c.Must(err)
-	g, err := replica.ReadGeneration(tx)
+	g, err := state.ReadGeneration(tx)
 	c.Must(errors.Join(err, tx.Abort()))
 	lc.Generation = g.Number
 	if n.Log, err = commitlog.Open(context.Background(), lc); err != nil {

@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/tests/cluster"
 )
 
@@ -100,7 +100,7 @@ func (d *drill) backup() {
 	rebuild := func(ctx context.Context, keep string) ([]byte, error) {
 		for {
 			out, err := d.c.Ctl(ctx, "log", "rebuild", "--dir", d.c.Layout().Dir, "--with", safe("operator.key"), "--keep-token", keep).CombinedOutput()
-			if err == nil || !bytes.Contains(out, []byte(rescue.ErrNotOpen.Error())) { // else a node still reads its backup
+			if err == nil || !bytes.Contains(out, []byte(recovery.ErrNotOpen.Error())) { // else a node still reads its backup
 				return out, err
 			}
 		}

@@ -26,6 +26,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/kafka"
@@ -60,7 +61,7 @@ func TestGuest(t *testing.T) {
 	others.scram("dsv", password)
 
 	o := setup.Options{Dir: filepath.Join(dir, "cluster"), Timeout: time.Minute, Topology: topology(t, k.SASLBrokers())}
-	o.Topology.Log.Kafka = node.KafkaConfig{TopicPrefix: prefix, CA: filepath.Join(dir, "ca.crt"), Mechanism: "SCRAM-SHA-512", User: "dsv", PasswordFile: file(t, dir, "wrong", "guess\n")}
+	o.Topology.Log.Kafka = config.KafkaConfig{TopicPrefix: prefix, CA: filepath.Join(dir, "ca.crt"), Mechanism: "SCRAM-SHA-512", User: "dsv", PasswordFile: file(t, dir, "wrong", "guess\n")}
 	lay := setup.Layout{Dir: o.Dir}
 	// says runs init until its error has these words, or until it succeeds where none are given:
 	// Kafka takes its time to apply what it has acknowledged.
@@ -99,7 +100,7 @@ func TestGuest(t *testing.T) {
 	others.deny(kadm.OpWrite)
 	says("no ACL allows Write on topic " + prefix + "prod.log")
 	for _, keeper := range o.Topology.Keepers.Keepers {
-		c := node.DefaultKeeperConfig()
+		c := config.DefaultKeeperConfig()
 		c.Listen, c.Identity = keeper.Addr, setup.Identity(lay.Keeper(keeper.Keeper))
 		id, err := c.Load()
 		if err != nil {
@@ -112,17 +113,17 @@ func TestGuest(t *testing.T) {
 		go func() { _ = s.Run(ctx) }()
 	}
 	said := &lines{all: make(chan string, 1000)}
-	ways := map[dsv.NodeID]func(*node.LogConfig){
-		"n1": func(l *node.LogConfig) { l.Kafka.Mechanism = "SCRAM-SHA-256" },
-		"n2": func(l *node.LogConfig) { l.Kafka.Mechanism = "PLAIN" },
-		"n3": func(l *node.LogConfig) {
+	ways := map[dsv.NodeID]func(*config.LogConfig){
+		"n1": func(l *config.LogConfig) { l.Kafka.Mechanism = "SCRAM-SHA-256" },
+		"n2": func(l *config.LogConfig) { l.Kafka.Mechanism = "PLAIN" },
+		"n3": func(l *config.LogConfig) {
 			l.Brokers = k.TLSBrokers()
-			l.Kafka = node.KafkaConfig{TopicPrefix: prefix, CA: l.Kafka.CA, Cert: filepath.Join(dir, "dsv.crt"), Key: filepath.Join(dir, "dsv.key")}
+			l.Kafka = config.KafkaConfig{TopicPrefix: prefix, CA: l.Kafka.CA, Cert: filepath.Join(dir, "dsv.crt"), Key: filepath.Join(dir, "dsv.key")}
 		},
 	}
 	var nodes []*node.Node
 	for _, m := range o.Topology.Nodes {
-		cfg, err := node.LoadConfig(lay.NodeConfig(m.ID), nil)
+		cfg, err := config.Load(lay.NodeConfig(m.ID), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -227,7 +228,7 @@ func TestGuest(t *testing.T) {
 }
 
 func topology(t *testing.T, brokers []string) setup.Topology {
-	top := setup.Topology{Cluster: node.ClusterConfig{Name: "prod"}, Log: node.LogConfig{Brokers: brokers, Partitions: 2, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	top := setup.Topology{Cluster: config.ClusterConfig{Name: "prod"}, Log: config.LogConfig{Brokers: brokers, Partitions: 2, TLS: true}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	var held []net.Listener // until all ports are known, so that no two are equal
 	port := func() int {
 		l, err := net.Listen("tcp", "127.0.0.1:0")

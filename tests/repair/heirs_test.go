@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -17,7 +18,7 @@ import (
 func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 	var log advice
 	bubble(t, core.Options{Nodes: 6, Strangers: 1, Partitions: 1, Repair: true, Log: &log}, func(t *testing.T, c *core.Cluster) {
-		old, heir, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], replica.Lost{Path: path("K"), Version: 1}
+		old, heir, other, lost := c.Nodes[0], c.Nodes[5], c.Nodes[1], state.ShardRef{Path: path("K"), Version: 1}
 		put(t, old, "K", "v")
 		settle(c)
 		appoint(c, old, heir)
@@ -41,7 +42,7 @@ func TestAnOwnerAndItsHeirCopyTheirShard(t *testing.T) {
 		for _, from := range []*core.Node{old, heir} {
 			for i := range 8 {
 				stores := map[int]dsv.StoreID{ranks[i&1]: []*core.Node{from, other}[i>>1&1].Rep.StoreID()}
-				parts, _ := from.Rep.Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Lost: []replica.Lost{lost}})
+				parts, _ := from.Rep.Help(ctx, other.ID, replica.HelpRequest{Rank: ranks[i>>2], Stores: stores, Lost: []state.ShardRef{lost}})
 				if slices.ContainsFunc(parts, func(p *replica.Part) bool { return len(p.GetPart()) > 0 }) {
 					t.Errorf("question %d: %s gives its shard to another rank", i, from.ID)
 				}
@@ -86,7 +87,7 @@ func TestAnOwnerAndItsHeirCountOnce(t *testing.T) {
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(20 * time.Second)
 		lose(c, versionSet(c, "K", w.Version), 2)
-		c.Must(c.Nodes[2].Rep.NoteHoles(ctx, replica.Lost{Path: path("K"), Version: w.Version}))
+		c.Must(c.Nodes[2].Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: w.Version}))
 		if time.Sleep(time.Minute); c.Nodes[2].Rep.Stats().Holes != 1 {
 			t.Error("it has no hole")
 		}

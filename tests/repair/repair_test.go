@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
@@ -94,7 +95,7 @@ func TestWrongShardIsRepaired(t *testing.T) {
 		wrong := bytes.Clone(before[n.Rank(path("K").NS)])
 		wrong[len(wrong)-1] ^= 1
 		v, _ := c.Version(0, path("K"), 1)
-		c.Must(n.Rep.Refill(ctx, []replica.Remade{{Lost: replica.Lost{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
+		c.Must(n.Rep.Refill(ctx, []replica.Remade{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
 		lose(c, v.ShareSet, asked(c, 2)[1])
 		get(t, c.Nodes[0], "K", "v", 1)
 		again(c, "K", before)
@@ -230,7 +231,7 @@ func TestWhatIsLostForGood(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
-		c.Must(c.Nodes[1].Rep.Refill(ctx, []replica.Remade{{Lost: replica.Lost{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
+		c.Must(c.Nodes[1].Rep.Refill(ctx, []replica.Remade{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
 			holes, _, err := n.Rep.Holes(0, nil, 10)
 			c.Must(err)
@@ -271,7 +272,7 @@ func TestLyingHelper(t *testing.T) {
 			}
 			for range 2 {
 				lose(c, versionSet(c, "K", 1), 0)
-				c.Must(c.Nodes[0].Rep.NoteHoles(ctx, replica.Lost{Path: path("K"), Version: 1}))
+				c.Must(c.Nodes[0].Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 				time.Sleep(5 * time.Second)
 				all(t, c, 1)
 			}
@@ -290,7 +291,7 @@ func TestManyHolders(t *testing.T) {
 		for i, n := range c.Nodes {
 			if n.Rank(path("K").NS) < 4 {
 				lose(c, versionSet(c, "K", 1), i)
-				c.Must(n.Rep.NoteHoles(ctx, replica.Lost{Path: path("K"), Version: 1}))
+				c.Must(n.Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			}
 		}
 		all(t, c, 1)
@@ -310,7 +311,7 @@ func TestSilentHelper(t *testing.T) {
 		}
 		for _, limit := range []time.Duration{time.Minute, 2 * time.Second} { // once it is known, it costs no time
 			lose(c, versionSet(c, "K", 1), 0)
-			c.Must(c.Nodes[0].Rep.NoteHoles(ctx, replica.Lost{Path: path("K"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			began := time.Now()
 			all(t, c, 1)
 			if d := time.Since(began); d > limit {

@@ -16,7 +16,7 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/node"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -55,7 +55,7 @@ func TestNotDumpable(t *testing.T) {
 	}
 	h := theHouse(t)
 	dir, cred := lowly(t)
-	top := setup.Topology{Cluster: node.ClusterConfig{Name: "lowly"}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Log: node.LogConfig{Brokers: []string{"127.0.0.1:1"}, TLS: true}}
+	top := setup.Topology{Cluster: config.ClusterConfig{Name: "lowly"}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}, Log: config.LogConfig{Brokers: []string{"127.0.0.1:1"}, TLS: true}}
 	for i, id := range []dsv.NodeID{"n1", "n2", "n3"} {
 		top.Nodes = append(top.Nodes, setup.Node{ID: id, Host: "127.0.0.1", Ports: setup.Ports{API: 2 + 3*i}})
 	}

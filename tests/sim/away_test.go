@@ -14,7 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -36,21 +36,21 @@ func withQuorum(t *testing.T, q dsv.Quorum, partitions int, f func(*world)) {
 }
 
 // backup asks node i as dsvctl backup does.
-func (w *world) backup(i int) (h rescue.Header, err error) {
-	err = w.askAsAdmin(i).Backup(context.Background(), func(r *rescue.Reader) error { h = r.Header; return r.Copy(io.Discard, nil) })
+func (w *world) backup(i int) (h recovery.Header, err error) {
+	err = w.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { h = r.Header; return r.Copy(io.Discard, nil) })
 	return h, err
 }
 
-func (w *world) askAsAdmin(i int) *rescue.Node {
+func (w *world) askAsAdmin(i int) *recovery.Node {
 	c, err := people.ReadCluster(w.lay.PeopleCluster())
 	w.must(err)
 	text, err := os.ReadFile(w.lay.AdminToken())
 	w.must(err)
 	admin, err := auth.ParseToken(bytes.TrimSpace(text))
 	w.must(err)
-	conf, err := c.TLS(c.Nodes[i].ID, rescue.Protocol)
+	conf, err := c.TLS(c.Nodes[i].ID, recovery.Protocol)
 	w.must(err)
-	return &rescue.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
+	return &recovery.Node{ID: c.Nodes[i].ID, API: c.Nodes[i].API, TLS: conf, Cluster: c.ID, Author: admin.ID, Key: admin.Key(), Dial: w.net.DialFrom("operator")}
 }
 
 // A node that is told to stop cuts off a slow backup, and ends without an error. The backup must not pass for whole.
@@ -59,7 +59,7 @@ func TestStopDuringABackup(t *testing.T) {
 		for _, key := range []string{"K1", "K2", "K3"} {
 			w.put(0, simPath(key), strings.Repeat("v", dsv.MaxValue))
 		}
-		err := w.askAsAdmin(0).Backup(context.Background(), func(r *rescue.Reader) error {
+		err := w.askAsAdmin(0).Backup(context.Background(), func(r *recovery.Reader) error {
 			w.stopNode(0)
 			return r.Copy(io.Discard, nil)
 		})

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/reference"
 )
@@ -60,7 +61,7 @@ func (w *records) noOrphans(tx store.Txn, node dsv.NodeID, p dsv.Partition) erro
 	for _, v := range versions {
 		destroyed[string(v.ShareSet.AppendBinary(nil))] = v.Destroyed
 	}
-	return errors.Join(err, replica.EachOfShards(tx, p, func(piece *metapb.State) error {
+	return errors.Join(err, state.EachShardListChunk(tx, p, func(piece *metapb.State) error {
 		for _, row := range piece.Rows {
 			if gone, known := destroyed[string(row.Key)]; gone || !known && !w.skipped[node] {
 				return fmt.Errorf("I6: %s keeps a shard of %x; of a destroyed version: %v", node, row.Key, gone)
@@ -79,7 +80,7 @@ func (w *records) before(tx store.Txn, logScope string, rec commitlog.Record) {
 	if w.logs[logOf(rec)] == nil {
 		var rows []*metapb.Row
 		if store.Scan(tx, nil, func(r store.Row) error {
-			if replica.InState(rec.Partition, r.Key) {
+			if state.InSnapshot(rec.Partition, r.Key) {
 				rows = append(rows, &metapb.Row{Key: r.Key, Value: r.Value})
 			}
 			return nil

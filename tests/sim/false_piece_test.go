@@ -18,9 +18,9 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/replica"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
@@ -56,7 +56,7 @@ func unknownField(t *testing.T, dir string) {
 	st, id := badger.OpenMemory(), w.nodes[4].replica().ClusterID()
 	defer st.Close()
 	w.must(w.nodes[4].replica().View(func(tx store.Txn) error {
-		return replica.EachOfCopy(tx, func(p *metapb.State) error { return replica.AddRows(ctx, st, p) })
+		return state.EachBackupChunk(tx, func(p *metapb.State) error { return state.AddBackupChunk(ctx, st, p) })
 	}))
 	w.stopNode(4)
 	w.must(store.Transact(ctx, st, store.ReadWrite, store.Txn.Commit, func(tx store.Txn) error {
@@ -67,7 +67,7 @@ func unknownField(t *testing.T, dir string) {
 		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.At))))
 		return run.Flush()
 	}))
-	src := &rescue.Source{Store: st, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
+	src := &recovery.Source{Store: st, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
 	files := setup.Identity(w.lay.Node("n5"))
 	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	w.must(err)
@@ -87,19 +87,19 @@ func unknownField(t *testing.T, dir string) {
 				if err != nil {
 					return
 				}
-				if q.Want != rescue.State && q.Want != rescue.Tail {
+				if q.Want != recovery.State && q.Want != recovery.Tail {
 					r, _ := src.Report()
 					_ = q.Send(json.Marshal(r))
 					return
 				}
 				_ = src.Rows(ctx, q.Want, q.Partition, func(p *metapb.State) error {
 					b, err := proto.Marshal(p)
-					if q.Want == rescue.State && q.Partition == 0 {
+					if q.Want == recovery.State && q.Partition == 0 {
 						b = append(b, 0x78, 1) // field 15 = 1
 					}
 					return q.Send(b, err)
 				})
-			}(tls.Server(raw, &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{rescue.Protocol}}))
+			}(tls.Server(raw, &tls.Config{Certificates: []tls.Certificate{cert}, NextProtos: []string{recovery.Protocol}}))
 		}
 	}()
 

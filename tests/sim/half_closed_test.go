@@ -14,10 +14,10 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -25,7 +25,7 @@ import (
 func (w *world) logConfig(from string, generation int) commitlog.Config {
 	top, err := setup.LoadTopology(w.lay.Topology())
 	w.must(err)
-	cfg, _, err := (&node.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
+	cfg, _, err := (&config.Config{Cluster: top.Cluster, Log: top.Log}).LogClient(nil)
 	w.must(err)
 	cfg.Key, err = identity.ReadKeyFile(w.lay.LogKey())
 	w.must(err)
@@ -47,7 +47,7 @@ func (w *world) closeOnly(ps ...dsv.Partition) {
 	w.must(err)
 	for _, p := range ps {
 		for range 5 { // each node appends it
-			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
+			w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: last}}, p))
 		}
 	}
 	w.must(l.Close())

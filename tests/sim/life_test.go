@@ -21,7 +21,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -352,7 +352,7 @@ func (l *life) backUp(id dsv.NodeID) (file string) {
 	l.must(err)
 	var b bytes.Buffer
 	n := l.askAsAdmin(slices.IndexFunc(c.Nodes, func(n people.Node) bool { return n.ID == id }))
-	l.must(n.Backup(context.Background(), func(r *rescue.Reader) error { return r.Copy(&b, nil) }))
+	l.must(n.Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
 	file = filepath.Join(l.dir, fmt.Sprint(len(l.steps), ".dsvbackup"))
 	l.must(os.WriteFile(file, b.Bytes(), 0o600))
 	return file

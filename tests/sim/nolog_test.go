@@ -282,11 +282,11 @@ func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
 		time.Sleep(70 * time.Second)
 		rep := w.nodes[4].replica()
 		settings := rep.Applied(commitlog.Control)
-		w.must(rep.CutOff())
+		w.must(rep.CheckIsolation())
 		w.closeOnly(1)
 		time.Sleep(time.Second)
-		if rep.CutOff() == nil || rep.Applied(commitlog.Control) != settings {
-			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.CutOff(), settings, rep.Applied(commitlog.Control))
+		if rep.CheckIsolation() == nil || rep.Applied(commitlog.Control) != settings {
+			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.CheckIsolation(), settings, rep.Applied(commitlog.Control))
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
@@ -79,7 +79,7 @@ func TestTooFewPartitionsInAFile(t *testing.T) {
 		cfg.Partitions = 2
 		empty := badger.OpenMemory()
 		defer func() { _ = empty.Close() }()
-		if _, err := rescue.Follow(context.Background(), empty, cfg, w.log); !strings.Contains(fmt.Sprint(err), "log.partitions") {
+		if _, err := recovery.Follow(context.Background(), empty, cfg, w.log); !strings.Contains(fmt.Sprint(err), "log.partitions") {
 			w.t.Errorf("a new disk says: %v", err)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -65,7 +65,7 @@ func TestARivalOfTheFirstConfigSpoilsOnlyOneRebuild(t *testing.T) {
 						w.must(err)
 						defer l.Close()
 						for _, c := range w.rivals(top, restored) {
-							w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, p))
+							w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: c}}, p))
 						}
 					}}
 					if w.rebuildLog(said, setup.Rebuilding{Close: true}) == nil {

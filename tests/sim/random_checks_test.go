@@ -10,6 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
@@ -124,7 +125,7 @@ func (r *run) checkEnd() {
 			}
 			if st := rep.Stats(); !rep.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
-					s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.Sound(), rep.Current(), r.places())
+					s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.CheckPartitions(), rep.Current(), r.places())
 			}
 		}
 		for p := range dsv.Partition(r.partitions) {
@@ -169,9 +170,9 @@ func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 		rank, err2 := rep.Rank(v.Path.NS)
 		switch sum := shard.Digest(a.Shard); {
 		case err1 != nil || err2 != nil || v.Destroyed:
-		case a.State == replica.ShardGood && !bytes.Equal(sum[:], v.Digests[rank]):
+		case a.State == state.ShardGood && !bytes.Equal(sum[:], v.Digests[rank]):
 			r.t.Fatalf("I12: the shard that %s has of version %d of %s does not fit its digest", s.id, v.Number, v.Path)
-		case a.State != replica.ShardGood && r.intact[s] && !s.leaving && slices.Contains(v.Holders, uint32(rank)):
+		case a.State != state.ShardGood && r.intact[s] && !s.leaving && slices.Contains(v.Holders, uint32(rank)):
 			r.must(rep.View(func(tx store.Txn) error {
 				now, ok, err := meta.LookupVersion(tx, p, v.Path, v.Number) // it may have been destroyed meanwhile
 				if err == nil && ok && !now.Destroyed {
@@ -188,7 +189,7 @@ func (r *run) checkShards(v meta.Version) {
 	for _, s := range r.nodes {
 		if slices.Contains(holders, s.id) {
 			a, err := s.replica().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
-			if good++; err != nil || a.State != replica.ShardGood {
+			if good++; err != nil || a.State != state.ShardGood {
 				r.t.Fatalf("I5: %s says that it is whole, and its shard of version %d of %s is %v: %v", s.id, v.Number, v.Path, a.State, err)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/core"
 	"google.golang.org/protobuf/proto"
@@ -66,7 +66,7 @@ func replacedThief(w *world) func(generation int, makeTopics bool, level uint32)
 		two, err := fork.Sign(stolen, first)
 		w.must(err)
 		for _, pb := range []*metapb.Config{one, two} {
-			w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control))
+			w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control))
 		}
 	}
 }
@@ -110,7 +110,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 				defer close(done)
 				defer l.Close()
 				var all []*metapb.Config
-				_ = rescue.Read(ctx, l, time.Minute, func(r commitlog.Record, m *metapb.Record) (bool, error) {
+				_ = recovery.Read(ctx, l, time.Minute, func(r commitlog.Record, m *metapb.Record) (bool, error) {
 					if r.Partition == 0 && m.GetConfig() != nil {
 						all = append(all, m.GetConfig())
 					}
@@ -124,7 +124,7 @@ func TestARebuildAfterASplicedHistory(t *testing.T) {
 				doc := all[3].GetDocument()
 				p4 := &metapb.Config{Document: doc, Signature: proof.Sign(stolen, proof.Config, first.ClusterID, f3.Sum[:], doc)}
 				for _, pb := range []*metapb.Config{p2, p3, p4} {
-					_ = rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control)
+					_ = recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, commitlog.Control)
 				}
 			}()
 		}}
@@ -160,7 +160,7 @@ func TestAThiefsConfigInOnePartition(t *testing.T) {
 		l, err := commitlog.Open(ctx, w.logConfig("thief", 0))
 		w.must(err)
 		defer l.Close()
-		w.must(rescue.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, 0))
+		w.must(recovery.Append(ctx, l, &metapb.Record{Body: &metapb.Record_Config{Config: pb}}, 0))
 		time.Sleep(10 * time.Second)
 		tool, key := w.openTool(io.Discard)
 		defer tool.Close()

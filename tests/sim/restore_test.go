@@ -16,7 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/backup"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/people"
-	"github.com/dsvault/dsv/internal/rescue"
+	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -99,7 +99,7 @@ func (w *world) restoreAndLose(lose func()) (dsv.Secret, error) {
 	var files []string
 	for i := range w.nodes {
 		var b bytes.Buffer
-		w.must(w.askAsAdmin(i).Backup(context.Background(), func(r *rescue.Reader) error { return r.Copy(&b, nil) }))
+		w.must(w.askAsAdmin(i).Backup(context.Background(), func(r *recovery.Reader) error { return r.Copy(&b, nil) }))
 		files = append(files, filepath.Join(w.dir, fmt.Sprint(i, ".dsvbackup")))
 		w.must(os.WriteFile(files[i], b.Bytes(), 0o600))
 	}

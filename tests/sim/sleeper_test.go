@@ -101,7 +101,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			for _, s := range w.nodes[:count] {
 				if !s.whole() {
 					if r := s.replica(); r != nil {
-						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Ready(), r.Sound(), r.Stats().Holes)
+						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Ready(), r.CheckPartitions(), r.Stats().Holes)
 					}
 					return fmt.Errorf("%s has no replica", s.id)
 				}

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/replica"
@@ -88,8 +89,8 @@ func (w *world) tryBoot(s *slot, newLog bool) error {
 	defer func(f files) { s.until, s.freezeIn = f.until, f.freezeIn }(s.files)
 	s.until, s.freezeIn = time.Time{}, 0 // these hit the store, which opens later
 	host, data := s.host, s.data
-	file := func() (node.Config, error) {
-		cfg, err := node.LoadConfig(w.lay.NodeConfig(s.id), nil)
+	file := func() (config.Config, error) {
+		cfg, err := config.Load(w.lay.NodeConfig(s.id), nil)
 		cfg.API.Listen, cfg.Peer.Listen, cfg.Gossip.Listen = host+":8400", host+":8401", host+":8402"
 		cfg.Limits.FreeFloorBytes, cfg.Limits.BallastBytes, cfg.Node.DataDir = 0, 0, data
 		if exact {

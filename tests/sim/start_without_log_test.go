@@ -32,7 +32,7 @@ func TestTwoOthersTellOfARevocation(t *testing.T) {
 			w.start(i)
 		}
 		time.Sleep(time.Minute)
-		if w.nodes[3].replica().Judging() == nil || w.nodes[4].replica().Judging() == nil {
+		if w.nodes[3].replica().CanAuthenticate() == nil || w.nodes[4].replica().CanAuthenticate() == nil {
 			w.t.Error("they go by tokens that may be revoked")
 		}
 		w.healLog()
@@ -135,7 +135,7 @@ func TestANewDiskWaitsForTheControlTopic(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if r := w.nodes[4].replica(); !r.CurrentStore(0, "n5", r.StoreID()) || r.ConfigOf(commitlog.Control).Generation > 0 {
 			w.t.Error("this shows nothing: it has not joined, or has read the control topic")
-		} else if r.Judging() == nil {
+		} else if r.CanAuthenticate() == nil {
 			w.t.Error("it goes by the tokens from before this log")
 		}
 		fault.Remove()

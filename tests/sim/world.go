@@ -25,10 +25,10 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/memnet"
 )
@@ -79,8 +79,8 @@ func (w *world) build(t *testing.T, dir string, out io.Writer) {
 	w.log = slog.New(slog.NewMultiHandler(slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn}),
 		slog.NewTextHandler(io.Discard, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: w.showLogged})))
 	w.startBroker()
-	w.topo = setup.Topology{Cluster: node.ClusterConfig{Name: "sim"}, Quorum: dsv.Quorum{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
-		Log: node.LogConfig{Brokers: w.broker.Addrs(), Partitions: w.partitions, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
+	w.topo = setup.Topology{Cluster: config.ClusterConfig{Name: "sim"}, Quorum: dsv.Quorum{N: w.quorum.N, K: w.quorum.K, W: w.quorum.W},
+		Log: config.LogConfig{Brokers: w.broker.Addrs(), Partitions: w.partitions, Keep: 8 * time.Second}, Keepers: dsv.KeeperSet{Threshold: 2}}
 	for i := range w.quorum.N {
 		s := w.newSlot(i)
 		w.topo.Nodes, w.nodes = append(w.topo.Nodes, s.described()), append(w.nodes, s)

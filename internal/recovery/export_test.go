@@ -1,0 +1,10 @@
+package recovery
+
+import "io"
+
+// SendBackup and CloseLog are what a node answers.
+func (s *Source) SendBackup(w io.Writer) error  { return s.sendBackup(w) }
+func (s *Source) CloseLog(conn io.Reader) error { return s.close(conn) }
+
+// WriteFrame writes what somebody sends.
+func WriteFrame(w io.Writer, b []byte) error { return writeFrame(w, b) }

@@ -1,0 +1,196 @@
+package recovery_test
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/peer"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+	"google.golang.org/protobuf/proto"
+)
+
+// A node gives the state for a new log. With keys of its own in another's store it could take the masks off
+// the parts of shards, or sign in that one's name.
+func TestForeignKeysInAState(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		liar := c.Nodes[3].Keys()
+		for name, change := range map[string]func(*metapb.StoreEntry){
+			"nothing":  func(*metapb.StoreEntry) {},
+			"mask key": func(s *metapb.StoreEntry) { s.MaskKey = liar.Mask.PublicKey().Bytes() },
+			"store id": func(s *metapb.StoreEntry) { s.StoreId = liar.ID[:] },
+		} {
+			c.Nodes[0].View(func(tx store.Txn) (err error) {
+				row, stores := &metapb.Row{Key: append(meta.Prefix(0), 'j')}, new(metapb.StoresRow)
+				row.Value, _ = tx.Get(row.Key)
+				c.Must(proto.Unmarshal(row.Value, stores))
+				change(stores.Stores[0])
+				row.Value, _ = proto.Marshal(stores)
+				configs, err := control.Configs(tx)
+				if _, err := state.ValidateChunk(0, &metapb.State{Rows: []*metapb.Row{row}}, configs, c.Config(), c.Config().Generation+1); (err == nil) != (name == "nothing") {
+					t.Errorf("%s is changed: %v", name, err)
+				}
+				return err
+			})
+		}
+	})
+}
+
+// The operator gives a stolen node a new key. Its store counts no more, and the others go on.
+func TestNewKeyEndsTheStore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		stolen, binding := c.Nodes[4].Rep, make([]byte, 32)
+		next, fresh := c.Config(), core.NewStore().ID
+		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
+		c.Enforce(next, commitlog.Control, 0)
+		time.Sleep(time.Second)
+		if err := c.Nodes[0].Rep.Admit("n5", binding, stolen.Hello(binding).Stores); err == nil || stolen.Err() == nil {
+			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Err())
+		}
+		write(c, "K", "v", c.Nodes[:4]...)
+	})
+}
+
+// Two nodes take the state from a new log while a third is off. They keep their directories, so nobody
+// has to wait for the third.
+func TestRebuildWithOneOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Repair: true})
+		write(c, "K", "old", c.Nodes...)
+		for _, i := range []int{4, 1, 2} {
+			c.Nodes[i].Stop()
+		}
+		c.Tick(0)
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		begin(c, 0).fill(c, c.Nodes[0].Store)
+		for _, n := range c.Nodes[:4] {
+			follow(c, n)
+			n.Start()
+		}
+		c.Eventually(time.Minute, func() error {
+			if err := c.Nodes[0].Rep.Ready(); err != nil {
+				return err
+			}
+			_, err := c.Nodes[0].Put(core.Path("app", "K"), "new")
+			return err
+		})
+	})
+}
+
+// One small question must not make a helper fill its memory.
+func TestHelpHasALimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{})
+		write(c, "K", strings.Repeat("x", dsv.MaxValue), c.Nodes...)
+		time.Sleep(time.Second)
+		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
+		for i, n := range c.Nodes[:3] {
+			q.Stores[i] = n.Rep.StoreID()
+		}
+		for range peer.MaxLost {
+			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
+		}
+		parts, err := c.Nodes[0].Rep.Help(ctx, "n5", q)
+		size := 0
+		for _, p := range parts {
+			size += len(p.GetPart())
+		}
+		if err != nil || size == 0 || size > 2*replica.HelpBytes {
+			t.Errorf("an answer of %d bytes, %v", size, err)
+		}
+	})
+}
+
+// An heir finds too few helpers while two disks are filled. It tries again soon, not a day later.
+func TestHeirTriesAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := core.New(t, core.Options{Nodes: 6, Strangers: 1})
+		write(c, "K", "v", c.Nodes[:5]...)
+		time.Sleep(time.Second)
+		for _, n := range c.Nodes[3:5] {
+			n.Wipe()
+			n.Start()
+			n.Ready()
+		}
+		heir := c.Nodes[5]
+		next, _, err := c.Invite(heir).Appoint("n1", heir.ID)
+		c.Must(err)
+		c.Enforce(next, commitlog.Control, 0)
+		heir.Start()
+		heir.Ready()
+		heir.Repair.Start()
+		time.Sleep(5 * time.Second)
+		c.Nodes[3].Repair.Start()
+		c.Nodes[4].Repair.Start()
+		time.Sleep(20 * time.Second)
+		if h, _, _ := heir.Rep.Holes(0, nil, 9); len(h) > 0 {
+			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Whole(), c.Nodes[4].Rep.Whole(), time.Until(h[0].Due))
+		}
+	})
+}
+
+// A state has a store that its member's present key has not signed. It ends where the new log begins.
+func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		tx, err := c.Nodes[0].Store.Begin(ctx, store.ReadWrite)
+		c.Must(err)
+		defer func() { _ = tx.Abort() }()
+		key, row := append(meta.Prefix(0), 'j'), new(metapb.StoresRow)
+		b, _ := tx.Get(key)
+		c.Must(proto.Unmarshal(b, row))
+		row.Stores[3].MaskKey = row.Stores[0].MaskKey
+		b, _ = proto.Marshal(row)
+		c.Must(tx.Put(key, b))
+		next := c.Config()
+		next.Generation, next.Places = 1, []meta.Place{{Next: 1}, {Next: 1}}
+		pb, err := next.Sign(c.Operator, c.Config())
+		c.Must(err)
+		_, err = meta.NewRun(tx).Apply(meta.Input{Offset: dsv.LogPlaces, Record: &metapb.Record{Body: &metapb.Record_Config{Config: pb}}})
+		c.Must(err)
+		if stores, err := meta.Stores(tx, 0); err != nil || !stores["n4"].Ended || stores["n1"].Ended {
+			t.Errorf("%+v, %v", stores, err)
+		}
+	})
+}
+
+// A node that is cut off from Kafka gives no backup that looks fresh. If Kafka is away for all, it gives one.
+func TestNoStaleBackup(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		backup := func(n *core.Node) error {
+			s := recovery.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
+				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+			var b bytes.Buffer
+			c.Must(s.SendBackup(&b))
+			_, err := recovery.NewReader(&b)
+			return err
+		}
+		c.CutLog(0)
+		write(c, "K", "v", c.Nodes[1:]...)
+		time.Sleep(time.Minute)
+		for i := range c.Nodes {
+			c.CutLog(i)
+		}
+		c.Hear(15)
+		if stale, good := backup(c.Nodes[0]), backup(c.Nodes[1]); stale == nil || good != nil {
+			t.Errorf("the node that lags says %v, and another one %v", stale, good)
+		}
+	})
+}

@@ -1,0 +1,52 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/core"
+)
+
+// judged returns what dsvctl log rebuild says to the state of partition 0 at a node, when it makes log 2.
+func judged(c *core.Cluster, n *core.Node) (verdict error) {
+	view(c, n.Store, func(tx store.Txn) error {
+		configs, err := control.Configs(tx)
+		c.Must(err)
+		list := meta.WriteChain(configs)
+		_, now, err := meta.ReadChain(list, c.Config().ClusterID)
+		c.Must(err)
+		sums, err := state.SnapshotSums(tx, 0, state.NoPause)
+		verdict = state.EachChunk(tx, 0, sums, func(piece *metapb.State) error {
+			_, err := state.ValidateChunk(0, piece, configs, now, 2)
+			return err
+		})
+		return err
+	})
+	return verdict
+}
+
+// The nodes have read the first record of a new log, and none of its CONFIGs, when it is lost.
+func TestNewLogLostBeforeItsConfig(t *testing.T) {
+	bubble(t, func(c *core.Cluster) {
+		write(c, "K", "v", c.Nodes...)
+		for _, n := range c.Nodes {
+			n.Stop()
+		}
+		m := begin(c, 0)
+		c.AppendAs(m.Log, 0, &metapb.Record{Body: &metapb.Record_Tick{Tick: &metapb.Tick{}}})
+		for _, n := range c.Nodes {
+			c.Must(state.SetGeneration(ctx, n.Store, state.Generation{Number: 1, Whole: true}, false))
+			n.Start()
+			n.Applied(0, dsv.LogPlaces)
+			n.Stop()
+			if err := judged(c, n); err != nil {
+				t.Errorf("%s: %v", n.ID, err)
+			}
+		}
+	})
+}

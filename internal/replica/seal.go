@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"crypto/cipher"
+	"crypto/hkdf"
+	"crypto/rand"
+	"crypto/sha256"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/state"
+)
+
+// sealer encrypts shard rows with AES-256-GCM. Each row has its own key,
+// HKDF-SHA256(base, salt, share set, rank), which is used once, so the nonce is zero. A
+// row is the version 1, the salt (16 bytes), the ciphertext and the tag. It opens only for
+// the same node, share set, rank and path.
+//
+// The path matters for access: a caller's rights are checked for a path, and every node
+// knows all share sets from the log. Without the path in the row, whoever may read one
+// secret could ask for the shards of all others.
+type sealer struct {
+	base []byte // derived from the node's root key
+	node dsv.NodeID
+}
+
+const saltSize = 16
+
+func (s *sealer) aead(salt []byte, path dsv.Path, set dsv.ShareSet, rank int) (gcm cipher.AEAD, aad []byte) {
+	info := make([]byte, 0, saltSize+dsv.ShareSetSize+1+len(path.NS.String())+len(path.Key.String())+2+len(s.node))
+	info = append(info, salt...)
+	info = set.AppendBinary(info)
+	info = append(info, byte(rank))
+	key := crypt.Must(hkdf.Expand(sha256.New, s.base, string(info), 32))
+	defer clear(key)
+	return crypt.GCM(key), append(state.AppendPath(info[saltSize:], path), s.node...)
+}
+
+var zeroNonce [12]byte
+
+func (s *sealer) seal(path dsv.Path, set dsv.ShareSet, rank int, shard []byte) []byte {
+	row := make([]byte, 1+saltSize, 1+saltSize+len(shard)+16)
+	row[0] = 1
+	_, _ = rand.Read(row[1:])
+	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
+	return gcm.Seal(row, zeroNonce[:], shard, aad)
+}
+
+// open fails for a row that is damaged, was moved, or belongs to another path.
+func (s *sealer) open(path dsv.Path, set dsv.ShareSet, rank int, row []byte) ([]byte, error) {
+	if len(row) < 1+saltSize+16 || row[0] != 1 {
+		return nil, state.ErrRow
+	}
+	gcm, aad := s.aead(row[1:1+saltSize], path, set, rank)
+	return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)
+}
