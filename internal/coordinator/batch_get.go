@@ -122,7 +122,7 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 }
 
 // batchShare is the least that each read of a batch takes of the caller's share: a holder takes only so many requests of this node.
-const batchShare = maxShare / 128
+const batchShare = maxTransit / 128
 
 // rebuild adds its value to f. index is that of its question, from 1.
 func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {

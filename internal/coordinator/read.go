@@ -121,7 +121,7 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 		return result{}, r.tooFew(up)
 	}
 	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones
-		release, err := takeShare(ctx, &c.reads, q.by.Caller.ID, int64(size))
+		release, err := acquireTransit(ctx, &c.reads, q.by, int64(size))
 		if err != nil {
 			return result{}, err
 		}

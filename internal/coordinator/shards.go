@@ -48,7 +48,7 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 
 func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.Number, ShareSet: v.ShareSet.String()}
-	if release, err := takeShare(ctx, &c.reads, s.Caller.ID, int64(v.PaddedSize/c.rep.Quorum().K)); err == nil { // holders decrypt the shard
+	if release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K)); err == nil { // holders decrypt the shard
 		defer release()
 	}
 	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))

@@ -107,7 +107,7 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 	for _, op := range todo.Ops {
 		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
 	}
-	release, err := takeShare(ctx, &c.writes, s.Caller.ID, min(size, maxShare))
+	release, err := acquireTransit(ctx, &c.writes, s, min(size, maxTransit))
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}

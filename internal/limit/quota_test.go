@@ -1,6 +1,9 @@
 package limit
 
-import "testing"
+import (
+	"strconv"
+	"testing"
+)
 
 // However many callers take all they can, the next one gets some.
 func TestShare(t *testing.T) {
@@ -19,5 +22,19 @@ func TestShare(t *testing.T) {
 	s.Release("a", 512)
 	if !s.Take("d", 200, 1024) || s.Take("a", 400, 1024) || s.Used() != 256+128+64+200 {
 		t.Errorf("%d are in use: %v", s.Used(), s.of)
+	}
+}
+
+func TestQuotaForgetsCallersThatHoldNothing(t *testing.T) {
+	var q Quota
+	for i := range 10_000 {
+		caller := strconv.Itoa(i)
+		if q.Take(caller, 11, 10) || !q.Take(caller, 0, 10) || !q.Take(caller, 5, 10) {
+			t.Fatalf("caller %d does not find the whole amount free", i)
+		}
+		q.Release(caller, 5)
+	}
+	if len(q.of) != 0 || q.Used() != 0 {
+		t.Errorf("%d callers are left, and hold %d", len(q.of), q.Used())
 	}
 }

@@ -1,0 +1,87 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/limit"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+const (
+	// maxTransit is how many bytes one caller may have in transit to each holder, and as many from it.
+	// It is half of what the queue of a connection takes.
+	maxTransit = 8 << 20
+	// maxRest bounds the pause between two turns of one caller.
+	maxRest = 2 * time.Second
+)
+
+// errBusy ends a request that ran out of time behind other requests of the same token.
+var errBusy = &dsv.Error{
+	Kind:       dsv.KindTooMany,
+	Code:       dsv.CodeTooMany,
+	Detail:     "this token has too much under way at this node: send the same request again",
+	RetryAfter: time.Second,
+}
+
+// acquireTransit waits until the caller may have so many more bytes in transit in one direction.
+func acquireTransit(ctx context.Context, direction *limit.Queue, s *Session, bytes int64) (release func(), _ error) {
+	release, err := direction.Acquire(ctx, s.Caller.ID, bytes, maxTransit)
+	if err != nil {
+		return nil, errBusy
+	}
+	return release, nil
+}
+
+// Turn waits until the caller may do CPU-heavy work. Call end when the work is done. The token's next turn
+// begins after a pause as long as this turn, in whole milliseconds and 2 s at most. So a token gets about
+// half a processor, and never more than one.
+func (c *Coordinator) Turn(ctx context.Context, s *Session) (end func(), _ error) {
+	return c.turn(ctx, s.Caller.ID)
+}
+
+// turn is Turn for a named queue. With an error, end does nothing.
+func (c *Coordinator) turn(ctx context.Context, queue string) (end func(), _ error) {
+	unlock, err := c.cpu.Lock(ctx, queue)
+	if err != nil {
+		return func() {}, errBusy
+	}
+	began := time.Now()
+	return func() {
+		rest := min(time.Since(began).Truncate(time.Millisecond), maxRest)
+		time.AfterFunc(rest, unlock)
+	}, nil
+}
+
+// view calls f with a snapshot of the store. The first freeScans scans run at once. Later scans run in a
+// turn of the named queue, and fail with ErrLate once ctx has ended.
+func (c *Coordinator) view(ctx context.Context, queue string, freeScans int, f func(store.Txn) error) error {
+	end := func() {}
+	defer func() { end() }()
+	return c.rep.View(func(tx store.Txn) error {
+		return f(pacedTxn{tx, func() (err error) {
+			freeScans--
+			switch {
+			case freeScans < 0 && ctx.Err() != nil:
+				err = ErrLate
+			case freeScans == -1:
+				end, err = c.turn(ctx, queue)
+			}
+			return err
+		}})
+	})
+}
+
+// pacedTxn is a transaction whose scans beforeScan can delay or refuse.
+type pacedTxn struct {
+	store.Txn
+	beforeScan func() error
+}
+
+func (t pacedTxn) Scan(prefix []byte, page store.Page) ([]store.Row, bool, error) {
+	if err := t.beforeScan(); err != nil {
+		return nil, false, err
+	}
+	return t.Txn.Scan(prefix, page)
+}
