@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Follows docs/KUBERNETES.md on a real Kubernetes of one machine (machine.sh), as root on Debian. Kubernetes comes
-# from conda-forge, by micromamba; K8S names a folder that has it already. DSV's own broker stands in for Kafka.
+# Follows docs/install/kubernetes.md and docs/operate/kubernetes.md on a real Kubernetes of one machine (machine.sh),
+# as root on Debian. Kubernetes comes from conda-forge, by micromamba; K8S names a folder that has it already.
+# DSV's own broker stands in for Kafka.
 set -Eeuo pipefail
 repo=$(cd "$(dirname "$0")/../.." && pwd)
 work=$(mktemp -d) machine=
@@ -23,8 +24,8 @@ export DSV_ADDR=https://prod.dsv.svc:8400 DSV_CA=prod/ca/ca.crt DSV_TOKEN_FILE=p
 images
 power_on
 
-# The commands of the page, as it has them: its blocks that begin with the comment $1.
-page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo/docs/KUBERNETES.md" | grep .; }
+# Prints the code block of the two pages that begins with the comment $1.
+page() { awk -v name="# $1" '/^```/ { on = 0 } $0 == name { on = 1 } on' "$repo"/docs/{install,operate}/kubernetes.md | grep .; }
 as_the_page_says() { page "$1" >/dev/null && inside env PATH="$repo/bin:$PATH" bash -euc "$(page "$1")"; }
 chart() { helm upgrade --install prod "$repo/deploy/helm/dsv" -f prod/cluster.yaml --set image=example.com/dsv:1,node.resources=null "$@" >/dev/null; }
 pods() { kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[0].restartCount}{"\n"}{end}'; }

@@ -1,5 +1,5 @@
 apiVersion: v2
 name: dsv
-description: The nodes and keepers of a DSV cluster. docs/KUBERNETES.md says how to use it.
+description: The nodes and keepers of a DSV cluster. docs/install/kubernetes.md says how to use it.
 version: 0.1.0
 kubeVersion: ">=1.27.0-0"
