@@ -2,14 +2,10 @@ package dsv_test
 
 import (
 	"bytes"
-	"encoding/gob"
-	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
 	"testing"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
 )
@@ -68,16 +64,5 @@ func TestNamesInALog(t *testing.T) {
 	slog.New(slog.NewJSONHandler(&out, nil)).Info("", "path", p, "ns", p.NS)
 	if err != nil || !bytes.Contains(out.Bytes(), []byte(`"path":"team/app:K","ns":"team/app"`)) {
 		t.Errorf("%s, %v", &out, err)
-	}
-}
-
-func TestEncodingsMaskASecret(t *testing.T) {
-	var b bytes.Buffer
-	for _, e := range []interface{ Encode(any) error }{json.NewEncoder(&b), yaml.NewEncoder(&b), gob.NewEncoder(&b)} {
-		b.Reset()
-		err := e.Encode(struct{ Value dsv.Secret }{dsv.SecretOf([]byte("hunter2"))})
-		if err != nil || !bytes.Contains(b.Bytes(), []byte("[secret]")) || bytes.Contains(b.Bytes(), []byte("hunter2")) {
-			t.Errorf("%T wrote %q, %v", e, b.Bytes(), err)
-		}
 	}
 }

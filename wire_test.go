@@ -2,10 +2,9 @@ package dsv_test
 
 import (
 	"encoding/json"
+	"reflect"
 	"testing"
 	"time"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
 )
@@ -44,8 +43,8 @@ func TestErrorsAreTheSameOnBothSides(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := p.AsError(p.Status)
-		if d := cmp.Diff(e, got); d != "" || got.Error() != e.Error() {
-			t.Errorf("%v became %v: %s", e, got, d)
+		if !reflect.DeepEqual(e, got) || got.Error() != e.Error() {
+			t.Errorf("%#v became %#v", e, got)
 		}
 	}
 	if got := dsv.Invalid("prefixes", "has a fault").Problem("r1"); got.Detail != "prefixes has a fault" {

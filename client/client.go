@@ -40,6 +40,22 @@ type Config struct {
 	Waiting        func(error)    // if set, it is told why before each pause between two rounds of tries; called by several goroutines at once
 	UserAgent      string
 	Node           dsv.NodeID // if set, the certificate of another node is refused; a public certificate names none
+
+	// TokenFile is a file with the token; it excludes Token. The client reads a regular file again once a
+	// second and whenever a node refuses the token, so the token can be rotated while the program runs.
+	// While the file is missing or holds no token, the last token stays in use. A pipe is read once.
+	TokenFile string
+
+	// HTTPClient replaces the built-in transport, and with it RootCAs, CAFile and CAPEM. Redirects are
+	// never followed. ReshareKeepers and RotateRootKey sign a connection of their own, which uses those fields.
+	//
+	// Deprecated: Use RootCAs, CAFile or CAPEM, and HTTPS_PROXY for a proxy.
+	HTTPClient *http.Client
+
+	// NoAutoKeys stops the client from giving writes an idempotency key by itself.
+	//
+	// Deprecated: Use Once.
+	NoAutoKeys bool
 }
 
 // Client is a client of one cluster, safe for concurrent use. Close it to let
@@ -48,18 +64,24 @@ type Client struct {
 	cfg       Config // with its defaults
 	endpoints []string
 	current   atomic.Uint32 // index of the endpoint that answered last
-	auth      []string
+	token     *tokenSource
 	trust     trust
 }
 
 // New validates cfg. It reports every fault at once, as one KindInvalid error.
 func New(cfg Config) (*Client, error) {
+	token, tokenErr := newTokenSource(cfg)
+	return newClient(cfg, token, tokenErr)
+}
+
+// newClient is New with the result of newTokenSource, which must run only once: the file may be a pipe.
+func newClient(cfg Config, token *tokenSource, tokenErr *dsv.Error) (*Client, error) {
 	var faults []dsv.Fault
 	bad := func(name, detail string) {
 		faults = append(faults, dsv.Fault{Name: name, Code: dsv.CodeInvalid, Detail: detail})
 	}
 	cfg.Timeout, cfg.AttemptTimeout = cmp.Or(cfg.Timeout, DefaultTimeout), cmp.Or(cfg.AttemptTimeout, DefaultAttemptTimeout)
-	c := &Client{cfg: cfg}
+	c := &Client{cfg: cfg, token: token}
 	if len(cfg.Endpoints) == 0 {
 		bad("endpoints", "is empty: give at least one https://host:port")
 	}
@@ -70,15 +92,8 @@ func New(cfg Config) (*Client, error) {
 		}
 		c.endpoints = append(c.endpoints, e)
 	}
-	if cfg.Token.Len() > 0 {
-		c.auth = []string{"Bearer " + string(cfg.Token.Reveal())}
-		if strings.ContainsFunc(c.auth[0], func(r rune) bool { return r < ' ' || r > '~' }) {
-			bad("token", "has a character that no token has")
-		} else if strings.HasPrefix(c.auth[0], "Bearer "+dsv.AdminPrefix) {
-			bad("token", "is an administrator's, which signs changes and is never sent: use another one here, like the file named token that dsvctl init made")
-		} else if !strings.HasPrefix(c.auth[0], "Bearer dsv.") { // it may be a key, which no node must see
-			bad("token", `does not begin with "dsv.", so it is no token and was not sent`)
-		}
+	if tokenErr != nil {
+		bad(tokenErr.Field, tokenErr.Detail)
 	}
 	if cfg.Timeout < 0 || cfg.AttemptTimeout < 0 {
 		bad("timeout", "is negative")
@@ -95,7 +110,12 @@ func New(cfg Config) (*Client, error) {
 }
 
 // Close lets idle connections go. The client stays usable.
-func (c *Client) Close() { c.trust.transport().CloseIdleConnections() }
+func (c *Client) Close() {
+	c.trust.transport().CloseIdleConnections()
+	if c.cfg.HTTPClient != nil {
+		c.cfg.HTTPClient.CloseIdleConnections()
+	}
+}
 
 // transport keeps many connections per node alive: each carries one request
 // at a time (HTTP/1.1), which is the fastest way under load.

@@ -57,6 +57,7 @@ type answer struct {
 
 // Answered is the cause inside an error that a node answered with, or a proxy.
 type Answered struct {
+	Endpoint  string // that answered, as "https://host:port"
 	Status    int
 	RequestID string
 	problem   bool // a node has sent this error, not a proxy
@@ -91,13 +92,21 @@ func (c *Client) try(ctx context.Context, endpoint string, q *call) (*answer, *d
 		}
 	}
 	req.Header = q.header
-	sender := http.Client{Transport: c.trust.transport(), CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
-	resp, err := sender.Do(req)
+	var resp *http.Response
+	if c.cfg.HTTPClient != nil {
+		resp, sent, err = c.sendWithHTTPClient(req)
+	} else {
+		sender := http.Client{Transport: c.trust.transport(), CheckRedirect: noRedirect}
+		resp, err = sender.Do(req)
+	}
 	if err != nil {
 		return nil, unreachable(q, endpoint, sent, err)
 	}
 	return answerOf(q, endpoint, resp)
 }
+
+// noRedirect keeps the token from going to an address that the caller has not named.
+func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // answerOf reads and closes a response. All but a node's 2xx is an error.
 func answerOf(q *call, endpoint string, resp *http.Response) (*answer, *dsv.Error) {
@@ -136,7 +145,7 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 		e.Code = code
 	}
 	e.Op, e.Path = q.op, q.name
-	e.Err = &Answered{Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: code != ""}
+	e.Err = &Answered{Endpoint: endpoint, Status: resp.StatusCode, RequestID: h.Get("X-Request-Id"), problem: code != ""}
 	return e
 }
 

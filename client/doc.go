@@ -14,6 +14,8 @@
 //   - 504 of a node (the outcome is not known) and everything else: never. The error
 //     then holds the operation's id, which [Client.Operation] settles on any node.
 //
+// A call whose token a node refuses is sent once more if [Config.TokenFile] has another token by then.
+//
 // [Client.Status] asks each node once, since it tells how things are now.
 //
 // Errors are *[dsv.Error], decoded from the problem documents of the server by

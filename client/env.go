@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"os"
 	"strings"
@@ -12,25 +13,28 @@ import (
 )
 
 // FromEnv returns a client by the variables that dsvctl reads: DSV_ADDR, DSV_TOKEN or else DSV_TOKEN_FILE,
-// and DSV_CA_PEM or else DSV_CA. The error is KindInvalid.
+// and DSV_CA_PEM or else DSV_CA. The client follows the token file; see [Config.TokenFile].
+// The error is KindInvalid.
 func FromEnv() (*Client, error) {
 	cfg := Config{Endpoints: strings.Split(os.Getenv("DSV_ADDR"), ","), CAPEM: []byte(os.Getenv("DSV_CA_PEM"))}
 	if len(cfg.CAPEM) == 0 {
 		cfg.CAFile = os.Getenv("DSV_CA")
 	}
-	token, err := []byte(os.Getenv("DSV_TOKEN")), error(nil)
-	if file := os.Getenv("DSV_TOKEN_FILE"); len(token) == 0 && file != "" {
-		token, err = os.ReadFile(file)
+	cfg.Token = TokenOf([]byte(os.Getenv("DSV_TOKEN")))
+	if os.Getenv("DSV_TOKEN") == "" {
+		cfg.TokenFile = os.Getenv("DSV_TOKEN_FILE")
 	}
-	switch cfg.Token = TokenOf(token); {
-	case cfg.Endpoints[0] == "":
+	if cfg.Endpoints[0] == "" {
 		return nil, dsv.Invalid("DSV_ADDR", "is not set: name the nodes, like https://n1:8400,https://n2:8400")
-	case err != nil:
-		return nil, dsv.Invalid("DSV_TOKEN_FILE", "cannot be read: "+err.Error())
-	case cfg.Token.Len() == 0:
-		return nil, dsv.Invalid("DSV_TOKEN", "is not set, and DSV_TOKEN_FILE names no file with a token")
 	}
-	return New(cfg)
+	token, err := newTokenSource(cfg)
+	switch {
+	case err == nil && token.current() == "", err != nil && errors.Is(err, errEmptyTokenFile):
+		return nil, dsv.Invalid("DSV_TOKEN", "is not set, and DSV_TOKEN_FILE names no file with a token")
+	case err != nil && err.Field == tokenFileField:
+		return nil, dsv.Invalid("DSV_TOKEN_FILE", err.Detail)
+	}
+	return newClient(cfg, token, err)
 }
 
 // TokenOf is the token in the text of a file, without the byte order mark and line ends that editors add.

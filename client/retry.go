@@ -22,12 +22,35 @@ const (
 	longRest  = 2 * time.Second
 )
 
-// do sends q to the current endpoint and, where that is harmless, to the others,
-// in rounds until one answers or the time is over.
+// do sends q with the current token. If a node refuses that token and the token file has
+// another one, do sends q again with the new token.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.Timeout)
 	defer cancel()
-	q.header["Authorization"] = c.auth // nil sends no such header
+	token := c.token.current()
+	a, err := c.doAs(ctx, q, token)
+	if dsv.KindOf(err) != dsv.KindUnauthenticated { // after a try that may have taken effect, the kind is another
+		return a, err
+	}
+	next, unusable := c.token.replace(ctx, token)
+	if unusable != nil {
+		refusal := dsv.AsError(err)
+		refusal.Detail += "; " + unusable.Error()
+		return nil, refusal
+	}
+	if next == token || c.cfg.Once {
+		return nil, err
+	}
+	q.header = q.header.Clone() // the transport may still hold the first request
+	return c.doAs(ctx, q, next)
+}
+
+// doAs sends q to the current endpoint and, where that is harmless, to the others, in rounds until one
+// answers or the time is over. All tries use one token, because an idempotency key holds for one token only.
+func (c *Client) doAs(ctx context.Context, q *call, token string) (*answer, error) {
+	if token != "" {
+		q.header.Set("Authorization", "Bearer "+token)
+	}
 	q.header.Set("User-Agent", cmp.Or(c.cfg.UserAgent, "dsv-client"))
 	if strings.HasPrefix(q.url, "/v1/ns/-/") { // in a path this name stands for the header
 		q.header.Set("X-DSV-Namespace", "-")

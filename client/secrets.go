@@ -8,6 +8,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -58,10 +59,12 @@ func (c *Client) Undelete(ctx context.Context, p dsv.Path, o *WriteOptions) (dsv
 	return c.written(ctx, c.change("undelete", http.MethodPost, p, "/undelete", o))
 }
 
-// Destroy removes the shards of the named versions for good: ascending and
-// distinct, at least one.
+// Destroy removes the shards of the named versions for good. An empty list is an error; see [Client.DestroyAll].
 func (c *Client) Destroy(ctx context.Context, p dsv.Path, versions []uint64, o *WriteOptions) (dsv.Written, error) {
-	return c.destroy(ctx, p, dsv.Op{Versions: versions}, o)
+	if len(versions) == 0 {
+		return dsv.Written{}, dsv.Invalid("versions", "is empty: name the versions, or call DestroyAll")
+	}
+	return c.destroy(ctx, p, dsv.Op{Versions: ascending(versions)}, o)
 }
 
 // DestroyAll removes the shards of every version for good.
@@ -73,6 +76,11 @@ func (c *Client) destroy(ctx context.Context, p dsv.Path, which dsv.Op, o *Write
 	q := c.change("destroy", http.MethodPost, p, "/destroy", o)
 	q.json(which)
 	return c.written(ctx, q)
+}
+
+// ascending returns the versions as the API takes them: sorted, and each once.
+func ascending(versions []uint64) []uint64 {
+	return slices.Compact(slices.Sorted(slices.Values(versions)))
 }
 
 // change is a write on one secret without a body.
@@ -89,7 +97,7 @@ func (c *Client) change(op, method string, p dsv.Path, rest string, o *WriteOpti
 func (c *Client) meta(q *call, o *WriteOptions) {
 	o = cmp.Or(o, &WriteOptions{})
 	key := o.IdempotencyKey
-	if key == "" && !c.cfg.Once {
+	if key == "" && !c.cfg.Once && !c.cfg.NoAutoKeys {
 		key = rand.Text()
 	}
 	if key != "" {
@@ -128,6 +136,10 @@ func (c *Client) Batch(ctx context.Context, ns dsv.Namespace, ops []dsv.Op, o *W
 	q.read = len(ops) > 0 && ops[0].Kind == dsv.OpGet
 	if !q.read {
 		c.meta(q, o)
+	}
+	ops = slices.Clone(ops)
+	for i := range ops {
+		ops[i].Versions = ascending(ops[i].Versions)
 	}
 	q.body = append(dsv.AppendList([]byte(`{"operations":`), ops, valueOf), '}')
 	defer clear(q.body)

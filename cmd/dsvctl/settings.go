@@ -151,14 +151,11 @@ func (a *app) client() (*client.Client, error) {
 	if len(s.Addr) == 0 {
 		return nil, usage("no node to ask: give --addr, or set DSV_ADDR")
 	}
-	if s.TokenFile != "" {
-		token, err := a.readToken(s.TokenFile)
-		if err != nil {
-			return nil, err
-		}
-		s.token = token
+	cfg := client.Config{
+		Endpoints: s.Addr, Node: s.node, Token: s.token, TokenFile: s.TokenFile, CAFile: s.CA, CAPEM: []byte(s.caPEM),
+		Timeout: s.Timeout, Once: s.once, UserAgent: "dsvctl/" + version(),
 	}
-	cfg := client.Config{Endpoints: s.Addr, Node: s.node, Token: s.token, CAFile: s.CA, CAPEM: []byte(s.caPEM), Timeout: s.Timeout, Once: s.once, UserAgent: "dsvctl/" + version()}
+	a.warnIfReadable(s.TokenFile)
 	if terminal(a.stderr) {
 		var told sync.Once
 		cfg.Waiting = func(err error) { told.Do(func() { a.note("%v\ntrying again; Ctrl-C ends it", err) }) }
@@ -171,13 +168,18 @@ func (a *app) readToken(path string) (dsv.Secret, error) {
 	if err != nil {
 		return dsv.Secret{}, usage("token file: " + err.Error())
 	}
-	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
-		a.note("warning: %s may be read by others than its owner: chmod 600", path)
-	}
+	a.warnIfReadable(path)
 	if client.TokenOf(b).Len() == 0 {
 		return dsv.Secret{}, usage("token file: " + path + " is empty")
 	}
 	return client.TokenOf(b), nil
+}
+
+// warnIfReadable warns of a token file that other users can access.
+func (a *app) warnIfReadable(path string) {
+	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
+		a.note("warning: %s may be read by others than its owner: chmod 600", path)
+	}
 }
 
 // namespace is the one the settings name.
