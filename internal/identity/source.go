@@ -98,7 +98,7 @@ func (i *Identity) take(id ID, m *material, unread error) (changed bool, err err
 	switch {
 	case m.sum == old.sum:
 		return false, nil
-	case s.read != nil && m.cert.Leaf != nil && time.Now().Before(m.cert.Leaf.NotBefore): // files are read again; the Workload API tells once
+	case m.cert.Leaf != nil && time.Now().Before(m.cert.Leaf.NotBefore): // its source offers it again later
 		return false, fmt.Errorf("identity: the new certificate is not valid before %s", m.cert.Leaf.NotBefore.Format(time.RFC3339))
 	case id != i.id:
 		return false, fmt.Errorf("identity: the new certificate is of %s: this process is %s", id, i.id)

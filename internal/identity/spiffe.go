@@ -3,38 +3,51 @@ package identity
 import (
 	"context"
 	"crypto"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
+	"os"
+	"path"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/spiffe/go-spiffe/v2/bundle/x509bundle"
 	"github.com/spiffe/go-spiffe/v2/svid/x509svid"
 	"github.com/spiffe/go-spiffe/v2/workloadapi"
+
+	"github.com/dsvault/dsv/internal/sleep"
 )
 
 // SocketVar is the environment variable with the address of the SPIFFE Workload API.
 const SocketVar = "SPIFFE_ENDPOINT_SOCKET"
 
+const (
+	// clockPoll is how often early certificates are compared with the clock. A timer
+	// for their start would miss a clock that is corrected meanwhile.
+	clockPoll = 250 * time.Millisecond
+
+	// maxOffers bounds the certificates that are kept while none of them becomes valid.
+	maxOffers = 64
+)
+
 // FromWorkloadAPI gets this process's identity from the SPIFFE Workload API at the address in
-// SocketVar, and waits until there is one of role. From then on the identity is what the API
-// says, until ctx ends. Its certificates are short-lived and count until their end, for
-// root-key shares too.
+// SocketVar, and waits until there is a valid one of role. From then on the identity is what the API
+// says, until ctx ends. A certificate that is not valid yet is kept, and used from its start.
+// The certificates are short-lived and count until their end, for root-key shares too.
 func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identity, error) {
 	c, err := workloadapi.New(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("identity: %s: %w", SocketVar, err)
 	}
-	w := &follower{role: role, log: log, first: make(chan *Identity, 1)}
+	w := newFollower(role, os.Getenv(SocketVar), log)
 	ended := make(chan error, 1)
 	go func() {
 		defer c.Close()
-		err := c.WatchX509Context(ctx, w)
-		for w.own != nil && ctx.Err() == nil { // some answers end it for good, and the certificates would end soon
-			time.Sleep(time.Second)
-			err = c.WatchX509Context(ctx, w)
-		}
-		ended <- err
+		ended <- w.watch(ctx, c)
 	}()
 	select {
 	case i := <-w.first:
@@ -44,37 +57,113 @@ func FromWorkloadAPI(ctx context.Context, role Role, log *slog.Logger) (*Identit
 	}
 }
 
-// follower takes what the Workload API says.
+// offer is a certificate from the Workload API, which sends each certificate only once.
+type offer struct {
+	svid   *x509svid.SVID
+	begins time.Time // when its whole chain is valid
+}
+
+// follower keeps an identity at the newest valid certificate that the Workload API has sent.
 type follower struct {
-	role  Role
-	log   *slog.Logger
-	first chan *Identity
-	own   *Identity
+	role    Role
+	address string
+	log     *slog.Logger
+	first   chan *Identity
+
+	mu      sync.Mutex
+	own     *Identity       // nil until the first certificate is valid
+	bundles *x509bundle.Set // of the newest answer
+	current *x509svid.SVID  // the newest certificate that has begun
+	early   []offer         // later ones, in order of arrival
+	failing bool            // the API does not answer, or its newest answer has no certificate for this process
+}
+
+func newFollower(role Role, address string, log *slog.Logger) *follower {
+	return &follower{role: role, address: address, log: log, first: make(chan *Identity, 1)}
+}
+
+// watch follows the API until ctx ends, or until the API fails for good before the first identity.
+func (w *follower) watch(ctx context.Context, c *workloadapi.Client) error {
+	var clock sync.WaitGroup
+	defer clock.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	clock.Go(func() { w.watchClock(ctx) })
+	for {
+		err := c.WatchX509Context(ctx, w)
+		w.mu.Lock()
+		started := w.own != nil || len(w.early) > 0
+		w.mu.Unlock()
+		if !started || !sleep.For(ctx, time.Second) { // some answers end a watch, and the certificates would expire soon
+			return err
+		}
+	}
+}
+
+// watchClock puts early certificates in use as they become valid, until ctx ends.
+func (w *follower) watchClock(ctx context.Context) {
+	for sleep.For(ctx, clockPoll) {
+		w.mu.Lock()
+		if w.advance() {
+			w.apply()
+		}
+		w.mu.Unlock()
+	}
 }
 
 func (w *follower) OnX509ContextWatchError(err error) {
-	if w.own != nil {
-		w.own.source.refused.Store(true) // a start would wait for the agent
-	}
-	if !errors.Is(err, context.Canceled) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fail()
+	switch {
+	case errors.Is(err, context.Canceled):
+	case hiddenByPrivateTmp(w.address):
+		w.log.Warn("the SPIFFE Workload API does not answer, probably because PrivateTmp=yes of systemd hides its socket. "+
+			"Move the socket to /run, or add BindReadOnlyPaths= for its folder", "socket", w.address, "err", err)
+	default:
 		w.log.Warn("the SPIFFE Workload API does not answer; this is tried again", "err", err)
 	}
 }
 
-func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
-	id, m, err := w.read(x)
-	if w.own != nil {
-		_, err = w.own.take(id, m, err)
-	} else if err == nil {
-		w.own = newIdentity(id, nil, m)
-		w.first <- w.own
+// hiddenByPrivateTmp reports whether address is a socket that this process cannot see, in a
+// directory of which systemd gives a service a private copy.
+func hiddenByPrivateTmp(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "unix" {
+		return false
 	}
+	socket := path.Clean(u.Path)
+	if !strings.HasPrefix(socket, "/tmp/") && !strings.HasPrefix(socket, "/var/tmp/") {
+		return false
+	}
+	_, err = os.Stat(socket)
+	return err != nil
+}
+
+func (w *follower) OnX509ContextUpdate(x *workloadapi.X509Context) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	next, err := w.choose(x)
 	if err != nil {
-		w.log.Error("what the SPIFFE Workload API says is refused; what was in use stays in use", "err", err)
+		w.early = nil // the API has withdrawn them
+		w.fail()
+		w.logRefusal(err)
+		return
+	}
+	w.bundles, w.failing = x.Bundles, false
+	w.keep(next)
+	w.advance()
+	if len(w.early) > 0 {
+		w.log.Warn("a certificate of the SPIFFE Workload API is not valid yet, and will be used from its start. "+
+			"Compare the clocks of this machine and of the SPIRE server", "begins", next.begins)
+	}
+	if w.current != nil { // a change of authorities does not wait for an early certificate
+		w.apply()
 	}
 }
 
-func (w *follower) read(x *workloadapi.X509Context) (ID, *material, error) {
+// choose finds this process's certificate in an answer.
+func (w *follower) choose(x *workloadapi.X509Context) (offer, error) {
 	want := fmt.Sprintf("spiffe://TRUST-DOMAIN/dsv/CLUSTER/%s/NAME", w.role)
 	if w.own != nil {
 		want = w.own.id.String()
@@ -84,13 +173,83 @@ func (w *follower) read(x *workloadapi.X509Context) (ID, *material, error) {
 		return err == nil && id.Role == w.role && (w.own == nil || id == w.own.id)
 	})
 	if i < 0 {
-		return ID{}, nil, fmt.Errorf("identity: the SPIFFE Workload API has no %s for this process: register one", want)
+		return offer{}, fmt.Errorf("identity: the SPIFFE Workload API has no %s for this process: register one", want)
 	}
 	svid := x.SVIDs[i]
 	bundle, err := x.Bundles.GetX509BundleForTrustDomain(svid.ID.TrustDomain())
 	if err != nil {
+		return offer{}, err
+	}
+	return offer{svid, chainBegins(svid.Certificates, bundle.X509Authorities())}, nil
+}
+
+// chainBegins returns the time from which a chain and an authority that signed it are all valid.
+func chainBegins(chain, authorities []*x509.Certificate) time.Time {
+	byStart := func(a, b *x509.Certificate) int { return a.NotBefore.Compare(b.NotBefore) }
+	top := chain[len(chain)-1]
+	for _, authority := range slices.SortedFunc(slices.Values(authorities), byStart) {
+		if top.CheckSignatureFrom(authority) == nil {
+			chain = append(slices.Clone(chain), authority)
+			break
+		}
+	}
+	return slices.MaxFunc(chain, byStart).NotBefore
+}
+
+// keep queues a certificate. Earlier ones stay queued: if the clocks differ by more than
+// the rotation period, each certificate is followed by the next before it is valid.
+func (w *follower) keep(next offer) {
+	w.early = slices.DeleteFunc(w.early, func(o offer) bool {
+		return o.svid.ID != next.svid.ID || !o.begins.Before(next.begins)
+	})
+	w.early = append(w.early[:min(len(w.early), maxOffers-1)], next)
+}
+
+// advance makes the newest queued certificate that has begun the current one, and reports whether there was one.
+func (w *follower) advance() bool {
+	advanced := false
+	for len(w.early) > 0 && !time.Now().Before(w.early[0].begins) {
+		w.current, w.early = w.early[0].svid, w.early[1:]
+		advanced = true
+	}
+	return advanced
+}
+
+// apply puts the current certificate in use, with the newest authorities.
+func (w *follower) apply() {
+	id, m, err := w.material()
+	if w.own != nil {
+		_, err = w.own.take(id, m, err)
+	} else if err == nil {
+		w.own = newIdentity(id, nil, m)
+		w.first <- w.own
+	}
+	if err != nil {
+		w.logRefusal(err)
+	}
+	if w.own != nil && (w.failing || len(w.early) > 0) {
+		w.own.source.refused.Store(true) // a restart would have to wait
+	}
+}
+
+func (w *follower) material() (ID, *material, error) {
+	bundle, err := w.bundles.GetX509BundleForTrustDomain(w.current.ID.TrustDomain())
+	if err != nil {
 		return ID{}, nil, err
 	}
 	const api = "of the Workload API"
-	return build(Files{api, api, api}, bundle.X509Authorities(), svid.Certificates, []crypto.Signer{svid.PrivateKey})
+	keys := []crypto.Signer{w.current.PrivateKey}
+	return build(Files{api, api, api}, bundle.X509Authorities(), w.current.Certificates, keys)
+}
+
+// fail notes that a restart would wait for the agent.
+func (w *follower) fail() {
+	w.failing = true
+	if w.own != nil {
+		w.own.source.refused.Store(true)
+	}
+}
+
+func (w *follower) logRefusal(err error) {
+	w.log.Error("what the SPIFFE Workload API says is refused; what was in use stays in use", "err", err)
 }
