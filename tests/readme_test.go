@@ -3,38 +3,32 @@ package tests
 import (
 	"bufio"
 	"bytes"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"runtime"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 )
 
-// newcomer starts the cluster that the README begins with. It returns the blocks of code of a page by their
-// language, and what runs a program in a folder of its own.
-func newcomer(t *testing.T, page string) (blocks map[string]string, run func(name string, args ...string) string) {
+// startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.
+func startDevCluster(t *testing.T) string {
+	t.Helper()
 	bin, err := built()
 	if err != nil {
 		t.Fatal(err)
-	}
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks = map[string]string{}
-	for _, m := range regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		blocks[m[1]] += m[2]
 	}
 	dir := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("XDG_CONFIG_HOME", dir)
 	cmd := exec.Command("dsvnode", "dev", "--dir", filepath.Join(dir, "dev"), "--port", "0")
-	var said bytes.Buffer
-	cmd.Stderr = &said
-	out, err := cmd.StdoutPipe()
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,68 +38,156 @@ func newcomer(t *testing.T, page string) (blocks map[string]string, run func(nam
 	t.Cleanup(func() {
 		_ = cmd.Process.Signal(syscall.SIGTERM)
 		if err := cmd.Wait(); err != nil {
-			t.Errorf("dsvnode dev: %v\n%s", err, &said)
+			t.Errorf("dsvnode dev: %v\n%s", err, &stderr)
 		}
 	})
-	exports := untilLine(t, bufio.NewScanner(out), "# dsvctl status", &said)
-
-	return blocks, func(name string, args ...string) string {
-		t.Helper()
-		sh := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + "\n" + `"$@"`, "sh", name}, args...)...)
-		sh.Dir = dir
-		got, err := sh.CombinedOutput()
-		if err != nil {
-			t.Errorf("%s: %v\n%s", name, err, got)
-		}
-		return string(got)
-	}
+	return untilLine(t, bufio.NewScanner(stdout), "# dsvctl status", &stderr)
 }
 
-// TestGuide types the day's work of docs/GUIDE.md.
-func TestGuide(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("env edit needs a folder in memory")
-	}
-	blocks, run := newcomer(t, "../docs/GUIDE.md")
-	got := run("sh", "-ec", blocks["sh"])
-	for _, want := range []string{"shop/staging:STRIPE_KEY", "postgres://shop:hunter2@db/shop on 8080", "changed  STRIPE_KEY", "updated shop/staging:STRIPE_KEY",
-		"deleted by token:", "version 4\nsk_test_2", "exporting 5 secrets"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("the commands did not print %q:\n%s", want, got)
-		}
-	}
-}
+var exampleBlock = regexp.MustCompile("(?s)```([a-z]+)\n(.*?)```")
 
-// TestReadme types what the README tells a newcomer: all commands in one shell, then the programs.
-func TestReadme(t *testing.T) {
-	blocks, run := newcomer(t, "../README.md")
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("without curl the README cannot be typed")
-	}
-	got := run("sh", "-ec", blocks["sh"])
-	for _, want := range []string{"DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("the commands did not print %q:\n%s", want, got)
-		}
-	}
-	if !strings.HasSuffix(got, "better") {
-		t.Errorf("curl did not print the value:\n%s", got)
-	}
-	root, err := filepath.Abs("..")
+// examples returns the code blocks of a page that are marked with a language, joined in their order.
+func examples(t *testing.T, page, language string) string {
+	t.Helper()
+	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
 	}
-	program := filepath.Join(t.TempDir(), "main.go")
-	if err := os.WriteFile(program, []byte(blocks["go"]), 0o600); err != nil {
+	var code strings.Builder
+	for _, m := range exampleBlock.FindAllStringSubmatch(string(text), -1) {
+		if m[1] == language {
+			code.WriteString(m[2])
+		}
+	}
+	if code.Len() == 0 {
+		t.Fatalf("%s has no example in %s", page, language)
+	}
+	return code.String()
+}
+
+// typeScript runs a script in an empty directory after the exports, and returns all its output.
+// The script stops, and the test fails, at the first command that fails.
+func typeScript(t *testing.T, exports, script string, args ...string) string {
+	t.Helper()
+	sh := exec.CommandContext(t.Context(), "sh", append([]string{"-ec", exports + "\n" + script, "sh"}, args...)...)
+	sh.Dir = t.TempDir()
+	output, err := sh.CombinedOutput()
+	if err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	return string(output)
+}
+
+// typePage types the shell examples of a page into one shell, and checks that they print each of the texts.
+func typePage(t *testing.T, exports, page string, texts ...string) string {
+	t.Helper()
+	output := typeScript(t, exports, examples(t, page, "sh"))
+	for _, want := range texts {
+		if !strings.Contains(output, want) {
+			t.Errorf("the commands did not print %q:\n%s", want, output)
+		}
+	}
+	return output
+}
+
+// runProgram saves a page's example as a file, and checks what the command prints. The command gets the file as $1.
+func runProgram(t *testing.T, exports, page, language, name, command, want string) {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(file, []byte(examples(t, page, language)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got := run("go", "run", "-C", root, program); got != "better\n" {
-		t.Errorf("the Go program printed %q", got)
+	if got := typeScript(t, exports, command, file); got != want {
+		t.Errorf("the program printed %q, want %q", got, want)
 	}
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("without python3 the last example is not tried")
+}
+
+// needProgram skips the test if the program is not installed.
+func needProgram(t *testing.T, name string) {
+	t.Helper()
+	if _, err := exec.LookPath(name); err != nil {
+		t.Skipf("this example needs %s", name)
 	}
-	if got := run("python3", "-c", blocks["python"]); got != "better\n" {
-		t.Errorf("the Python program printed %q", got)
+}
+
+// brokenNode returns the URL of a server that closes each connection, so that a client has to try the next node.
+func brokenNode(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
+	var accepting sync.WaitGroup
+	accepting.Go(func() {
+		for {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			_ = conn.Close()
+		}
+	})
+	t.Cleanup(func() {
+		_ = listener.Close()
+		accepting.Wait()
+	})
+	return "https://" + listener.Addr().String()
+}
+
+// TestReadme types the commands of the README, as a newcomer would.
+func TestReadme(t *testing.T) {
+	exports := startDevCluster(t)
+	typePage(t, exports, "../README.md", "DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2")
+}
+
+// TestGuide types the examples of all guides. They share one cluster, as they do for a reader.
+func TestGuide(t *testing.T) {
+	const guide = "../docs/guide/"
+	exports := startDevCluster(t)
+
+	t.Run("secrets", func(t *testing.T) {
+		typePage(t, exports, guide+"secrets.md", "shop/dev:STRIPE_KEY", "deleted by token:", "version 4\nsk_test_2sk_test_1")
+	})
+	t.Run("env-files", func(t *testing.T) {
+		if runtime.GOOS != "linux" {
+			t.Skip("env edit needs a directory in memory")
+		}
+		typePage(t, exports, guide+"env-files.md",
+			"postgres://shop:hunter2@db/shop on 8080", "changed  STRIPE_KEY", "updated shop/staging:STRIPE_KEY")
+	})
+	t.Run("running-programs", func(t *testing.T) {
+		typePage(t, exports, guide+"running-programs.md", "web has hunter2\n", "only hunter2\n")
+	})
+	t.Run("import-export", func(t *testing.T) {
+		typePage(t, exports, guide+"import-export.md", "store/staging:STRIPE_KEY", "exporting 5 secrets")
+	})
+	t.Run("tokens", func(t *testing.T) {
+		typePage(t, exports, guide+"tokens.md", "\nDB_PASSWORD", "revoked")
+	})
+	t.Run("http", func(t *testing.T) {
+		const page = guide + "http.md"
+		needProgram(t, "curl")
+		output := typePage(t, exports, page, `"value":"aHVudGVyMg=="`)
+		if !strings.HasSuffix(output, "hunter2") {
+			t.Errorf("curl did not print the value:\n%s", output)
+		}
+		firstNodeDown := exports + "\nDSV_ADDR=" + brokenNode(t) + ",$DSV_ADDR"
+		t.Run("python", func(t *testing.T) {
+			needProgram(t, "python3")
+			runProgram(t, firstNodeDown, page, "python", "get.py", `python3 "$1"`, "hunter2\n")
+		})
+		t.Run("node", func(t *testing.T) {
+			needProgram(t, "node")
+			command := `NODE_EXTRA_CA_CERTS="$DSV_CA" node --no-warnings "$1"`
+			runProgram(t, firstNodeDown, page, "js", "get.mjs", command, "hunter2\n")
+		})
+	})
+	t.Run("go-client", func(t *testing.T) {
+		root, err := filepath.Abs("..")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv("MODULE_ROOT", root)
+		runProgram(t, exports, guide+"go-client.md", "go", "main.go", `go run -C "$MODULE_ROOT" "$1"`, "hunter2\n")
+	})
 }
