@@ -1,8 +1,11 @@
 package tests
 
 import (
+	"fmt"
 	"io/fs"
+	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -10,26 +13,41 @@ import (
 	"testing"
 )
 
-// documents are what a user reads, with their text.
+// repositoryFiles returns the text of each file of this module whose path satisfies wanted.
+// The paths are relative to the root of the repository.
+func repositoryFiles(t *testing.T, wanted func(file string) bool) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		file := strings.TrimPrefix(filepath.ToSlash(p), "../")
+		if d.IsDir() {
+			if file == "dist" || file == "bin" { // Build output can contain copies of the docs.
+				return filepath.SkipDir
+			}
+			return skip("..", p, d.Name())
+		}
+		if !wanted(file) {
+			return nil
+		}
+		text, err := os.ReadFile(p)
+		files[file] = string(text)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+// documents returns everything that a user reads: all Markdown files, and docker-compose.yml for its comments.
 func documents(t *testing.T) map[string]string {
 	t.Helper()
-	files, err := filepath.Glob("../docs/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	more, err := filepath.Glob("../docs/*/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	docs := map[string]string{}
-	for _, f := range slices.Concat(files, more, []string{"../README.md", "README.md", "model/README.md", "../docker-compose.yml"}) {
-		b, err := os.ReadFile(f)
-		if err != nil {
-			t.Fatal(err)
-		}
-		docs[f] = string(b)
-	}
-	return docs
+	return repositoryFiles(t, func(file string) bool {
+		return strings.HasSuffix(file, ".md") || file == "docker-compose.yml"
+	})
 }
 
 // TestDocumentedCommands: every command that the documents show is known to
@@ -61,23 +79,118 @@ func TestDocumentedVariables(t *testing.T) {
 	}
 }
 
-// TestDocumentedTargetsAndLinks: `make X` is a target, and a relative link
-// leads to a file.
+// TestDocumentedTargetsAndLinks checks that each `make X` is a target, and that each relative link
+// leads to a file, and to a heading of that file if the link has an anchor.
 func TestDocumentedTargetsAndLinks(t *testing.T) {
 	mk, err := os.ReadFile("../Makefile")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for file, text := range documents(t) {
-		for _, m := range regexp.MustCompile("(?m)(?:^#? *|`)make ([a-z][a-z0-9-]*)").FindAllStringSubmatch(text, -1) {
+	docs := documents(t)
+	for file, text := range docs {
+		for _, m := range makeTarget.FindAllStringSubmatch(text, -1) {
 			if !strings.Contains(string(mk), "\n"+m[1]+":") {
 				t.Errorf("%s: the Makefile has no target %s", file, m[1])
 			}
 		}
-		for _, m := range regexp.MustCompile(`\]\(([^)#:]+)\)`).FindAllStringSubmatch(text, -1) {
-			if _, err := os.Stat(filepath.Join(filepath.Dir(file), m[1])); err != nil {
-				t.Errorf("%s: the link to %s leads nowhere", file, m[1])
+		for _, m := range relativeLink.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+			target := file
+			if m[1] != "" {
+				target = path.Join(path.Dir(file), m[1])
 			}
+			if err := checkTarget(docs, target, m[2]); err != nil {
+				t.Errorf("%s: broken link: %v", file, err)
+			}
+		}
+	}
+}
+
+var (
+	makeTarget   = regexp.MustCompile("(?m)(?:^#? *|`)make ([a-z][a-z0-9-]*)")
+	relativeLink = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]+))?\)`)
+	citedPage    = regexp.MustCompile(`\b(docs/[\w/.-]+\.md)(?:#([\w-]+))?`)
+	codeBlock    = regexp.MustCompile("(?ms)^ *```.*?^ *```")
+	heading      = regexp.MustCompile(`(?m)^#{1,6} +(.+)$`)
+	notInAnchor  = regexp.MustCompile(`\]\([^)]*\)|[^\pL\pN _-]`)
+)
+
+// checkTarget returns an error unless the repository has the file, and the file has the anchor.
+// An empty anchor asks for the file alone.
+func checkTarget(docs map[string]string, file, anchor string) error {
+	if _, err := os.Stat(filepath.Join("..", file)); err != nil {
+		return fmt.Errorf("there is no file %s", file)
+	}
+	if anchor != "" && !slices.Contains(anchors(docs[file]), anchor) {
+		return fmt.Errorf("%s has no heading #%s", file, anchor)
+	}
+	return nil
+}
+
+// anchors returns the anchor that GitHub gives to each heading of a Markdown page.
+func anchors(page string) []string {
+	var all []string
+	seen := map[string]int{}
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(page, ""), -1) {
+		name := notInAnchor.ReplaceAllString(strings.ToLower(strings.TrimSpace(m[1])), "")
+		name = strings.ReplaceAll(name, " ", "-")
+		if seen[name] == 0 {
+			all = append(all, name)
+		} else {
+			all = append(all, fmt.Sprintf("%s-%d", name, seen[name]))
+		}
+		seen[name]++
+	}
+	return all
+}
+
+// TestBrokenLinksAreFound checks that checkTarget accepts exactly the files and headings that exist.
+func TestBrokenLinksAreFound(t *testing.T) {
+	docs := map[string]string{
+		"README.md": "# POST `/v1/ns/{ns}`\n## The [operator's](x.md) keys\n## Steps\n## Steps\n```\n# comment\n```\n",
+	}
+	for _, anchor := range []string{"", "post-v1nsns", "the-operators-keys", "steps", "steps-1"} {
+		if err := checkTarget(docs, "README.md", anchor); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, anchor := range []string{"comment", "Steps", "steps-2"} {
+		if checkTarget(docs, "README.md", anchor) == nil {
+			t.Errorf("the anchor %q was accepted", anchor)
+		}
+	}
+	if checkTarget(docs, "absent.md", "") == nil {
+		t.Error("a missing file was accepted")
+	}
+}
+
+// TestCitedPagesExist checks each page under docs/ that a message, a comment, an alert or the Makefile names.
+func TestCitedPagesExist(t *testing.T) {
+	sources := repositoryFiles(t, func(file string) bool {
+		return strings.HasSuffix(file, ".go") || strings.HasPrefix(file, "deploy/") || file == "Makefile"
+	})
+	docs := documents(t)
+	found := 0
+	for file, text := range sources {
+		for _, m := range citedPage.FindAllStringSubmatch(text, -1) {
+			found++
+			if err := checkTarget(docs, m[1], m[2]); err != nil {
+				t.Errorf("%s: %v", file, err)
+			}
+		}
+	}
+	if found < 20 {
+		t.Errorf("only %d pages are cited: the test looks in the wrong places", found)
+	}
+}
+
+// TestPagesAreShort checks that no hand-written page under docs/ has outgrown one topic.
+func TestPagesAreShort(t *testing.T) {
+	const maxBytes = 14 << 10
+	generated := []string{"docs/reference/api.md", "docs/reference/configuration.md", "docs/reference/dsvctl.md"}
+	for file, text := range documents(t) {
+		handWritten := strings.HasPrefix(file, "docs/") && !slices.Contains(generated, file)
+		if handWritten && len(text) >= maxBytes {
+			t.Errorf("%s has %d bytes: split it into pages of under %d", file, len(text), maxBytes)
 		}
 	}
 }
@@ -103,7 +216,8 @@ func TestDocumentedTests(t *testing.T) {
 			}
 			for name := range strings.SplitSeq(strings.ReplaceAll(m[1], `\|`, "|"), "|") {
 				name, _, _ = strings.Cut(strings.TrimSuffix(name, "$"), "/")
-				if found++; !regexp.MustCompile(`\nfunc (Test\w*)?` + name).MatchString(source.String()) {
+				found++
+				if !regexp.MustCompile(`\nfunc (Test\w*)?` + name).MatchString(source.String()) {
 					t.Errorf("%s: %s has no test %s", file, m[2], name)
 				}
 			}
@@ -114,10 +228,12 @@ func TestDocumentedTests(t *testing.T) {
 	}
 }
 
-// TestDocumentedSteps: the functions that the model of writes and reads stands for are there. Who
-// renames one has to look whether the model still says the same.
+// TestDocumentedSteps checks that the functions named beside the steps of the models exist.
+// Whoever renames one is reminded to check that the model still matches the code.
 func TestDocumentedSteps(t *testing.T) {
-	named := regexp.MustCompile("`(meta|replica|txn|coordinator)\\.(\\w+)`").FindAllStringSubmatch(documents(t)["model/README.md"], -1)
+	function := regexp.MustCompile("`([a-z]+)\\.(\\w+)`")
+	named := function.FindAllStringSubmatch(documents(t)["tests/model/README.md"], -1)
+	named = slices.DeleteFunc(named, func(m []string) bool { return m[2] == "pml" || m[2] == "sh" })
 	if len(named) < 20 {
 		t.Errorf("only %d functions found", len(named))
 	}
@@ -130,28 +246,13 @@ func TestDocumentedSteps(t *testing.T) {
 	}
 }
 
-// readSource is all Go code of the module, tests apart, and theirs too.
+// readSource returns all Go code of the module, including tests, except for this file.
 func readSource(t *testing.T) string {
 	t.Helper()
-	var all strings.Builder
-	err := filepath.WalkDir("..", func(p string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() {
-			return skip("..", p, d.Name())
-		}
-		if strings.HasSuffix(p, ".go") && filepath.Base(p) != "docs_test.go" {
-			b, err := os.ReadFile(p)
-			all.Write(b)
-			return err
-		}
-		return nil
+	sources := repositoryFiles(t, func(file string) bool {
+		return strings.HasSuffix(file, ".go") && file != "tests/docs_test.go"
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return all.String()
+	return strings.Join(slices.Collect(maps.Values(sources)), "")
 }
 
 var (

@@ -1,19 +1,19 @@
-/* Two .env files. Each reads two secrets from one snapshot and writes one of them, with checks of what it has read. Meanwhile
-   others create, update, delete and undelete both. README.md says where each step is in the code.
+/* Two .env files. Each reads two secrets from one snapshot and writes one of them, on condition that the versions it read are
+   unchanged. Meanwhile other clients create, update, delete and undelete both secrets. README.md maps each step to the code.
 
-   A request may be sent twice under its idempotency key, so two COMMITs of it may come, at any time. */
+   A request may be sent twice under its idempotency key, so two COMMITs for it may arrive at any time. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
-#define CheckedEarly    1        /* checks are judged when the write is staged, not by the log */
-#define OneCheck        2        /* only the first check is judged */
+/* Injected bugs that the search must find. BUG selects one of them. */
+#define CheckedEarly    1        /* preconditions are checked when the write is staged, not by the log */
+#define OneCheck        2        /* only the first precondition is checked */
 #define AbsentUnchecked 3        /* version 0, of a secret that was not there, stands for any */
 #define DeletedCounts   4        /* a deleted secret still has its version for a check */
 #define NumberedAnew    5        /* a secret that is created again begins with version 1 */
 #define NoKey           6        /* the idempotency key is not looked up */
 #define RefusalNotKept  7        /* a refusal is no answer for the key */
 
-/* How much is searched. */
+/* The size of the search. */
 #ifndef OTHERS                   /* changes by others */
 #define OTHERS 3
 #endif

@@ -1,19 +1,19 @@
-/* The brokers show the nodes two logs. The true one has the COMMIT of a write, and in the false one that write has expired. The
-   network decides whom each node hears. An operator replaces disks when may-stop says yes. README.md says where each step is in
-   the code, and decision 26 has the rule.
+/* The brokers show the nodes two logs. The true log has the COMMIT of a write, and in the false log that write has expired.
+   The network decides which nodes each node hears. An operator replaces disks when may-stop says yes. README.md maps each step
+   to the code, and decision 26 has the rule.
 
-   Members 0 to N-1 own the partition, and the others own nothing. */
+   Members 0 to N-1 are the holders of the partition, and the other members are spares. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
-#define SparesConfirm   1        /* a member that owns nothing confirms a state */
+/* Injected bugs that the search must find. BUG selects one of them. */
+#define SparesConfirm   1        /* a spare member confirms a state */
 #define SparesOutvote   2        /* it contradicts one */
-#define SweptByK        3        /* a holder drops an expired write once k owners have its state, not all but k-1 */
+#define SweptByK        3        /* a holder drops an expired write once k holders have its state, not all but k-1 */
 #define RetiredByK      4        /* the same for the store that keys rotate has retired */
 #define NewIsWhole      5        /* a new disk counts before others have confirmed it */
-#define FewerOutvote    6        /* k owners stop a node although more agree with it */
+#define FewerOutvote    6        /* k holders stop a node although more agree with it */
 
-/* How much is searched. */
+/* The size of the search. */
 #if BUG == SweptByK || BUG == RetiredByK
 #define N 4
 #define K 2
@@ -44,9 +44,9 @@
 #define FALSE  2
 byte way[M];
 bool shard[N], retired[N];       /* it has its shard of the write, staged or committed; its retired store has */
-bool shared[N], settled[N];      /* k owners have had its state; all but k-1 have */
+bool shared[N], settled[N];      /* k holders have had its state; all but k-1 have */
 bool stopped[N];
-bool old;                        /* all owners had applied the write before the brokers began */
+bool old;                        /* all holders had applied the write before the brokers began */
 bool hasty;                      /* the operator rotates root keys and asks nobody, up to n-k at once */
 bool swept, dropped;             /* a holder has dropped the write; a node its retired store */
 byte disks;
@@ -73,7 +73,7 @@ inline hear(n, whom) {
   stopped[n] = differ >= K && (differ > same || bug(FewerOutvote));
   printf("%d hears %d owners: %d agree, and %d differ\n", n, heard, same, differ);
   count(y, way[i] != BEFORE && way[i] != way[n]);
-  assert(!stopped[n] || y >= K);                                 /* it takes k owners to stop a node */
+  assert(!stopped[n] || y >= K);                                 /* it takes k holders to stop a node */
   count(y, way[i] == way[n] && (i == n || !stopped[i] && has(whom, i)));
   assert(!stopped[n] || 2 * y <= N);                             /* and they stop no majority that hears each other */
   witness(stopped[n])
@@ -126,9 +126,9 @@ active proctype Rules() {
 end: do
   :: d_step {
        count(x, way[i] == TRUE);
-       assert(old || x < K || !swept);                           /* what k owners have applied, no holder drops */
+       assert(old || x < K || !swept);                           /* what k holders have applied, no holder drops */
        count(y, shard[i] || retired[i]);
-       assert(!old || y >= K);                                   /* new disks lose no version that all owners had */
+       assert(!old || y >= K);                                   /* new disks lose no version that all holders had */
        witness(swept); witness(dropped); witness(disks == DISKS && x == N) }
   od
 }

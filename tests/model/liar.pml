@@ -1,30 +1,30 @@
-/* One transaction id, and a hostile node that holds rank 0. README.md says where each step is in the code.
+/* One transaction id, and a compromised node (the liar) that holds rank 0. README.md maps each step to the code.
 
-   The id is its own, or that of an honest coordinator. There are two PREPAREs under it: an honest coordinator sends the first,
-   and the liar sends either, with any shard. It sees every acknowledgement, may write to the log, stores nothing, and answers
-   the reader as it likes. Only signatures and hashes are beyond it. members.pml has a liar across a change of owners. */
+   The id belongs to the liar or to an honest coordinator. Two PREPAREs have that id: an honest coordinator sends the first, and
+   the liar sends either, with any shard. The liar sees every acknowledgement, may write to the log, stores nothing, and gives the
+   reader any response. It cannot forge signatures or hashes. members.pml has a liar across a holder change. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
+/* Injected bugs that the search must find. BUG selects one of them. */
 #define ForeignId       1        /* a holder takes a PREPARE under the id of another coordinator */
 #define ForeignRevoke   2        /* it lets another node revoke */
-#define NoRights        3        /* it does not judge the caller */
+#define NoRights        3        /* it does not authorize the caller */
 #define TwoPrepares     4        /* it acknowledges a second PREPARE under one id */
-#define UncheckedStage  5        /* it does not hold the shard against the digest in PREPARE */
-#define UncheckedFill   6        /* behind the COMMIT it takes a shard that fits the PREPARE that comes with it */
+#define UncheckedStage  5        /* it does not check the shard against the digest in PREPARE */
+#define UncheckedFill   6        /* after the COMMIT it takes a shard that fits the PREPARE that comes with it */
 #define KeepsOther      7        /* it keeps its staged shard though another PREPARE has committed */
 #define NoPreimage      8        /* COMMIT needs no random bytes */
 #define UnsignedAcks    9        /* an acknowledgement needs no signature */
 #define ForeignAcks    10        /* it counts for another rank than that of its store */
 #define RepeatedAcks   11        /* it counts twice */
 #define OtherPrepare   12        /* it counts for another PREPARE under the same id */
-#define FalseShard     13        /* the reader does not hold a shard against its digest */
-#define LastPlace      14        /* it goes by the last place that was named, not the largest */
-#define EndlessWait    15        /* it waits for a named place however long that takes */
-/* Not a mistake, but what the code does not withstand. */
+#define FalseShard     13        /* the reader does not check a shard against its digest */
+#define LastPlace      14        /* it relies on the last offset that was named, not the largest */
+#define EndlessWait    15        /* it waits for a named offset however long that takes */
+/* This is no bug, but a limit of the protocol. */
 #define TwoLiars       16        /* two holders lie to a reader that is behind */
 
-/* How much is searched. Against one liar k + w must be n + 2. */
+/* The size of the search. Against one liar k + w must be n + 2. */
 #ifndef N                        /* with K and W */
 #define N 4
 #define K 3
@@ -95,7 +95,7 @@ end: do
        witness(committed && row[_pid] && row[_pid] != committed);  /* it has staged the other PREPARE */
        if :: !committed || row[_pid] != committed && !bug(KeepsOther) -> shard[_pid] = 0 :: else fi;
        applied[_pid] = 1; row[_pid] = 0; revoked[_pid] = 0;
-       assert(!shard[_pid] || shard[_pid] == committed) }          /* it has the right shard, or knows of a hole */
+       assert(!shard[_pid] || shard[_pid] == committed) }          /* it has the right shard, or knows that the shard is missing */
   od
 }
 #undef ON
@@ -107,7 +107,7 @@ inline commit(p) {
   if
   :: (x >= W || bug(RepeatedAcks)) && (own || handed || bug(NoPreimage)) ->
      printf("PREPARE %d is committed\n", p);
-     assert(token || !own && p == 1);                              /* a caller wanted it, or has shown his token to the liar */
+     assert(token || !own && p == 1);                              /* a caller wanted it, or has shown a token to the liar */
      assert(own || p == 1 && !denied);                             /* under an honest id only that commits, and not after a 503 */
      x = 0; y = 0;
      for (HONEST) { x = x + (row[i] == p); y = y + (shard[i] == p) }

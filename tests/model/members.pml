@@ -1,28 +1,28 @@
-/* Members are replaced, and directories are lost. Then a write commits, and a reader that may be far behind must find it.
-   README.md says where each step is in the code.
+/* Members are replaced, and directories are lost. Then a write commits, and a reader that may lag far behind must find it.
+   README.md maps each step to the code.
 
-   Members 0 to n-1 own the ranks at first. Member n+r is the heir of member r. The write is the last record of the log: whoever
-   has applied a later one knows of the write. secret.pml has records behind a write, and crashes. */
+   At first, members 0 to n-1 hold the ranks. Member n+r is the learner of member r. The write is the last record of the log,
+   because any node that has applied a later record knows of the write. secret.pml has crashes, and records after a write. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
-#define HeirAcks        1        /* the acknowledgement of an heir counts */
-#define HeirAnswers     2        /* readers ask heirs too */
+/* Injected bugs that the search must find. BUG selects one of them. */
+#define HeirAcks        1        /* the acknowledgement of a learner counts */
+#define HeirAnswers     2        /* readers ask learners too */
 #define OldEpoch        3        /* a COMMIT of the epoch before counts */
 #define AnyEpoch        4        /* a holder acknowledges a PREPARE of an epoch that it has not applied */
-#define QuietConfig     5        /* a CONFIG is no change of owners */
+#define QuietConfig     5        /* a CONFIG is no holder change */
 #define RemovedIsGone   6        /* a removed member counts as if it had applied the change */
 #define OneMoreBehind   7        /* a change is known though k stores have not applied it */
-#define OnlyNewest      8        /* only the store that the newest change has replaced counts as one that may go on */
+#define OnlyNewest      8        /* only the store that the newest change has replaced counts as one that may keep running */
 #define SuccessorSpeaks 9        /* a new store says for the one before it that a change is applied */
-#define NoTick         10        /* a reader that has applied another change of owners goes by the answers from before */
+#define NoTick         10        /* a reader that has applied another holder change relies on the answers from before */
 #define EndedAnswers   11        /* it counts the answer of a store that it knows to be replaced or removed */
-/* Not mistakes, but what the code does not withstand. */
-#define LiarAndLost    12        /* a holder lies, and the process of a lost directory goes on */
-#define LiarAndRemoved 13        /* a holder lies, and the process of a removed member goes on */
-#define LyingHeir      14        /* a member that owns nothing lies, and k-1 old processes go on */
+/* These are no bugs, but limits of the protocol. */
+#define LiarAndLost    12        /* a holder lies, and the process of a lost directory keeps running */
+#define LiarAndRemoved 13        /* a holder lies, and the process of a removed member keeps running */
+#define LyingHeir      14        /* a spare member lies, and k-1 old processes keep running */
 
-/* How much is searched. */
+/* The size of the search. */
 #if bug(LiarAndLost) || bug(LiarAndRemoved)
 #define N 5
 #define K 3
@@ -51,29 +51,29 @@
 #ifndef HEIRS                    /* members that are replaced */
 #define HEIRS 1
 #endif
-#ifndef NAMED                    /* the heirs are named from the beginning: that saves a CONFIG for each */
+#ifndef NAMED                    /* the learners are named from the beginning: that saves a CONFIG for each */
 #define NAMED 0
 #endif
-#ifndef STAY                     /* the heirs never take over */
+#ifndef STAY                     /* the learners never take over */
 #define STAY bug(LyingHeir)
 #endif
 #ifndef JOINS                    /* directories that are lost */
 #define JOINS 0
 #endif
-#ifndef LIAR                     /* the member that lies. Then no old process goes on but its own, and if it owns a rank, k + w must be n + 2 */
+#ifndef LIAR                     /* the member that lies. Then no old process keeps running but its own, and if it holds a rank, k + w must be n + 2 */
 #define LIAR NOBODY
 #endif
 #define NOBODY  99
 #define MEMBERS (N + HEIRS)
 #define STORES  (MEMBERS + JOINS) /* store m is the first one of member m */
 
-/* The log. Places count from 1; 0 means: not yet. */
+/* The log. Offsets count from 1; 0 means: not yet. */
 byte last;
-byte configs, changes;           /* the places of CONFIGs, and of changes of owners: one bit each */
-byte named[N];                   /* where the heir of a rank was named */
-byte removed[N];                 /* where it got the rank, and the first owner was removed */
+byte configs, changes;           /* the offsets of CONFIGs, and of holder changes: one bit each */
+byte named[N];                   /* where the learner of a rank was named */
+byte removed[N];                 /* where it got the rank, and the first holder was removed */
 byte joins;
-byte since[STORES];              /* where a store came into force, unless it is a member's first */
+byte since[STORES];              /* where a store became active, unless it is a member's first */
 byte ended[STORES];              /* where it was replaced, or its member removed */
 bool committed;
 
@@ -82,18 +82,18 @@ byte whose[STORES];
 bool stopped[STORES];
 byte applied[STORES];            /* how many records */
 bool staged[STORES];             /* it has the write on its disk, and acknowledges it once it knows enough */
-byte known;                      /* all changes of owners up to here are known, as somebody has found out */
+byte known;                      /* all holder changes up to here are known, as somebody has found out */
 
 /* The write. */
 bool begun;
-byte epoch;                      /* the place of the CONFIG that PREPARE names */
-byte awaited;                    /* the newest change of owners that a store had applied when it staged the write */
+byte epoch;                      /* the offset of the CONFIG that PREPARE names */
+byte awaited;                    /* the newest holder change that a store had applied when it staged the write */
 
 /* The reader. */
 bool reading, answered;
 byte reader;                     /* how many records it has applied */
 byte holders;                    /* whom it asks: one bit for each member */
-byte asked;                      /* its newest change of owners when it asked */
+byte asked;                      /* its newest holder change when it asked */
 byte turn;                       /* the member whose answer comes next, or never */
 byte answers;
 byte place;                      /* the largest one that they name */
@@ -120,7 +120,7 @@ inline config() {
 
 #define m member(_pid)
 #define CURRENT  (!committed && exists(_pid) && !ended[_pid])
-#define LOSABLE  (CURRENT && joins < JOINS && (m <= HEIRS + joins || m >= N || m == LIAR))   /* the other owners are alike */
+#define LOSABLE  (CURRENT && joins < JOINS && (m <= HEIRS + joins || m >= N || m == LIAR))   /* the other holders are alike */
 #define LEAVES   (CURRENT && m < HEIRS && (NAMED || named[rank(m)]) && !STAY)
 #define MAY_GO_ON (LIAR == NOBODY || lies(_pid) || BUG >= LiarAndLost)
 inline lose() {
@@ -161,14 +161,14 @@ end: do
 }
 #undef m
 
-/* Somebody asks the members about the change of owners at this place. It has taken the owners and the stores in force a little
+/* Somebody asks the members about the holder change at this offset. It has taken the holders and the active stores a little
    later, and the changes up to base are known to it. Whoever does not answer can only keep the change from being known. */
 #define change (_pid - STORES + 1)
 hidden byte base, ownersAt, storesAt, behind, replaced, old, said, first;
 inline count() {
   behind = 0; replaced = 0; old = 0;
   for (j : 0 .. MEMBERS-1) {
-    said = 0; first = NOBODY;                                     /* it has applied the change, says a store that is in force since first */
+    said = 0; first = NOBODY;                                     /* it has applied the change, says a store that is active since first */
     for (EACH(STORES)) {
       if
       :: exists(i) && member(i) == j ->
@@ -237,7 +237,7 @@ end: do
   :: d_step { reading && reader < last -> reader++; printf("the reader applies record %d\n", reader) }
   :: d_step { turn == MEMBERS && answers == K && reader >= place && (!undecided || reader == last) && !answered ->
        newest(changes, reader, x);
-       witness(undecided && asked == last-1);                     /* the newest owners name the write as staged */
+       witness(undecided && asked == last-1);                     /* the newest holders name the write as staged */
        witness(joins == JOINS && (!HEIRS || STAY || removed[0]) && !asked);   /* the reader asks before the changes */
 #if K + W == N + 1 && LIAR == NOBODY
        witness(reader < last);                                    /* only a TICK shows it */

@@ -1,11 +1,11 @@
-/* What becomes of one request: COMMITs that are void or come again, a second try under a new id, outcomes that are forgotten,
-   and a holder that takes a checkpoint. README.md says where each step is in the code.
+/* The outcome of one request, with void or duplicated COMMITs, a second attempt under a new id, forgotten outcomes, and a
+   holder that loads a checkpoint. README.md maps each step to the code.
 
-   Here the log keeps void records. One holder stands for all; whether the others' acknowledgements are enough is left to chance.
-   Once a COMMIT was handed over, anybody may append it again. */
+   In this model the log keeps void records. One holder stands for all, and chance decides whether the acknowledgements of the
+   others are enough. Once a COMMIT was handed to the log, anybody may append it again. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
+/* Injected bugs that the search must find. BUG selects one of them. */
 #define DecidedTwice    1        /* a COMMIT of a decided transaction counts */
 #define ForgottenEarly  2        /* an outcome is forgotten before the time of its transaction is over */
 #define AgainAfterAcks  3        /* the coordinator starts over after a COMMIT with too few acknowledgements */
@@ -14,11 +14,11 @@
 #define VoidDrops       6        /* a holder removes its shard after a void COMMIT */
 #define KeepsRejected   7        /* it keeps the shard of a rejected write */
 #define NoSweep         8        /* it keeps what is staged when the time is over */
-#define SweepsCommitted 9        /* then it also removes the shard of what was committed behind a checkpoint */
+#define SweepsCommitted 9        /* then it also removes the shard of what was committed after a checkpoint */
 #define SweepsForgotten 10       /* or of a transaction whose outcome is forgotten */
 #define ForgottenDenied 11       /* an operation whose outcome is forgotten is said to have had no effect */
 
-/* How much is searched. */
+/* The size of the search. */
 #ifndef RECORDS
 #define RECORDS 4
 #endif
@@ -28,7 +28,7 @@ mtype = { Committed, Rejected, VoidAcks, VoidLate, VoidSeen, TimeOver, DayOver }
 mtype kind[RECORDS+1];
 bit try[RECORDS+1];
 byte last;
-byte decided[2], late[2], forgotten[2]; /* places; late also stands for a CONFIG, after which the epoch is another */
+byte decided[2], late[2], forgotten[2]; /* offsets; late also stands for a CONFIG, after which the epoch is another */
 byte versions;
 
 /* What meta.LookupTx says. */

@@ -1,32 +1,32 @@
-/* One secret: writes, stores that are replaced, and a strict read. README.md says where each step is in the code.
+/* One secret, with writes, replaced stores and a strict read. README.md maps each step to the code.
 
-   n holders keep shards, w of them acknowledge a write, k of them answer a read. The log has only the records that change
-   something here: the end of each write, and JOINs. All nodes apply them in the same order, so what a node knows follows
-   from how many it has applied.
+   n holders keep shards, w of them acknowledge a write, and k of them answer a read. The log has only the records that matter
+   here: the verdict of each write, and JOINs. All nodes apply these in the same order, so the number of records that a node has
+   applied determines what it knows.
 
-   Messages may be late or lost, and anybody may stop: each step comes at any time, or never. */
+   Messages may be late or lost, and any process may stop: each step happens at any time, or never. */
 #include "model.h"
 
-/* Mistakes that the search must find: BUG is one of them. */
+/* Injected bugs that the search must find. BUG selects one of them. */
 #define FewerAcks       1        /* w-1 acknowledgements are enough */
 #define DeniedTooEarly  2        /* a client is told that nothing took effect, and COMMIT still counts */
 #define RevokedTooLate  3        /* a shard is revoked though COMMIT was handed over, or dropped by the holder's own clock */
 #define LateCommit      4        /* COMMIT counts when the time of its transaction is over */
 #define OldAcks         5        /* acknowledgements of a replaced store count */
-#define SameStore       6        /* a store that lost rows goes on under its id */
+#define SameStore       6        /* a store that lost rows keeps running under its id */
 #define EarlyAnswer     7        /* a new store answers before it has applied its JOIN */
 #define NoStaged        8        /* holders do not name what they have staged */
 #define OneStaged       9        /* they name one staged write only */
 #define NoDecided      10        /* they do not name the newest change that they know */
 #define UnnamedRevoked 11        /* they do not name what was revoked */
-#define NoOwners       12        /* they do not name the newest change of owners */
-#define OldAnswers     13        /* answers count though the reader has learned of a change of owners since */
-#define UnknownOwners  14        /* holders acknowledge behind a change of owners that few others know */
-#define TwoAtOnce      15        /* a new store need not know of the changes of owners behind its own */
-#define TwoProcesses   16        /* a process goes on in a directory that another one has, too: a copy, or a volume that was moved */
-#define TooManyOld     17        /* k old processes go on beside the new ones */
+#define NoOwners       12        /* they do not name the newest holder change */
+#define OldAnswers     13        /* answers count though the reader has learned of a holder change since */
+#define UnknownOwners  14        /* holders acknowledge after a holder change that few others know */
+#define TwoAtOnce      15        /* a new store need not know of the holder changes after its own */
+#define TwoProcesses   16        /* a process keeps running in a directory that another one has, too: a copy, or a volume that was moved */
+#define TooManyOld     17        /* k old processes keep running beside the new ones */
 
-/* How much is searched. */
+/* The size of the search. */
 #ifndef N                        /* with K and W */
 #define N 3
 #define K 2
@@ -39,7 +39,7 @@
 #define WRITES 1
 #endif
 #endif
-#ifndef JOINS                    /* stores that take the place of another one */
+#ifndef JOINS                    /* stores that replace another one */
 #if bug(TwoAtOnce) || bug(TooManyOld)
 #define JOINS 2
 #else
@@ -54,21 +54,21 @@
 #endif
 #define STORES (N+JOINS)         /* the first N are there from the beginning */
 
-/* The log. Places count from 1; 0 means: not yet. */
+/* The log. Offsets count from 1; 0 means: not yet. */
 byte last;
 byte over[WRITES];               /* where a write was decided, or its time was over */
 bool committed[WRITES];
 byte joins;
-byte joined[STORES];             /* where a store came into force */
-byte replaced[STORES];           /* where another one took its place */
-byte since[STORES];              /* where its directory came into force, if the holder had another one before: a change of owners */
-byte old;                        /* old processes that go on beside the new one */
+byte joined[STORES];             /* where a store became active */
+byte replaced[STORES];           /* where another one replaced it */
+byte since[STORES];              /* where its directory became active, if the holder had another one before: a holder change */
+byte old;                        /* old processes that keep running beside the new one */
 
 /* The stores. */
-byte heir[STORES];               /* whose place it took */
+byte heir[STORES];               /* the store that it replaced */
 bool stopped[STORES];
 byte applied[STORES];            /* how many records */
-byte known;                      /* all changes of owners up to here are known, as somebody has found out */
+byte known;                      /* all holder changes up to here are known, as somebody has found out */
 typedef OfStore { byte at[STORES] }
 OfStore row[WRITES];
 #define NONE    0
@@ -101,7 +101,7 @@ inline newestOwners(at, out) {
 }
 inline stop(s) { for (EACH(WRITES)) { row[i].at[s] = NONE } stopped[s] = 1; applied[s] = 0 }
 
-/* The next store takes the place of _pid. Holders are alike, so they begin with 0. */
+/* The next store replaces _pid. Holders are alike, so store 0 is replaced first. */
 #define REPLACEABLE (joins < JOINS && exists(_pid) && !replaced[_pid] && (_pid <= joins || _pid >= N))
 inline join() {
   for (EACH(WRITES)) { ack[i].at[_pid] = ack[i].at[_pid] && bug(OldAcks) }
@@ -109,7 +109,7 @@ inline join() {
   heir[x] = holder(_pid); joined[x] = last; replaced[_pid] = last; applied[x] = (bug(EarlyAnswer) -> 0 : last)
 }
 
-/* Store _pid asks the others about the changes of owners that it has applied. As far as it knows already, those up to
+/* Store _pid asks the others about the holder changes that it has applied. As far as it knows already, those up to
    base are known. */
 inline judgeOwners(base) {
   newestOwners(applied[_pid], z); x = 0; y = 0;                   /* x: behind, y: replaced */
@@ -156,7 +156,7 @@ end: do
             :: else -> staged = staged | 1 << i; if :: bug(OneStaged) -> break :: else fi
             fi
           }
-       :: else                                                    /* the reader has to apply that change, and asks anew */
+       :: else                                                    /* the reader has to apply that change, and asks again */
        fi }
   od
 }
@@ -165,7 +165,7 @@ end: do
 #define s ((_pid-STORES) % STORES)
 active [WRITES*STORES] proctype Staging() {                       /* write t at store s */
 end: do
-  :: d_step { runs(s) && row[t].at[s] == NONE && !over[t] ->      /* what is staged behind the end only makes readers wait */
+  :: d_step { runs(s) && row[t].at[s] == NONE && !over[t] ->      /* what is staged after the end only makes readers wait */
        newestOwners(applied[s], x);
        if
        :: x <= known || bug(UnknownOwners) ->
@@ -225,7 +225,7 @@ end: do
           witness(newest && staged && !decided);                  /* only what is staged leads to the write */
           witness(newest && decided && !staged);
 #if JOINS
-          witness(joins == JOINS && newest > joined[STORES-1] && since[STORES-1]);   /* the write came behind a change of owners */
+          witness(joins == JOINS && newest > joined[STORES-1] && since[STORES-1]);   /* the write came after a holder change */
 #endif
           forget(); reading = 0; newest = 0; reader = 0
        :: else
