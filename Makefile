@@ -11,26 +11,32 @@ FUZZTIME ?= 10000x
 KAFKASUITE ?= ./internal/commitlog/... ./internal/setup/... ./tests/barelog ./tests/kafka ./tests/integration
 KAFKACTL := go run ./tests/kafka/kafkactl
 # go vet's and staticcheck's own module, so that linters stay out of go.mod.
-TOOL := go tool -modfile=tools/go.mod
+# They cannot work with -modfile in GOFLAGS. The overlay gives them the same packages, so nothing is compiled again.
+TOOL := GOFLAGS="$$(third_party/badger.sh overlay)" go tool -modfile=tools/go.mod
 
 # One setting for all targets, so that `make test` finds the packages that
 # `make build` compiled. The race detector alone needs cgo.
 export CGO_ENABLED ?= 0
 
-# Every target builds with the patched Badger, and so does each go command that a test starts.
+# Every target builds with the patched Badger, and so does each go command that a test starts. A go command in another
+# module needs $(PLAIN) before it. With DSV_TEST_PATCHED, a test that needs the patch fails where it would skip.
 ifneq ($(filter-out help image,$(MAKECMDGOALS)),)
-PATCHED := $(shell third_party/badger.sh)
+PATCHED := $(shell GOFLAGS='$(subst ','\'',$(value GOFLAGS))' third_party/badger.sh)
 ifeq ($(PATCHED),)
 $(error third_party/badger.sh could not patch Badger)
 endif
-export GOFLAGS := $(filter-out -modfile=%,$(shell go env GOFLAGS)) $(PATCHED)
+override GOFLAGS := $(PATCHED)
+export GOFLAGS
+export GOWORK := off
+export DSV_TEST_PATCHED := 1
 endif
+PLAIN := GOFLAGS="$$(third_party/badger.sh plain)"
 
 .DEFAULT_GOAL := help
 
 .PHONY: help
 help: ## this list
-	@awk -F ':.*## ' '/^[a-z][a-z0-9-]*:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z][a-z0-9-]*:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## dsvnode and dsvctl into bin/, static
@@ -45,7 +51,7 @@ drill: ## an operator's bad days, mended by the book; DRILL=power plays one
 	go run ./tests/drill $(DRILL)
 
 .PHONY: attacks
-attacks: ## the cluster is attacked, once for each row of docs/THREATS.md
+attacks: ## the cluster is attacked, once for each row of docs/design/attacks.md
 	go run ./tests/attacks
 
 .PHONY: attacks-long
@@ -132,12 +138,16 @@ test-compose: build ## docker-compose.yml, and its machine after a power cut (ro
 test-deploy: ## alerts and dashboard with a real Prometheus, the chart and the systemd units (root on Debian installs the tools)
 	tests/deploy/run.sh
 
+.PHONY: test-install
+test-install: ## go install and the Debian package, outside the checkout, each with the README's first steps (Debian)
+	go test -count=1 -timeout 30m -v ./tests/install -install
+
 .PHONY: test-kubernetes
-test-kubernetes: build ## docs/KUBERNETES.md on a real Kubernetes of one machine (root on Debian, micromamba)
+test-kubernetes: build ## the Kubernetes pages of docs/ on a real Kubernetes of one machine (root on Debian, micromamba)
 	tests/kubernetes/run.sh
 
 .PHONY: bench
-bench: ## five processes and a real Kafka broker: the table of docs/PERFORMANCE.md
+bench: ## five processes and a real Kafka broker: the table of docs/design/performance.md
 	go run ./tests/bench
 
 .PHONY: kafka-up
@@ -153,17 +163,17 @@ lint: ## gofmt, go vet, staticcheck
 	@files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')); \
 	if [ -n "$$files" ]; then echo "gofmt would change:"; echo "$$files"; exit 1; fi
 	go vet ./...
-	cd tools && GOFLAGS= go vet ./...
+	$(PLAIN) go -C tools vet ./...
 	$(TOOL) staticcheck ./...
 
 .PHONY: generate
 generate: ## Go code of the .proto files, and the generated pages in docs/reference
-	cd tools && GOFLAGS= go run ./protogen ../internal/meta/metapb meta.proto
-	cd tools && GOFLAGS= go run ./protogen ../internal/wire wire.proto
+	$(PLAIN) go -C tools run ./protogen ../internal/meta/metapb meta.proto
+	$(PLAIN) go -C tools run ./protogen ../internal/wire wire.proto
 	go test -count=1 -run TestReference ./internal/node ./internal/api -update
 
 .PHONY: dist
-dist: ## static binaries for Linux and macOS, Debian packages and checksums into dist/ (Debian)
+dist: ## archives for Linux and macOS, Debian packages and checksums into dist/ (Debian)
 	tools/dist/dist.sh
 
 .PHONY: image

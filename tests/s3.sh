@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 dir=$(mktemp -d)
 trap 'kill $(jobs -p) 2>/dev/null || true; wait; rm -rf "$dir"' EXIT
 if [ -z "${VERSITYGW:-}" ]; then
-	GOBIN=$dir nice go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
+	GOFLAGS=$(third_party/badger.sh plain) GOBIN=$dir nice go install github.com/versity/versitygw/cmd/versitygw@v1.8.0
 	VERSITYGW=$dir/versitygw
 fi
 

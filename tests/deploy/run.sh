@@ -13,6 +13,7 @@ if ! type prometheus promtool systemd-analyze >/dev/null 2>&1 || ! python3 -m pi
 fi
 type kubernetes-validate >/dev/null 2>&1 || python3 -m pip install --quiet --target "$work/python" kubernetes-validate==1.37.0
 type helm >/dev/null 2>&1 || micromamba create -qy -p "$work/helm" -c conda-forge kubernetes-helm=4.2.0 2>/dev/null ||
-	GOBIN=$work/helm/bin go install helm.sh/helm/v4/cmd/helm@v4.2.0 # this takes minutes
+	GOFLAGS=$(../../third_party/badger.sh plain) GOBIN=$work/helm/bin \
+		go install helm.sh/helm/v4/cmd/helm@v4.2.0 # this takes minutes
 
 go test -count=1 -timeout 20m -v . -tools "$@"
