@@ -52,16 +52,24 @@ trap '[ -z "$machine" ] || power_off; rm -rf "$work"' EXIT
 
 echo "== docker compose"
 mkdir -p "$work/module" "$work/cli-plugins"
-(cd "$work/module" && go mod init compose && go get "$compose" && CGO_ENABLED=0 go build -o ../cli-plugins/docker-compose "${compose%@*}") 2>"$work/last" ||
-	{ cat "$work/last"; exit 1; }
+(
+	GOFLAGS=$(third_party/badger.sh plain) &&
+		export GOFLAGS CGO_ENABLED=0 &&
+		cd "$work/module" &&
+		go mod init compose &&
+		go get "$compose" &&
+		go build -o ../cli-plugins/docker-compose "${compose%@*}"
+) 2>"$work/last" || { cat "$work/last"; exit 1; }
 power_on
 
 echo "== the image"
 install -D -t "$work/out/usr/local/bin" bin/dsvnode bin/dsvctl
+tools/dist/notices.sh "$work/out/usr/share/doc/dsv"
 sed ':a; /\\$/ { N; s/\\\n//; ta }' Dockerfile | sed -n "s#/out#$work/out#g; s/^RUN install/install/p" | sh -e
 changes=()
 while IFS= read -r line; do changes+=(--change "$line"); done < <(sed '1,/^COPY --from=build/d' Dockerfile)
 tar -C "$work/out" -c . | docker import "${changes[@]}" - dsv:local
+docker run --rm --network none dsv:local version | grep -w patched
 
 echo "== docker compose up"
 docker compose up -d

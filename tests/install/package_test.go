@@ -1,0 +1,69 @@
+package install
+
+import (
+	"debug/buildinfo"
+	"os"
+	"path/filepath"
+	"runtime"
+	"testing"
+)
+
+// TestRelease builds the release for this machine, and unpacks its Debian package and its archive into temporary
+// folders. The package's postinst does not run, so nothing on the machine changes.
+func TestRelease(t *testing.T) {
+	requireInstall(t)
+	dist := t.TempDir()
+	// dist.sh must apply the patch itself, as when it is run by hand.
+	plain := shell{t: t, dir: checkout(t)}.run("third_party/badger.sh", "plain")
+	build := shell{t, checkout(t), []string{"PLATFORMS=linux/" + runtime.GOARCH, "GOFLAGS=" + plain}}
+	build.run("tools/dist/dist.sh", dist)
+	shell{t: t, dir: dist}.run("sha256sum", "--check", "SHA256SUMS")
+
+	t.Run("package", func(t *testing.T) {
+		root := t.TempDir()
+		shell{t: t, dir: root}.run("dpkg", "--extract", onlyFile(t, dist, "*.deb"), root)
+		checkUnpacked(t, filepath.Join(root, "usr/bin"), filepath.Join(root, "usr/share/doc/dsv"))
+		for _, name := range []string{
+			"lib/systemd/system/dsvnode.service",
+			"usr/lib/sysusers.d/dsv.conf",
+			"usr/share/doc/dsv/copyright",
+			"usr/share/man/man1/dsvctl.1.gz",
+		} {
+			if _, err := os.Stat(filepath.Join(root, name)); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	t.Run("archive", func(t *testing.T) {
+		root := t.TempDir()
+		shell{t: t, dir: root}.run("tar", "--strip-components=1", "-xzf", onlyFile(t, dist, "*.tar.gz"))
+		checkUnpacked(t, root, root)
+	})
+}
+
+// checkUnpacked checks the programs in the folder bin, and the documents in the folder docs.
+func checkUnpacked(t *testing.T, bin, docs string) {
+	t.Helper()
+	var modules []string
+	for _, program := range []string{"dsvnode", "dsvctl"} {
+		info, err := buildinfo.ReadFile(filepath.Join(bin, program))
+		must(t, err)
+		for _, dependency := range info.Deps {
+			modules = append(modules, dependency.Path+"@"+dependency.Version)
+		}
+	}
+	checkNotices(t, docs, modules)
+	checkManual(t, docs)
+	checkBadger(t, bin, "patched")
+	typeReadme(t, bin, filepath.Join(docs, "README.md"))
+}
+
+func onlyFile(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(dir, pattern))
+	must(t, err)
+	if len(found) != 1 {
+		t.Fatalf("found %q, want one file that matches %s", found, pattern)
+	}
+	return found[0]
+}

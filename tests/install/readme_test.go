@@ -1,0 +1,75 @@
+package install
+
+import (
+	"bufio"
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// checkBadger checks what dsvnode version says of Badger: "patched" or "unpatched".
+func checkBadger(t *testing.T, bin, want string) {
+	t.Helper()
+	said := shell{t: t, dir: bin}.run(filepath.Join(bin, "dsvnode"), "version")
+	t.Log(said)
+	words := regexp.MustCompile(`\b(un)?patched\b`).FindAllString(said, -1)
+	if !slices.Equal(words, []string{want}) {
+		t.Errorf("dsvnode version printed %q, want it to say %s", said, want)
+	}
+}
+
+// typeReadme starts dsvnode dev from the folder bin, and types the sh blocks of a README in an empty folder.
+func typeReadme(t *testing.T, bin, readme string) {
+	t.Helper()
+	home := t.TempDir()
+	sh := shell{t, t.TempDir(), []string{
+		"PATH=" + bin + string(os.PathListSeparator) + os.Getenv("PATH"),
+		"HOME=" + home,
+		"XDG_CONFIG_HOME=" + home,
+	}}
+	script := startCluster(sh, bin, filepath.Join(home, "dev"))
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(read(t, readme), -1) {
+		script += block[1]
+	}
+
+	got := sh.run("sh", "-ec", script)
+	for _, want := range []string{"DB_PASSWORD=secret(DB_PASSWORD)\n", "demo has hunter2\n", "betterhunter2"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("the commands of the README did not print %q:\n%s", want, got)
+		}
+	}
+}
+
+// startCluster runs dsvnode dev until the test ends, and returns the lines that it prints for a second terminal.
+func startCluster(sh shell, bin, dir string) string {
+	t := sh.t
+	t.Helper()
+	var stderr bytes.Buffer
+	cmd := sh.command(filepath.Join(bin, "dsvnode"), "dev", "--dir", dir, "--port", "0")
+	cmd.Stderr = &stderr
+	stdout, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM) // If the process has ended already, Wait tells how.
+		if err := cmd.Wait(); err != nil {
+			t.Errorf("dsvnode dev: %v\n%s", err, &stderr)
+		}
+	})
+
+	var exports strings.Builder
+	lines := bufio.NewScanner(stdout)
+	for lines.Scan() {
+		exports.WriteString(lines.Text() + "\n")
+		if strings.HasPrefix(lines.Text(), "# dsvctl status") {
+			return exports.String()
+		}
+	}
+	t.Fatalf("dsvnode dev ended before it was ready:\n%s", &exports)
+	return ""
+}
