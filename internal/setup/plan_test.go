@@ -10,9 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// Every size has a quorum that nodes accept, and docs/SMALL.md says what it survives.
+// Every size has a quorum that nodes accept, and docs/install/small-cluster.md says what it survives.
 func TestQuorumForNodes(t *testing.T) {
-	page, err := os.ReadFile("../../docs/SMALL.md")
+	page, err := os.ReadFile("../../docs/install/small-cluster.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -23,7 +23,7 @@ func TestQuorumForNodes(t *testing.T) {
 		}
 		row := fmt.Sprintf("\n| %d | %d | %d | %d | %d | %s machines together |\n", nodes, q.N-q.K, q.N-q.W, q.W-q.K, q.N-q.K, map[int]string{2: "two", 3: "three"}[q.K])
 		if !strings.Contains(string(page), row) && (nodes < 6 || nodes == 7) {
-			t.Errorf("docs/SMALL.md lacks %q", row)
+			t.Errorf("docs/install/small-cluster.md lacks %q", row)
 		}
 	}
 }

@@ -76,17 +76,17 @@ func queries(t *testing.T) (list []string) {
 }
 
 func TestEachAlertHasItsEntryAndItsTest(t *testing.T) {
-	page, tests := read(t, "docs/ALERTS.md"), read(t, "deploy/prometheus/alerts_test.yml")
+	page, tests := read(t, "docs/reference/alerts.md"), read(t, "deploy/prometheus/alerts_test.yml")
 	for _, r := range rules(t) {
-		if !bytes.Contains(page, []byte("\n### "+r.Alert+"\n")) || !strings.HasSuffix(r.Annotations["runbook_url"], "/ALERTS.md#"+strings.ToLower(r.Alert)) {
-			t.Errorf("%s has no entry in docs/ALERTS.md, or no link to it", r.Alert)
+		if !bytes.Contains(page, []byte("\n### "+r.Alert+"\n")) || !strings.HasSuffix(r.Annotations["runbook_url"], "/docs/reference/alerts.md#"+strings.ToLower(r.Alert)) {
+			t.Errorf("%s has no entry in docs/reference/alerts.md, or no link to it", r.Alert)
 		}
 		if !bytes.Contains(tests, []byte(`"`+r.Alert+`"`)) {
 			t.Errorf("%s fires in no case of alerts_test.yml", r.Alert)
 		}
 	}
 	if entries := bytes.Count(page, []byte("\n### ")); entries != len(rules(t)) {
-		t.Errorf("docs/ALERTS.md has %d entries for %d alerts", entries, len(rules(t)))
+		t.Errorf("docs/reference/alerts.md has %d entries for %d alerts", entries, len(rules(t)))
 	}
 }
 

@@ -30,7 +30,7 @@ import (
 	"github.com/dsvault/dsv/tests/faults"
 )
 
-// watched is a cluster of five nodes with a Prometheus, which is set up as docs/ALERTS.md says.
+// watched is a cluster of five nodes with a Prometheus, which is set up as docs/operate/monitoring.md says.
 type watched struct {
 	*cluster.Cluster
 	t          *testing.T
@@ -45,7 +45,7 @@ func watch(t *testing.T) *watched {
 	w := &watched{Cluster: c, t: t}
 	w.ctl("token", "create", "--name", "prometheus", "--prefix", "/", "--verb", "observe", "--out", filepath.Join(dir, "prometheus.token"))
 	must(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), read(t, "deploy/prometheus/alerts.yml"), 0o600))
-	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(read(t, "docs/ALERTS.md"))[1]
+	config := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindSubmatch(read(t, "docs/operate/monitoring.md"))[1]
 	config = fmt.Appendf(nil, "global: {evaluation_interval: 1s}\n%s", strings.NewReplacer("/etc/prometheus/ca.crt", c.Layout().CACert(), "/etc/prometheus", dir, "15s", "5s",
 		`"vault1.example.com:8400", "vault2.example.com:8400"`, strings.ReplaceAll(strings.Join(c.Endpoints(), ","), "https://", "")).Replace(string(config)))
 	must(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), config, 0o600))
@@ -245,15 +245,16 @@ func (w *watched) checkNames(t *testing.T) {
 	lint := exec.Command("promtool", "check", "metrics")
 	lint.Stdin = strings.NewReader(text)
 	run(t, lint)
-	name, page := regexp.MustCompile(`\bdsv_[a-z_]+`), string(read(t, "docs/ALERTS.md"))
-	for _, used := range name.FindAllString(fmt.Sprint(page, rules(t), queries(t)), -1) {
+	name, page := regexp.MustCompile(`\bdsv_[a-z_]+`), string(read(t, "docs/reference/metrics.md"))
+	alerts := string(read(t, "docs/reference/alerts.md"))
+	for _, used := range name.FindAllString(fmt.Sprint(page, alerts, rules(t), queries(t)), -1) {
 		if !slices.Contains(name.FindAllString(text, -1), used) {
 			t.Errorf("no node has %s", used)
 		}
 	}
 	for _, has := range regexp.MustCompile(`# TYPE (dsv_\w+)`).FindAllStringSubmatch(text, -1) {
 		if !strings.Contains(page, "`"+has[1]+"`") {
-			t.Errorf("docs/ALERTS.md lacks %s", has[1])
+			t.Errorf("docs/reference/metrics.md lacks %s", has[1])
 		}
 	}
 }
