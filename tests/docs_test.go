@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -283,7 +284,7 @@ func unknown(t *testing.T, line []string) (faults []string) {
 		}
 		words = append(words, a)
 	}
-	help, err := command(t, line[0], append(words, "--help")...)
+	help, err := helpOf(t, line[0], words)
 	m := usageLine.FindStringSubmatch(help)
 	if err != nil || m == nil {
 		return []string{"says " + help}
@@ -308,6 +309,23 @@ func unknown(t *testing.T, line []string) (faults []string) {
 		}
 	}
 	return faults
+}
+
+// helpTexts maps a command to its help. The docs show most commands many times, and each lookup starts a process.
+var helpTexts sync.Map
+
+// helpOf returns what a program prints for a command under --help.
+func helpOf(t *testing.T, program string, words []string) (string, error) {
+	t.Helper()
+	key := program + " " + strings.Join(words, " ")
+	if help, ok := helpTexts.Load(key); ok {
+		return help.(string), nil
+	}
+	help, err := command(t, program, append(slices.Clone(words), "--help")...)
+	if err == nil {
+		helpTexts.Store(key, help)
+	}
+	return help, err
 }
 
 // TestUnknownCanFail: what is wrong is found.
