@@ -1,6 +1,6 @@
 package store
 
-// Backend is a Store as its node sees it: it also reports on the health of its storage.
+// Backend is a Store that also reports on the health of its storage.
 type Backend interface {
 	Store
 
@@ -9,7 +9,7 @@ type Backend interface {
 	Whole() bool
 	// Checked records that the caller has looked for all its rows and knows which are missing.
 	Checked()
-	// Home identifies where the data lie. A copy of the store has another home than the original.
+	// Home identifies the location of the data. A copy of the store has a different home than the original.
 	Home() string
 	// Hangs reports whether a write has been waiting for the storage for seconds.
 	Hangs() bool

@@ -58,10 +58,12 @@ func (t *readAhead) Get(key []byte) ([]byte, error) {
 	group := key[:t.groupLen]
 	w := t.windows[string(group)]
 	switch {
-	case w == nil: // The first row of a group may be the only one, so it gets an empty window.
+	case w == nil:
+		// The first row of a group may be the only one that is wanted, so the group begins with an empty window.
 		t.windows[string(group)] = &window{from: []byte{0xff}, hits: MinHits}
 		return t.Txn.Get(key)
 	case w.covers(key):
+		// The window has the answer.
 	case w.hits < MinHits:
 		return t.Txn.Get(key)
 	default:

@@ -18,11 +18,13 @@ var (
 	ErrExpired   = errors.New("store: transaction expired")
 	ErrClosed    = errors.New("store: closed")
 	ErrDiskFull  = errors.New("store: free space below its floor")
-	ErrGone      = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull) // callers wait as for room, but the text does not say so
-	ErrFailed    = errors.New("store: the disk has failed, nothing begins until the store is opened again")
+	ErrFailed    = errors.New("store: the disk has failed, so no transaction starts until the store is reopened")
 	ErrCorrupt   = errors.New("store: data damaged")
 	ErrVersion   = errors.New("store: written by another version of DSV")
 	ErrWrongKey  = errors.New("store: encryption key does not fit this directory")
+
+	// ErrGone wraps ErrDiskFull, so that callers wait as they do for free space. Its text leaves that error out.
+	ErrGone = fmt.Errorf("store: its files were deleted or moved%.0w", ErrDiskFull)
 )
 
 // The longest key and the longest value, in bytes.
@@ -33,80 +35,77 @@ const (
 
 // Store is an ordered map of bytes to bytes with serializable transactions.
 type Store interface {
-	// Begin starts a transaction on the newest committed state. Only one that may write
-	// can be open at a time: Begin waits until the one before has ended, or ctx. After a
-	// failed write or sync of the disk it returns ErrFailed.
+	// Begin starts a transaction on the newest committed state. Only one writable transaction can be open at a time,
+	// so Begin waits until the previous one or ctx has ended. After a failed write or sync it returns ErrFailed.
 	Begin(ctx context.Context, mode Mode) (Txn, error)
-	// Close ends every open transaction with ErrClosed, syncs all commits to the disk and
-	// closes the files. It can be called again.
+	// Close ends every open transaction with ErrClosed, syncs all commits and closes the files.
+	// Further calls do nothing.
 	Close() error
 }
 
-// Mode of a transaction.
+// Mode says what a transaction may do.
 type Mode uint8
 
-// Modes. The zero mode reads only.
+// The modes of a transaction. The zero value is ReadOnly.
 const (
 	ReadOnly Mode = iota
 	ReadWrite
-	// ReadWriteReserve is ReadWrite that may also use half of the free space that is kept in reserve. It is for
-	// work that must go on when new work is refused.
+	// ReadWriteReserve is ReadWrite that may also use half of the reserved free space. It is for
+	// work that must continue while new work is refused.
 	ReadWriteReserve
 )
 
-// Txn is one transaction, for one goroutine. It ends with Commit, CommitNoSync or Abort.
-// After that all methods return ErrEnded and do nothing. A transaction that may write and is
-// still open after 30 s is ended, since it blocks all others; its methods then return
-// ErrExpired. Keys and values are copied, both those given and those returned.
+// Txn is a transaction, for use by one goroutine. It ends with Commit, CommitNoSync or Abort, and all methods then
+// return ErrEnded. A writable transaction blocks all other writers, so it expires after 30 s, and its methods then
+// return ErrExpired. Keys and values are copied in both directions.
 type Txn interface {
 	// Get returns the value of a key, or ErrNotFound. An empty value is not nil.
 	Get(key []byte) ([]byte, error)
-	// Put sets the value of a key. After an error the transaction can go on:
-	// ErrBadKey, ErrTooLarge, ErrTxnTooBig, ErrReadOnly.
+	// Put sets the value of a key. The transaction stays usable after ErrBadKey, ErrTooLarge, ErrTxnTooBig
+	// and ErrReadOnly.
 	Put(key, value []byte) error
-	// Delete removes a key and returns how many existed, 0 or 1.
+	// Delete removes a key. It returns 1 if the key existed, and otherwise 0.
 	Delete(key []byte) (int, error)
 	// Count returns how many keys have the prefix.
 	Count(prefix []byte) (int, error)
-	// Scan returns rows whose key has the prefix, in byte order; more tells
-	// that another page follows. An empty prefix is the whole store.
+	// Scan returns one page of the rows whose keys have the prefix, in byte order, and whether more rows follow.
+	// An empty prefix selects the whole store.
 	Scan(prefix []byte, page Page) (rows []Row, more bool, err error)
-	// Verify reads all tables of the store. If one is damaged, it returns ErrFailed and ErrCorrupt.
+	// Verify reads all tables of the store. If one is damaged, the error is both ErrFailed and ErrCorrupt.
 	Verify() error
-	// Commit returns when all that the transaction wrote, and all that it could see, is on
-	// the disk. So use it also after reading a row that others are told of. It returns
-	// ErrDiskFull if the transaction puts while space is low. After an error nothing was
-	// written, except after ErrFailed: then it is not known.
+	// Commit returns once everything that the transaction wrote or could see is durable. So call it also before
+	// telling others of a row that was only read. It returns ErrDiskFull if free space is too low for the writes.
+	// After ErrFailed the outcome is unknown. After any other error nothing was written.
 	Commit() error
-	// CommitNoSync does not wait for the disk. Use it for data that can be restored from
-	// elsewhere. Transactions that begin afterwards see the writes, and a crash of the
-	// process does not lose them. They are on the disk after the next Commit or Close, or
-	// after SyncWithin. A power cut before that can lose the newest commits, but only whole
-	// ones.
+	// CommitNoSync commits without waiting for the disk, and is for data that can be restored from elsewhere.
+	// Later transactions see the writes, and a crash of the process does not lose them. They are durable after the
+	// next Commit or Close, or after SyncWithin. An earlier power cut can lose the newest commits, but only whole ones.
 	CommitNoSync() error
-	// Abort drops the transaction.
+	// Abort discards the transaction.
 	Abort() error
 }
 
-// Value is Get for a row that may be missing: it returns nil then.
+// Value is Get for a row that may be missing, in which case it returns nil.
 func Value(tx Txn, key []byte) ([]byte, error) {
 	value, err := tx.Get(key)
 	if errors.Is(err, ErrNotFound) {
-		err = nil
+		return value, nil
 	}
 	return value, err
 }
 
 // Row is a key and its value.
-type Row struct{ Key, Value []byte }
-
-// Page bounds a Scan.
-type Page struct {
-	After []byte // the first row comes after this key; nil: no bound
-	From  []byte // the first row has this key or a later one; nil: no bound
-	Limit int    // the most rows returned; 0: no limit
-	Bytes int    // no further row is returned once the values have so many; 0: no limit
+type Row struct {
+	Key, Value []byte
 }
 
-// SyncWithin is how long after CommitNoSync the disk is synced at the latest.
+// Page bounds a Scan. A field with its zero value sets no bound.
+type Page struct {
+	After []byte // Only rows after this key are returned.
+	From  []byte // Only rows from this key on are returned.
+	Limit int    // At most this many rows are returned.
+	Bytes int    // The page ends once its values have this many bytes.
+}
+
+// SyncWithin is the longest delay between CommitNoSync and the start of a sync.
 const SyncWithin = 250 * time.Millisecond

@@ -6,10 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,62 +23,74 @@ import (
 type Store struct {
 	db        *badgerdb.DB
 	opt       Options
-	key       []byte // Badger reads it until it is closed
+	key       []byte // Badger reads the encryption key until it is closed.
 	floor     floor
 	snapshots snapshots
 	cache     *cache
-	turn      chan struct{} // has an element while a transaction that may write is open
+	writer    chan struct{} // holds an element while a writable transaction is open
 
-	open    sync.RWMutex    // held to read by each operation of a transaction
-	life    context.Context // ends with Close, under open
+	open    sync.RWMutex    // read-locked by each operation of a transaction
+	life    context.Context // cancelled by Close, while it holds open
 	end     context.CancelFunc
 	ballast sync.WaitGroup
 
-	wal      *wal
-	syncing  sync.Mutex
-	synced   *sync.Cond            // over syncing: a sync has ended
-	underway bool                  // a sync is under way
-	waiting  int                   // calls of sync
-	rested   time.Time             // the next sync comes then; set by the one under way
-	durable  uint64                // the newest commit known to be on the disk
-	failed   atomic.Pointer[error] // why nothing begins any more
-	harmless atomic.Uint64         // the tables were sound after so many badBlocks
-	late     atomic.Int32          // see watch
-	soon     atomic.Bool           // a sync is due within SyncWithin
+	wal         *wal
+	syncMu      sync.Mutex // guards syncing, waiting and durable
+	syncEnded   *sync.Cond
+	syncing     bool        // a sync is in progress
+	waiting     int         // callers in sync
+	nextSync    time.Time   // earliest start of the next sync, owned by the sync in progress
+	durable     uint64      // newest commit that is known to be on the disk
+	syncPlanned atomic.Bool // a sync will start within SyncWithin
+
+	failed         atomic.Pointer[error] // why no transaction may begin
+	knownBadBlocks atomic.Uint64         // count of badBlocks when the tables were last found intact
+	overdue        atomic.Int32          // disk operations that have taken longer than hangsAfter so far
 
 	unlock func() error
 	whole  atomic.Bool
-	unpin  func() // see pin
+	unpin  func() // releases the path from pin
 	home   string
 }
 
-// Open opens the store in opt.Dir, and makes it if there is none. It reads
-// and checks all tables first. ErrCorrupt means that the directory has to be rebuilt
-// from elsewhere, ErrVersion that nothing is wrong with it. No row is deleted then.
-func Open(opt Options) (s *Store, err error) {
-	if opt, err = opt.complete(); err != nil {
+// Open verifies all tables of the store in opt.Dir and opens it, or creates a store if there is none.
+// ErrCorrupt means that the directory must be rebuilt from elsewhere. ErrVersion means that the directory is intact,
+// but has another format. Neither case deletes a row.
+func Open(opt Options) (*Store, error) {
+	opt, err := opt.complete()
+	if err != nil {
 		return nil, fmt.Errorf("store: options: %w", err)
 	}
 	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("store: %w", err)
 	}
-	named := opt.Dir
-	dir, unpin := pin(named) // first: a disk may be mounted there while the store opens
+
+	// The directory is pinned first, because a disk may be mounted over it while the store opens.
+	configuredDir := opt.Dir
+	dir, unpin := pin(configuredDir)
 	opt.Dir = dir
+
+	// Badger's own lock is not enough: it is released before the clean mark is written.
 	lock := filepath.Join(dir, lockName)
-	unlock, err := disk.Lock(lock) // Badger's own ends before the clean mark is written
+	unlock, err := disk.Lock(lock)
 	if err != nil {
 		unpin()
-		return nil, fmt.Errorf("store: lock %s: %w", named, err)
+		return nil, fmt.Errorf("store: lock %s: %w", configuredDir, err)
 	}
-	if s, err = openLocked(opt); err != nil {
-		if !errors.Is(err, store.ErrCorrupt) { // a Badger that has panicked may still run
+
+	s, err := openLocked(opt)
+	if err != nil {
+		// After ErrCorrupt, Badger may have panicked, and its goroutines may still use the pinned path.
+		if !errors.Is(err, store.ErrCorrupt) {
 			unpin()
 		}
-		return nil, fmt.Errorf("store: open %s: %w", named, errors.Join(err, unlock()))
+		return nil, fmt.Errorf("store: open %s: %w", configuredDir, errors.Join(err, unlock()))
 	}
-	s.unlock, s.unpin, s.floor.named = unlock, unpin, named
-	if s.floor.lock, err = os.Stat(lock); err == nil {
+	s.unlock = unlock
+	s.unpin = unpin
+	s.floor.configuredDir = configuredDir
+	s.floor.lock, err = os.Stat(lock)
+	if err == nil {
 		s.home, err = home(lock)
 	}
 	if err != nil {
@@ -89,6 +99,7 @@ func Open(opt Options) (s *Store, err error) {
 	return s, nil
 }
 
+// openLocked opens the store in a directory that the caller has pinned and locked.
 func openLocked(opt Options) (s *Store, err error) {
 	full, err := makeRoom(opt)
 	if err != nil {
@@ -100,19 +111,27 @@ func openLocked(opt Options) (s *Store, err error) {
 			clear(key)
 		}
 	}()
+
+	// The logs must be durable before Badger turns them into tables.
 	w := &wal{dir: opt.Dir, fsync: opt.fsync, full: opt.memTable - 32<<10}
-	if err := errors.Join(w.dropEmpty(), w.settle()); err != nil { // before tables are made of the logs
+	if err := errors.Join(w.dropEmpty(), w.syncAll()); err != nil {
 		return nil, err
 	}
+
 	engine := badgerOptions(opt, key)
-	if full { // there is no room to merge the newest tables, which would kill the process
-		engine.NumLevelZeroTables, engine.NumLevelZeroTablesStall = 10, 20
+	if full {
+		// There is no room to compact the newest tables, so compaction is put off.
+		engine.NumLevelZeroTables = 10
+		engine.NumLevelZeroTablesStall = 20
 	}
-	used, err := verify(engine)
+	existed, err := verify(engine)
 	if err != nil {
 		return nil, err
 	}
-	closedAt, clean, err := takeMark(opt.Dir) // before Badger may begin a table, see verify. So a start that fails from here on counts as a crash
+
+	// The mark must be gone before Badger can begin a table, or verify would take that table for damage.
+	// So a start that fails from here on counts as a crash.
+	closedAt, clean, err := takeMark(opt.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -120,12 +139,15 @@ func openLocked(opt Options) (s *Store, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := w.find(); err != nil {
+	if err := w.openNewest(); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	s = newBadger(db, opt)
-	s.key, s.wal = key, w
-	s.whole.Store(clean && closedAt == s.durable || !used)
+
+	s = newStore(db, opt)
+	s.key = key
+	s.wal = w
+	closedCleanly := clean && closedAt == s.durable
+	s.whole.Store(closedCleanly || !existed)
 	if full {
 		s.floor.credit = startCredit
 	}
@@ -133,47 +155,51 @@ func openLocked(opt Options) (s *Store, err error) {
 	return s, nil
 }
 
-// OpenMemory returns an empty store that lives in memory: it is as durable as
-// the process.
+// OpenMemory returns an empty store whose rows last only as long as the process.
 func OpenMemory() *Store {
 	opt := Options{memTable: memTableSize, Logger: slog.New(slog.DiscardHandler)}
 	db := crypt.Must(openEngine(badgerOptions(opt, nil).WithInMemory(true)))
-	s := newBadger(db, opt)
-	s.wal, s.unlock, s.unpin = &wal{}, func() error { return nil }, func() {}
+	s := newStore(db, opt)
+	s.wal = &wal{}
+	s.unlock = func() error { return nil }
+	s.unpin = func() {}
 	s.whole.Store(true)
 	return s
 }
 
-func newBadger(db *badgerdb.DB, opt Options) *Store {
+func newStore(db *badgerdb.DB, opt Options) *Store {
 	newest := db.MaxVersion()
 	s := &Store{
-		db: db, opt: opt, floor: floor{opt: opt}, cache: newCache(newest), durable: newest,
+		db:        db,
+		opt:       opt,
+		floor:     floor{opt: opt},
+		cache:     newCache(newest),
+		durable:   newest,
 		snapshots: snapshots{newest: newest, open: map[uint64]int{}},
-		turn:      make(chan struct{}, 1),
+		writer:    make(chan struct{}, 1),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
-	s.synced = sync.NewCond(&s.syncing)
-	s.harmless.Store(badBlocks(db))
+	s.syncEnded = sync.NewCond(&s.syncMu)
+	s.knownBadBlocks.Store(badBlocks(db))
 	return s
 }
 
-// Whole reports whether the store certainly has all its rows: the directory was new, or the
-// last Close was complete. If not, rows may be missing (see the package introduction), and
-// that stays so over any number of starts until Checked is called.
+// Whole implements store.Backend. The package comment lists how rows can go missing.
 func (s *Store) Whole() bool { return s.whole.Load() }
 
-// Home identifies where the directory lies. Two copies of it, or one volume on two machines, have
+// Home implements store.Backend. Two copies of a directory, or one volume on two machines, have
 // different homes, as far as the system can tell them apart.
 func (s *Store) Home() string { return s.home }
 
-// Checked says that the caller has looked for all its rows, and knows which are missing.
+// Checked implements store.Backend.
 func (s *Store) Checked() { s.whole.Store(true) }
 
-// Begin starts a transaction.
+// Begin implements store.Store.
 func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
-	if mode != store.ReadOnly {
+	writable := mode != store.ReadOnly
+	if writable {
 		select {
-		case s.turn <- struct{}{}:
+		case s.writer <- struct{}{}:
 		case <-s.life.Done():
 			return nil, store.ErrClosed
 		case <-ctx.Done():
@@ -181,21 +207,23 @@ func (s *Store) Begin(ctx context.Context, mode store.Mode) (store.Txn, error) {
 		}
 	}
 	if err := s.failed.Load(); err != nil {
-		if mode != store.ReadOnly {
-			<-s.turn
+		if writable {
+			<-s.writer
 		}
 		return nil, *err
 	}
+
 	t := &txn{s: s, mode: mode, at: s.snapshots.begin()}
-	t.badger = s.db.NewTransactionAt(t.at, mode != store.ReadOnly)
-	if mode != store.ReadOnly {
-		t.wrote, t.done = map[string][]byte{}, s.watch()
-		t.timer = time.AfterFunc(writeWithin, func() { _ = t.drop(store.ErrExpired) })
+	t.badger = s.db.NewTransactionAt(t.at, writable)
+	if writable {
+		t.wrote = map[string][]byte{}
+		t.stopWatch = s.watch()
+		t.expiry = time.AfterFunc(writeWithin, func() { _ = t.drop(store.ErrExpired) })
 	}
 	return t, nil
 }
 
-// Close closes the store. If there was no error, the next Whole returns what it returns now.
+// Close implements store.Store. If it succeeds, Whole has the same value after the next Open.
 func (s *Store) Close() error {
 	s.open.Lock()
 	closed := s.life.Err() != nil
@@ -205,67 +233,35 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.ballast.Wait()
+
 	err := s.sync(s.snapshots.last())
-	ended := error(store.ErrClosed)
-	if failed := s.failed.Swap(&ended); failed != nil {
-		err = *failed
+	errClosed := store.ErrClosed
+	failure := s.failed.Swap(&errClosed)
+	if failure != nil {
+		err = *failure
 	}
 	var last uint64
-	if err == nil { // else Badger may have no memtable, and would panic
+	if err == nil {
+		// After a failure Badger may have no memtable, and MaxVersion would panic.
 		last = s.db.MaxVersion()
 	}
-	if full := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1)); full != nil {
-		err = errors.Join(err, full) // Badger would write a table now, and the process would die of it
+
+	errFull := s.floor.check(2*s.opt.memTable, min(s.opt.FreeFloor, 1))
+	if errFull != nil {
+		// Closing Badger writes a table, which could kill the process on a full disk. So Badger is left running.
+		// It keeps its key, or it would encrypt its next data key with zeros. It keeps the pinned path too,
+		// or that path could lead it into another directory.
+		err = errors.Join(err, errFull)
 	} else {
-		defer s.unpin() // only now: a Badger that runs on must not get into another directory with that number
+		defer s.unpin()
 		err = errors.Join(err, s.db.Close())
-		clear(s.key) // only now: a Badger that runs on would seal its next data key with zeros
+		clear(s.key)
 	}
 	err = errors.Join(err, s.wal.close())
-	if err == nil && s.opt.Dir != "" && s.whole.Load() {
+
+	onDisk := s.opt.Dir != ""
+	if err == nil && onDisk && s.whole.Load() {
 		err = writeMark(s.opt.Dir, last)
 	}
 	return errors.Join(err, s.unlock())
-}
-
-// snapshots counts open transactions by the commit that they see, so that
-// Badger keeps what they may read and drops the rest.
-type snapshots struct {
-	mu     sync.Mutex
-	newest uint64
-	open   map[uint64]int
-}
-
-func (s *snapshots) begin() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.open[s.newest]++
-	return s.newest
-}
-
-func (s *snapshots) end(at uint64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.open[at]--; s.open[at] == 0 {
-		delete(s.open, at)
-	}
-}
-
-// last returns the newest commit that transactions see.
-func (s *snapshots) last() uint64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.newest
-}
-
-// show lets transactions that begin from now on see a commit.
-func (s *snapshots) show(at uint64, db *badgerdb.DB) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.newest = at
-	if at%64 != 0 { // looking for the oldest takes a while
-		return
-	}
-	oldest := slices.Min(slices.AppendSeq([]uint64{at}, maps.Keys(s.open)))
-	db.SetDiscardTs(oldest)
 }

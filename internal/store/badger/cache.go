@@ -6,36 +6,36 @@ import (
 	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
-// cache has rows that were written or read recently, as of the newest commit. Reads from
-// Badger's tables are slow, and most reads are of a few rows or of rows just written.
+// cache holds recently written or read rows, as of the newest commit. Reads from Badger's tables
+// are slow, and most reads are of a few rows or of rows that were just written.
 type cache struct {
 	mu     sync.Mutex
-	newest uint64 // commit
+	newest uint64 // number of the newest commit
 	rows   *simplelru.LRU[string, cached]
 }
 
 // cached is the value of a key in every commit from since to the newest.
 type cached struct {
-	value []byte // nil: there is no such key
+	value []byte // nil if the key does not exist
 	since uint64
 }
 
 const (
 	cachedRows = 64 << 10
-	cachedSize = 1 << 10 // bytes of the longest value that is kept
+	cachedSize = 1 << 10 // longest value that is cached, in bytes
 )
 
 func newCache(newest uint64) *cache {
-	rows, _ := simplelru.NewLRU[string, cached](cachedRows, nil) // fails for a size below 1 only
+	rows, _ := simplelru.NewLRU[string, cached](cachedRows, nil) // It fails only for a size below 1.
 	return &cache{newest: newest, rows: rows}
 }
 
-// get returns the value of a key at a commit, if it is cached. The caller must not change
-// it.
+// get returns the value of a key at a commit, if it is cached. The caller must not modify the value.
 func (c *cache) get(key []byte, at uint64) (value []byte, known bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if row, ok := c.rows.Get(string(key)); ok && row.since <= at {
+	row, ok := c.rows.Get(string(key))
+	if ok && row.since <= at {
 		return row.value, true
 	}
 	return nil, false
@@ -50,13 +50,14 @@ func (c *cache) add(key, value []byte, at uint64) {
 	}
 }
 
-// commit caches what a commit wrote. It is called before any transaction sees the commit.
+// commit caches what a commit wrote. It must be called before any transaction sees the commit.
 func (c *cache) commit(wrote map[string][]byte, at uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.newest = at
 	for key, value := range wrote {
-		if value == nil || len(value) > cachedSize { // a deleted key is seldom read again
+		// A deleted key is seldom read again, so it is not cached.
+		if value == nil || len(value) > cachedSize {
 			c.rows.Remove(key)
 		} else {
 			c.rows.Add(key, cached{value, at})

@@ -17,86 +17,104 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// floor refuses writes while the free space is low. Badger writes through memory maps of
-// sparse files, so a full disk would kill the process. It also refuses them once the store is Gone: no restart would find them.
+// floor refuses writes while free space is low: Badger writes through memory maps of sparse files, so a full disk
+// would kill the process. It also refuses writes once the store is Gone, because no restart would find them.
 type floor struct {
-	opt   Options
-	lock  fs.FileInfo // the store's lock file; nil in memory
-	named string      // the directory as the operator has named it; opt.Dir is pinned
+	opt           Options
+	lock          fs.FileInfo // the store's lock file, or nil in memory
+	configuredDir string      // the directory as the operator named it, whereas opt.Dir is pinned
 
-	mu     sync.Mutex
-	at     time.Time // of the last look
-	free   int64
-	credit int64 // bytes that ReadWriteReserve may still write without looking, see startCredit
+	mu       sync.Mutex
+	measured time.Time // when free was measured
+	free     int64
+	credit   int64 // what is left of startCredit
 }
 
-// startCredit is what a store that was opened on a full disk may write from the room of its
-// ballast: enough for a node to become a member again.
+// startCredit is how many bytes ReadWriteReserve may write below its floor in a store that was opened on a full disk.
+// They come from the space of the ballast, and are enough for a node to rejoin its cluster.
 const startCredit = 4 << 20
 
+// floorEvery is how long a measurement of free space is reused.
 const floorEvery = 100 * time.Millisecond
 
-// check returns ErrDiskFull if size more bytes would go below low.
+// check returns ErrDiskFull if writing size bytes would leave less than low bytes free, and ErrGone if the
+// store's files are gone. A low of 0 sets no limit.
 func (f *floor) check(size, low int64) (err error) {
 	if f.lock == nil && low == 0 {
 		return nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if time.Since(f.at) >= floorEvery {
+	if time.Since(f.measured) >= floorEvery {
 		if f.gone() {
 			return store.ErrGone
 		}
-		if f.free, err = f.opt.free(f.opt.Dir); err != nil {
+		f.free, err = f.opt.free(f.opt.Dir)
+		if err != nil {
 			return fmt.Errorf("%w: %w", store.ErrDiskFull, err)
 		}
-		f.at = time.Now()
+		f.measured = time.Now()
 	}
-	if f.free-size < low && low < f.opt.FreeFloor && size <= f.credit {
+
+	if f.free-size >= low {
+		return nil
+	}
+	mayUseReserve := low < f.opt.FreeFloor
+	if mayUseReserve && size <= f.credit {
 		f.credit -= size
 		return nil
 	}
-	if f.free-size < low && low > 0 {
+	if low > 0 {
 		return fmt.Errorf("%w: %d bytes free, floor %d", store.ErrDiskFull, f.free, low)
 	}
 	return nil
 }
 
-// makeRoom returns whether the disk is full, so that the store has to open with little room.
-// It gives up the ballast then. If even that is too little, it returns ErrDiskFull. Opening
-// writes tables of what a crash left in the logs, and begins a new log.
+// makeRoom ensures that there is space to open the store: opening flushes the logs that a crash left to tables,
+// and begins a new log. If necessary, makeRoom deletes the ballast, and if that is not enough, it returns ErrDiskFull.
+// The result full says that less than half of the floor is free.
 func makeRoom(opt Options) (full bool, err error) {
 	if opt.FreeFloor == 0 {
 		return false, nil
 	}
 	need := opt.memTable / 3
-	logs, unlisted := dataFiles(opt.Dir, ".mem")
+	logs, errListing := dataFiles(opt.Dir, ".mem")
 	for _, path := range logs {
-		var st syscall.Stat_t // logs are sparse
-		if err := syscall.Stat(path, &st); err != nil {
+		var stat syscall.Stat_t
+		if err := syscall.Stat(path, &stat); err != nil {
 			return false, &os.PathError{Op: "stat", Path: path, Err: err}
 		}
-		need += st.Blocks * 512
+		need += allocated(&stat)
 	}
-	have, err := opt.free(opt.Dir)
-	if err == nil && have < need {
-		if err = os.Remove(filepath.Join(opt.Dir, ballastName)); err == nil {
-			opt.Logger.Warn("the disk is full: the store gives up its ballast to open, and makes it anew when there is room")
-			have, err = opt.free(opt.Dir)
-		} else if errors.Is(err, os.ErrNotExist) {
+
+	free, err := opt.free(opt.Dir)
+	if err == nil && free < need {
+		err = os.Remove(filepath.Join(opt.Dir, ballastName))
+		switch {
+		case err == nil:
+			opt.Logger.Warn("the disk is full, so the store deleted its ballast file to open. See docs/runbooks/disk-full.md")
+			free, err = opt.free(opt.Dir)
+		case errors.Is(err, os.ErrNotExist):
 			err = nil
 		}
 	}
-	if err == nil && have < need {
-		err = fmt.Errorf("%w: %d bytes free, opening needs %d", store.ErrDiskFull, have, need)
+	if err == nil && free < need {
+		err = fmt.Errorf("%w: %d bytes free, opening needs %d", store.ErrDiskFull, free, need)
 	}
-	return have < opt.FreeFloor/2, errors.Join(unlisted, err)
+	return free < opt.FreeFloor/2, errors.Join(errListing, err)
 }
 
-// CouldOpen reports whether the store in dir would surely have room to open, with so many bytes free.
+// allocated returns how many bytes a file takes on the disk. For a sparse file that is less than its size.
+func allocated(stat *syscall.Stat_t) int64 {
+	return stat.Blocks * 512
+}
+
+// CouldOpen reports whether the store in dir would certainly have room to open, given the free bytes of its disk.
 func CouldOpen(dir string, free int64) bool {
+	const worstCase = memTableSize/3 + 2*memTableSize // what makeRoom needs for two full logs
 	_, err := os.Stat(filepath.Join(dir, ballastName))
-	return err == nil && !disk.LacksInodes(dir) || free >= memTableSize/3+2*memTableSize // see makeRoom
+	ballastSuffices := err == nil && !disk.LacksInodes(dir)
+	return ballastSuffices || free >= worstCase
 }
 
 const (
@@ -104,29 +122,33 @@ const (
 	ballastEvery = 10 * time.Second
 )
 
-// keepBallast writes the ballast as soon as there is room for it, and returns when it is there
+// keepBallast writes the ballast as soon as there is room for it. It returns once the ballast exists
 // or the store is closed.
 func (s *Store) keepBallast() {
 	for {
-		ok, err := writeBallast(s.opt)
+		exists, err := writeBallast(s.opt)
 		if err != nil {
 			s.opt.Logger.Warn("the ballast could not be written; this node tries again", "err", err)
 		}
-		if ok || !sleep.For(s.life, ballastEvery) {
+		if exists || !sleep.For(s.life, ballastEvery) {
 			return
 		}
 	}
 }
 
-// writeBallast returns whether the ballast file is there. It writes it if there is room. Its
-// bytes are random, since zeros take no room on some file systems and in some copies.
-func writeBallast(opt Options) (ok bool, err error) {
+// writeBallast writes the ballast file if it is missing and there is room, and reports whether it exists now.
+// The bytes are random, since zeros take no space on some file systems and in some copies.
+func writeBallast(opt Options) (exists bool, err error) {
 	path := filepath.Join(opt.Dir, ballastName)
-	var st syscall.Stat_t
-	if err := syscall.Stat(path, &st); opt.Ballast == 0 || err == nil && st.Size == opt.Ballast && st.Blocks*512 >= st.Size {
+	var stat syscall.Stat_t
+	err = syscall.Stat(path, &stat)
+	complete := err == nil && stat.Size == opt.Ballast && allocated(&stat) >= stat.Size
+	if opt.Ballast == 0 || complete {
 		return true, nil
 	}
-	if have, err := opt.free(opt.Dir); err != nil || have-opt.Ballast < opt.FreeFloor {
+
+	free, err := opt.free(opt.Dir)
+	if err != nil || free-opt.Ballast < opt.FreeFloor {
 		return false, err
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
@@ -134,7 +156,8 @@ func writeBallast(opt Options) (ok bool, err error) {
 		return false, err
 	}
 	_, err = io.CopyN(f, rand.Reader, opt.Ballast)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+	err = errors.Join(err, f.Sync(), f.Close())
+	if err != nil {
 		return false, errors.Join(err, os.Remove(path))
 	}
 	return true, nil

@@ -2,30 +2,35 @@
 //
 // # The directory
 //
-// It holds Badger's own files and
+// It holds Badger's own files and three more:
 //
-//   - STORE.LOCK, locked (flock) while a store has the directory.
-//   - CLEAN, which Close writes last and the next Open removes. It has the number of the
-//     newest commit, and tells when it was made, so that a copy of it does not count. If it is
-//     missing, the last close was not clean, or the rows were not checked since an earlier one
-//     that was not.
-//   - BALLAST, Options.Ballast random bytes.
+//   - STORE.LOCK is locked (flock) while a store has the directory open.
+//   - CLEAN is the clean mark, which Close writes last and the next Open removes. It holds the number of the newest
+//     commit, and its own inode and creation time, so that a copy of the file does not count. It is missing if the
+//     last close was not clean, or if the rows have not been checked since an earlier unclean one.
+//   - BALLAST holds Options.Ballast random bytes.
 //
 // Commits are numbered from 1. The number is Badger's timestamp (managed mode).
 //
 // # Crashes and damage
 //
-// After a power cut the newest commits may be missing, but none for which Commit had
-// returned (see wal). Open checks all tables. It returns ErrCorrupt for a damaged table or
-// MANIFEST, and if there are data but no MANIFEST or KEYREGISTRY.
+// After a power cut the newest commits may be missing, but none for which Commit had returned (see wal).
+// Open verifies all tables. It returns ErrCorrupt for a damaged table or MANIFEST, and if there are data but
+// no MANIFEST or KEYREGISTRY.
 //
 // Badger does not notice two kinds of damage:
 //
 //   - A damaged write-ahead log is read up to the damage. Newer commits are missing.
-//   - If MANIFEST ends early after a crash, newer tables are missing, but not the newest commits.
+//   - If MANIFEST is truncated after a crash, newer tables are missing, but not the newest commits.
 //
-// Whole reports whether they can have happened. A block of a table that is damaged after Open is ErrFailed and ErrCorrupt.
+// Whole is false if either can have happened. A block that is damaged after Open gives an error that is both
+// ErrFailed and ErrCorrupt.
 //
 // Badger writes through memory maps, so a full disk would kill the process. Options.FreeFloor
 // refuses writes before that.
+//
+// # The patch
+//
+// Some of these guarantees need third_party/badger.patch. Patched reports whether this build has it, and
+// docs/decisions/0030-badger-is-patched.md lists what the release does without it.
 package badger

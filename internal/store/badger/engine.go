@@ -14,24 +14,23 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// memTableSize is the size in bytes of Badger's table in memory. It limits a transaction to
-// 15 % of it, 3.6 MiB and 39,000 rows, which is enough for the shards of the largest batch
-// with k = 2, and for what the largest record changes (TestLargestRecordsFitATransaction). Up to
-// four times as much memory is used: a table also has a mapped write-ahead log, and one can be
-// filled while the one before is written to disk.
+// memTableSize is the size of Badger's memtable in bytes. A transaction may fill 15 % of it: 3.6 MiB or 39,000 rows.
+// That is enough for the shards of the largest batch with k = 2, and for the changes of the largest record
+// (TestLargestRecordsFitATransaction). Memory use is up to four times this size: each memtable has a mapped
+// write-ahead log, and a second memtable fills while the first is flushed.
 const memTableSize = 24 << 20
 
-// valueThreshold is the size in bytes from which on Badger would put a value into a
-// second file, whose damage it reports as an empty value. The store refuses those.
+// valueThreshold is the size in bytes from which Badger would put a value into its value log, where damage
+// reads as an empty value. The store refuses values of that size.
 const valueThreshold = store.MaxValue + 1
 
-// badgerOptions are chosen for a small resident size.
+// badgerOptions returns Badger's options, which are chosen for a small resident size.
 func badgerOptions(opt Options, key []byte) badgerdb.Options {
 	o := badgerdb.DefaultOptions(opt.Dir)
 	o.SyncWrites = !ownSync
-	o.ChecksumVerificationMode = options.OnBlockRead // tables are verified before Open, see verify
-	o.DetectConflicts = false                        // one transaction writes at a time
-	o.Compression = options.None                     // shards are random bytes
+	o.ChecksumVerificationMode = options.OnBlockRead // verify checks whole tables before Badger opens them.
+	o.DetectConflicts = false                        // Only one transaction writes at a time.
+	o.Compression = options.None                     // Shards are random bytes.
 	o.EncryptionKey = key
 	o.EncryptionKeyRotationDuration = dataKeyLifetime()
 	o.ExternalMagicVersion = formatVersion
@@ -41,11 +40,13 @@ func badgerOptions(opt Options, key []byte) badgerdb.Options {
 	o.MemTableSize = opt.memTable
 	o.NumMemtables = 2
 	o.NumCompactors = 2
-	// A merge copies the five newest tables and the base level, and has half of the floor for it. A large base level halves the work of a large store.
-	o.BaseLevelSize = min(max(o.BaseLevelSize, opt.FreeFloor/2-5*opt.memTable), 256<<20)
+	// A large base level halves the compaction work of a large store. But a compaction copies the base level and
+	// the five newest tables, and has only half of the floor for that.
+	roomForBaseLevel := opt.FreeFloor/2 - 5*opt.memTable
+	o.BaseLevelSize = min(max(o.BaseLevelSize, roomForBaseLevel), 256<<20)
 	o.BlockCacheSize = 16 << 20
-	// Where the indexes of the tables do not fit, each read decrypts one again. A million secrets need more than 16 MiB.
-	// With 0 and encryption, Badger panics at the first flush.
+	// If the indexes of the tables do not fit, each read decrypts one again. A million secrets need more than 16 MiB.
+	// With encryption and a size of 0, Badger panics at the first flush.
 	o.IndexCacheSize = 64 << 20
 	o.ValueThreshold = min(valueThreshold, opt.memTable/10)
 	o.ValueLogFileSize = 64 << 20
@@ -59,60 +60,80 @@ func dataKeyLifetime() time.Duration {
 	return time.Since(time.Unix(0, 0)) / 2
 }
 
-// formatVersion grows when rows that older versions wrote cannot be read any more.
+// formatVersion increases when rows that older versions wrote can no longer be read.
 const formatVersion = 3
 
-// openEngine opens Badger.
+// openEngine opens Badger, and translates its errors and panics.
 func openEngine(opt badgerdb.Options) (db *badgerdb.DB, err error) {
-	defer recovered(&err)
-	if db, err = badgerdb.OpenManaged(opt); err != nil {
+	defer recoverAsCorrupt(&err)
+	db, err = badgerdb.OpenManaged(opt)
+	if err != nil {
 		return nil, engineError(err)
 	}
 	return db, nil
 }
 
-// recovered makes an error of a panic, which is what Badger does on much of the damage it finds.
-func recovered(err *error) {
-	if p := recover(); p != nil {
-		text, _, _ := strings.Cut(strings.TrimSpace(fmt.Sprint(p)), "\n") // the rest is a dump
-		*err = fmt.Errorf("%w: Badger gave up reading (%s)", store.ErrCorrupt, strings.Trim(text, "= "))
+// recoverAsCorrupt turns a panic into ErrCorrupt, since Badger panics on many kinds of damage. It must be deferred.
+func recoverAsCorrupt(err *error) {
+	cause := recover()
+	if cause == nil {
+		return
 	}
+	// Only the first line is a message. The rest is a dump.
+	text, _, _ := strings.Cut(strings.TrimSpace(fmt.Sprint(cause)), "\n")
+	*err = fmt.Errorf("%w: Badger gave up reading (%s)", store.ErrCorrupt, strings.Trim(text, "= "))
 }
 
-// engineError turns what Badger says of a directory into an error of this package.
+// systemErrors are failures of the machine, which say nothing about the data in a directory.
+var systemErrors = []error{
+	syscall.ENOSPC, syscall.EACCES, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EROFS,
+	syscall.EAGAIN, syscall.EDQUOT, syscall.EFBIG, syscall.EPERM, syscall.ENOLCK, syscall.ENODEV,
+	syscall.ENOTSUP, syscall.ESTALE, syscall.EIO, syscall.ENXIO, syscall.ENOTCONN, syscall.ETIMEDOUT,
+}
+
+// engineError classifies an error that Badger reports about a directory: as a system error, ErrWrongKey,
+// ErrVersion or ErrCorrupt. It has to compare texts, because Badger flattens most causes into strings.
 func engineError(err error) error {
-	if _, machine := errors.AsType[syscall.Errno](err); machine {
+	if _, ok := errors.AsType[syscall.Errno](err); ok {
 		return err
 	}
-	text, _, _ := strings.Cut(err.Error(), "\n") // the rest sends to Badger's manual, which is no help here
-	has := func(part string) bool { return strings.Contains(text, part) }
-	for _, e := range []error{syscall.ENOSPC, syscall.EACCES, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.EROFS, syscall.EAGAIN,
-		syscall.EDQUOT, syscall.EFBIG, syscall.EPERM, syscall.ENOLCK, syscall.ENODEV, syscall.ENOTSUP, syscall.ESTALE, syscall.EIO, syscall.ENXIO, syscall.ENOTCONN, syscall.ETIMEDOUT} {
-		if has(e.Error()) { // Badger flattens its causes
-			return fmt.Errorf("%w: %w", e, err)
+	// The further lines refer to Badger's manual, which does not help an operator of DSV.
+	text, _, _ := strings.Cut(err.Error(), "\n")
+	for _, cause := range systemErrors {
+		if strings.Contains(text, cause.Error()) {
+			return fmt.Errorf("%w: %w", cause, err)
 		}
 	}
 	switch {
-	case has(badgerdb.ErrEncryptionKeyMismatch.Error()):
+	case strings.Contains(text, badgerdb.ErrEncryptionKeyMismatch.Error()):
 		return fmt.Errorf("%w (or KEYREGISTRY is damaged)", store.ErrWrongKey)
-	case has("unsupported version"), has("magic number doesn't match"):
+	case strings.Contains(text, "unsupported version"), strings.Contains(text, "magic number doesn't match"):
 		return fmt.Errorf("%w: %s", store.ErrVersion, text)
 	}
 	return fmt.Errorf("%w: %s", store.ErrCorrupt, text)
 }
 
-// logger gives Badger's warnings to slog.
-type logger struct{ to *slog.Logger }
+// logger passes Badger's errors and warnings to slog, and drops its other messages.
+type logger struct {
+	to *slog.Logger
+}
 
-func (l logger) Errorf(format string, a ...any)   { l.to.Error("badger", "message", line(format, a)) }
-func (l logger) Warningf(format string, a ...any) { l.to.Warn("badger", "message", line(format, a)) }
-func (l logger) Infof(string, ...any)             {}
-func (l logger) Debugf(string, ...any)            {}
+func (l logger) Errorf(format string, args ...any) {
+	l.to.Error("badger", "message", logLine(format, args))
+}
 
-// line formats a message without keys, which Badger prints after a failed read.
-func line(format string, a []any) string {
+func (l logger) Warningf(format string, args ...any) {
+	l.to.Warn("badger", "message", logLine(format, args))
+}
+
+func (l logger) Infof(string, ...any) {}
+
+func (l logger) Debugf(string, ...any) {}
+
+// logLine formats a message of Badger. It leaves out the row's key, which Badger prints after a failed read.
+func logLine(format string, args []any) string {
 	if strings.Contains(format, "Key: %v") {
 		return "unable to read a value"
 	}
-	return strings.TrimSpace(fmt.Sprintf(format, a...))
+	return strings.TrimSpace(fmt.Sprintf(format, args...))
 }

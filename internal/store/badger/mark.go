@@ -14,14 +14,15 @@ import (
 	"github.com/dsvault/dsv/internal/disk"
 )
 
+// The package comment describes these files.
 const (
-	markName = "CLEAN" // see doc.go
+	markName = "CLEAN"
 	lockName = "STORE.LOCK"
 	markForm = "dsv store 1, closed at commit %d, mark made at %s\n"
 )
 
-// takeMark removes the clean mark, durably. It returns its commit, and reports whether there was a mark
-// that is no copy: a directory from a backup lacks what was stored since.
+// takeMark removes the clean mark durably, and returns the commit that it names. The result clean is false if there
+// was no mark or only a copy of one, since a copied directory lacks what was stored after the copy.
 func takeMark(dir string) (newest uint64, clean bool, err error) {
 	path := filepath.Join(dir, markName)
 	f, err := os.Open(path)
@@ -32,40 +33,45 @@ func takeMark(dir string) (newest uint64, clean bool, err error) {
 		return 0, false, err
 	}
 	mark, err := io.ReadAll(f)
-	_, _ = fmt.Sscanf(string(mark), markForm, &newest, new(string)) // the next line judges it
+	_, _ = fmt.Sscanf(string(mark), markForm, &newest, new(string)) // A malformed mark fails the comparison below.
 	clean = string(mark) == fmt.Sprintf(markForm, newest, born(f))
 	return newest, clean, errors.Join(err, f.Close(), os.Remove(path), disk.SyncDir(dir))
 }
 
-// home is what Store.Home returns. The machine has no name in some containers.
+// home identifies a directory by its lock file and its machine.
 func home(lock string) (string, error) {
 	f, err := os.Open(lock)
 	if err != nil {
 		return "", err
 	}
-	machine, _ := os.ReadFile("/etc/machine-id")
+	machine, _ := os.ReadFile("/etc/machine-id") // Some containers have none.
 	return fmt.Sprintf("%s on %s", born(f), bytes.TrimSpace(machine)), f.Close()
 }
 
-// Gone reports whether the files of the open store were deleted or moved, also if a copy has taken their place.
+// Gone implements store.Backend. It is also true if a copy has taken the place of the files.
 func (s *Store) Gone() bool { return s.floor.gone() }
 
 func (f *floor) gone() bool {
 	if f.lock == nil {
 		return false
 	}
-	now, err := os.Stat(filepath.Join(f.named, lockName))
-	return errors.Is(err, fs.ErrNotExist) || err == nil && !os.SameFile(now, f.lock)
+	current, err := os.Stat(filepath.Join(f.configuredDir, lockName))
+	if err != nil {
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return !os.SameFile(current, f.lock)
 }
 
-// writeMark writes the clean mark.
+// writeMark writes the clean mark atomically and durably.
 func writeMark(dir string, newest uint64) error {
-	f, err := renameio.NewPendingFile(filepath.Join(dir, markName), renameio.WithPermissions(0o600), renameio.WithTempDir(dir))
+	path := filepath.Join(dir, markName)
+	f, err := renameio.NewPendingFile(path, renameio.WithPermissions(0o600), renameio.WithTempDir(dir))
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Cleanup() }()
-	if _, err = fmt.Fprintf(f, markForm, newest, born(f.File)); err == nil {
+	_, err = fmt.Fprintf(f, markForm, newest, born(f.File))
+	if err == nil {
 		err = f.CloseAtomicallyReplace()
 	}
 	return errors.Join(err, disk.SyncDir(dir))

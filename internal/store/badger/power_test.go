@@ -381,7 +381,7 @@ func TestOpenLeavesOldLogsToBadger(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := w.find(); err != nil {
+	if err := w.openNewest(); err != nil {
 		t.Fatal(err)
 	}
 	defer w.close()

@@ -26,7 +26,7 @@ func TestAFailedListingIsAnError(t *testing.T) {
 
 	w, mend := &wal{dir: dir}, limit(t, syscall.RLIMIT_NOFILE, 3)
 	_, err = makeRoom(Options{Dir: dir, FreeFloor: 1, free: func(string) (int64, error) { return 1 << 30, nil }})
-	all := []error{err, w.dropEmpty(), w.settle(), w.find()}
+	all := []error{err, w.dropEmpty(), w.syncAll(), w.openNewest()}
 	mend()
 	for _, err := range all {
 		wantErr(t, err, syscall.EMFILE)

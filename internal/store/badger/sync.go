@@ -7,82 +7,89 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// sync returns when a commit and all before it are on the disk. Calls that come while a sync
-// is under way share the next one. Where several wait, the next sync comes after a rest of
-// twice what the last one took, 8 ms at most, so that more of them share it: a sync costs processor time
-// as well. A call that waits alone never rests.
+// maxSyncPause is the longest time that a sync is put off so that more commits can share it.
+const maxSyncPause = 8 * time.Millisecond
+
+// sync returns once a commit and all earlier ones are durable. It implements group commit: callers that arrive during
+// a sync share the next one. A sync costs processor time too, so if several callers wait, the next sync is put off
+// by twice the duration of the last one, up to maxSyncPause. A lone caller causes no such pause.
 func (s *Store) sync(at uint64) error {
-	s.syncing.Lock()
-	defer s.syncing.Unlock()
+	s.syncMu.Lock()
+	defer s.syncMu.Unlock()
 	s.waiting++
 	defer func() { s.waiting-- }()
 	for s.durable < at {
 		if err := s.failed.Load(); err != nil {
 			return *err
 		}
-		if s.underway {
-			s.synced.Wait()
+		if s.syncing {
+			s.syncEnded.Wait()
 			continue
 		}
-		s.underway = true
-		s.syncing.Unlock()
-		time.Sleep(time.Until(s.rested))
+		s.syncing = true
+		s.syncMu.Unlock()
+
+		time.Sleep(time.Until(s.nextSync))
 		began := time.Now()
 		newest := s.snapshots.last()
-		done := s.watch()
+		stopWatch := s.watch()
 		err := s.wal.sync()
-		done()
-		s.syncing.Lock()
-		s.underway = false
-		s.rested = time.Time{}
+		stopWatch()
+
+		s.syncMu.Lock()
+		s.syncing = false
+		s.nextSync = time.Time{}
 		if s.waiting > 1 {
-			s.rested = time.Now().Add(min(2*time.Since(began), 8*time.Millisecond))
+			s.nextSync = time.Now().Add(min(2*time.Since(began), maxSyncPause))
 		}
 		if err == nil {
 			s.durable = newest
 		} else {
 			_ = s.fail(err)
 		}
-		s.synced.Broadcast()
+		s.syncEnded.Broadcast()
 	}
 	return nil
 }
 
-// hangsAfter is how long the disk may take. A request has a second more.
+// hangsAfter is how long a disk operation may take before the disk counts as hung.
+// The timeout of a request is one second longer.
 const hangsAfter = 3 * time.Second
 
-// Hangs reports whether a sync, or a transaction that may write, has been under way for three seconds.
-func (s *Store) Hangs() bool { return s.late.Load() > 0 }
+// Hangs reports whether a sync or a writable transaction has been in progress for three seconds.
+func (s *Store) Hangs() bool { return s.overdue.Load() > 0 }
 
-// watch counts an operation on the disk as late from hangsAfter until done is called.
-func (s *Store) watch() (done func()) {
+// watch makes Hangs true from hangsAfter on, until stop is called. The caller must call stop exactly once.
+func (s *Store) watch() (stop func()) {
 	timer := time.AfterFunc(hangsAfter, func() {
-		s.late.Add(1)
-		s.opt.Logger.Error("the disk hangs, or it or the machine is far too slow: this node takes no writes until it goes on")
+		s.overdue.Add(1)
+		s.opt.Logger.Error("the disk hangs, or the machine is overloaded, so this node takes no writes for now. " +
+			"See docs/runbooks/disk-damaged.md")
 	})
 	return func() {
 		if !timer.Stop() {
-			s.late.Add(-1)
+			s.overdue.Add(-1)
 		}
 	}
 }
 
 // syncSoon starts a sync after SyncWithin, unless one is planned already.
 func (s *Store) syncSoon() {
-	if s.soon.CompareAndSwap(false, true) {
-		time.AfterFunc(store.SyncWithin, func() {
-			s.soon.Store(false)
-			_ = s.sync(s.snapshots.last()) // if it fails, all that follows fails
-		})
+	if !s.syncPlanned.CompareAndSwap(false, true) {
+		return
 	}
+	time.AfterFunc(store.SyncWithin, func() {
+		s.syncPlanned.Store(false)
+		_ = s.sync(s.snapshots.last()) // A failed sync stops the store, so the next transaction reports the error.
+	})
 }
 
-// fail stops the store. After a failed write or sync it is not known what is on the disk, so
-// no later answer could be trusted. The first cause is kept.
+// fail stops the store, and returns ErrFailed with the first cause that was given. After a failed write or sync
+// the contents of the disk are unknown, so no later answer could be trusted.
 func (s *Store) fail(cause error) error {
 	err := fmt.Errorf("%w: %w", store.ErrFailed, cause)
 	if s.failed.CompareAndSwap(nil, &err) {
-		s.opt.Logger.Error("the store stops, its disk failed", "error", cause)
+		s.opt.Logger.Error("the store stops because its disk failed. See docs/runbooks/disk-damaged.md", "error", cause)
 	}
 	return *s.failed.Load()
 }

@@ -23,25 +23,28 @@ func fdatasync(f *os.File) error {
 	return os.NewSyscallError("fdatasync", err)
 }
 
-// born returns the number of a file and when it was made. No copy of it has both. It is "" where
-// the file system does not tell.
+// born returns the creation time and the inode number of a file, which no copy of it shares.
+// It returns "" if the file system does not record creation times.
 func born(f *os.File) string {
 	var st unix.Statx_t
 	err := unix.Statx(int(f.Fd()), "", unix.AT_EMPTY_PATH, unix.STATX_BTIME|unix.STATX_INO, &st)
 	if err != nil || st.Mask&unix.STATX_BTIME == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s as file %d", time.Unix(st.Btime.Sec, int64(st.Btime.Nsec)).UTC().Format(time.RFC3339Nano), st.Ino)
+	created := time.Unix(st.Btime.Sec, int64(st.Btime.Nsec))
+	return fmt.Sprintf("%s as file %d", created.UTC().Format(time.RFC3339Nano), st.Ino)
 }
 
-// pin returns a path that leads to this directory until unpin is called, also if it is moved, or a disk is mounted over it.
-// Badger makes and deletes its files by their paths, and would do so in the store on that disk. Without /proc it returns dir.
+// pin returns a path that leads to the same directory until unpin is called, even if the directory is moved or a disk
+// is mounted over it. Badger creates and deletes files by path, and would otherwise damage the store on that disk.
+// Without /proc, pin returns dir itself.
 func pin(dir string) (path string, unpin func()) {
 	fd, err := unix.Open(dir, unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return dir, func() {}
 	}
-	if path = fmt.Sprint("/proc/self/fd/", fd); unix.Access(path, unix.W_OK) != nil {
+	path = fmt.Sprint("/proc/self/fd/", fd)
+	if unix.Access(path, unix.W_OK) != nil {
 		path = dir
 	}
 	return path, func() { _ = unix.Close(fd) }

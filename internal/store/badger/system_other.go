@@ -4,12 +4,14 @@ package badger
 
 import "os"
 
-// ownSync: Badger syncs at every commit, CommitNoSync's as well. Elsewhere a
-// sync of a file need not cover what another memory map of it holds.
+// ownSync is false, so Badger syncs at every commit, even for CommitNoSync. Outside Linux a
+// sync of a file need not include what was written through a memory map.
 const ownSync = false
 
 func fdatasync(f *os.File) error { return f.Sync() }
 
+// born returns "", which means that the creation time is unknown.
 func born(*os.File) string { return "" }
 
+// pin returns dir itself, since only Linux has paths that follow an open directory.
 func pin(dir string) (path string, unpin func()) { return dir, func() {} }

@@ -12,33 +12,36 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// writeWithin is how long a transaction may keep the others from writing.
+// writeWithin is how long a writable transaction may stay open, during which it blocks all other writers.
 const writeWithin = 30 * time.Second
 
-// txn is a Txn over one of Badger's.
+// txn implements store.Txn on a transaction of Badger.
 type txn struct {
-	s     *Store
-	mode  store.Mode
-	at    uint64 // the newest commit that it sees
-	timer *time.Timer
-	done  func() // see watch
+	s    *Store
+	mode store.Mode
+	at   uint64 // the newest commit that it sees
 
-	mu     sync.Mutex // the timer ends a transaction that another goroutine uses
+	// Only a writable transaction has these two.
+	expiry    *time.Timer
+	stopWatch func()
+
+	mu     sync.Mutex // needed because expiry ends the transaction from another goroutine
 	badger *badgerdb.Txn
-	over   error             // why it cannot be used any more
-	wrote  map[string][]byte // nil value: deleted
-	puts   bool              // it does more than delete
+	ended  error             // why the transaction can no longer be used
+	wrote  map[string][]byte // a nil value marks a deleted key
+	puts   bool              // whether any write is not a deletion
 	size   int64             // bytes of keys and values written
 }
 
-// enter begins one operation. Until leave the store stays open and the transaction does not
-// expire. After an error leave must not be called.
+// enter begins one operation. Until leave is called, the store stays open and the transaction does not
+// expire. If enter returns an error, the caller must not call leave.
 func (t *txn) enter(writes bool) error {
 	t.mu.Lock()
 	t.s.open.RLock()
-	err := t.over
+	err := t.ended
 	switch {
 	case err != nil:
+		// The transaction has ended before.
 	case t.s.life.Err() != nil:
 		err = store.ErrClosed
 		t.end(err)
@@ -56,27 +59,28 @@ func (t *txn) leave() {
 	t.mu.Unlock()
 }
 
-// end ends the transaction and lets the next one write. Later operations return over.
-func (t *txn) end(over error) {
-	t.over = over
+// end ends the transaction and admits the next writer. Later operations return reason. The caller holds t.mu.
+func (t *txn) end(reason error) {
+	t.ended = reason
 	t.badger.Discard()
 	t.s.snapshots.end(t.at)
 	if t.mode != store.ReadOnly {
-		t.timer.Stop()
-		t.done()
-		<-t.s.turn
+		t.expiry.Stop()
+		t.stopWatch()
+		<-t.s.writer
 	}
 }
 
 func (t *txn) Abort() error { return t.drop(store.ErrEnded) }
 
-func (t *txn) drop(over error) error {
+// drop ends the transaction without a commit. It returns ErrEnded if the transaction has ended before.
+func (t *txn) drop(reason error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.over != nil {
+	if t.ended != nil {
 		return store.ErrEnded
 	}
-	t.end(over)
+	t.end(reason)
 	return nil
 }
 
@@ -101,6 +105,7 @@ func (t *txn) Get(key []byte) ([]byte, error) {
 	return t.get(key)
 }
 
+// get looks in the writes of the transaction, then in the cache, and then in Badger.
 func (t *txn) get(key []byte) ([]byte, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
@@ -110,13 +115,9 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		value, known = t.s.cache.get(key, t.at)
 	}
 	if !known {
-		if err := t.s.read(func() error {
-			item, err := t.badger.Get(key)
-			if value = nil; err == nil {
-				value, err = item.ValueCopy([]byte{})
-			}
-			return err
-		}); err != nil {
+		var err error
+		value, err = t.load(key)
+		if err != nil {
 			return nil, err
 		}
 		t.s.cache.add(key, value, t.at)
@@ -125,6 +126,20 @@ func (t *txn) get(key []byte) ([]byte, error) {
 		return nil, store.ErrNotFound
 	}
 	return append([]byte{}, value...), nil
+}
+
+// load reads a value from Badger. It returns nil if the key does not exist.
+func (t *txn) load(key []byte) (value []byte, err error) {
+	err = t.s.read(func() error {
+		value = nil
+		item, err := t.badger.Get(key)
+		if err != nil {
+			return err
+		}
+		value, err = item.ValueCopy([]byte{})
+		return err
+	})
+	return value, err
 }
 
 func (t *txn) Put(key, value []byte) error {
@@ -165,9 +180,11 @@ func (t *txn) Delete(key []byte) (int, error) {
 		return 0, err
 	}
 	defer t.leave()
-	if _, err := t.get(key); errors.Is(err, store.ErrNotFound) {
+	_, err := t.get(key)
+	if errors.Is(err, store.ErrNotFound) {
 		return 0, nil
-	} else if err != nil {
+	}
+	if err != nil {
 		return 0, err
 	}
 	return 1, t.write(bytes.Clone(key), nil)
@@ -183,7 +200,8 @@ func (t *txn) Count(prefix []byte) (n int, err error) {
 	return n, err
 }
 
-// iterate gives use an iterator that stands at from. It may do so more than once, see read.
+// iterate calls use with an iterator that is positioned at from. It may call use again (see Store.read),
+// so use must reset its results.
 func (t *txn) iterate(prefix, from []byte, use func(*badgerdb.Iterator) error) error {
 	if err := t.enter(false); err != nil {
 		return err
@@ -207,17 +225,26 @@ func (t *txn) Scan(prefix []byte, page store.Page) (rows []store.Row, more bool,
 	}
 	err = t.iterate(prefix, from, func(it *badgerdb.Iterator) error {
 		rows = nil
-		for size := 0; it.Valid() && (page.Limit <= 0 || len(rows) < page.Limit) && (page.Bytes <= 0 || size < page.Bytes); it.Next() {
+		size := 0
+		for ; it.Valid() && !pageIsFull(page, len(rows), size); it.Next() {
 			value, err := it.Item().ValueCopy([]byte{})
 			if err != nil {
 				return err
 			}
-			rows, size = append(rows, store.Row{it.Item().KeyCopy(nil), value}), size+len(value)
+			rows = append(rows, store.Row{Key: it.Item().KeyCopy(nil), Value: value})
+			size += len(value)
 		}
 		more = it.Valid()
 		return nil
 	})
 	return rows, more, err
+}
+
+// pageIsFull reports whether so many rows, whose values have size bytes, reach a limit of the page.
+func pageIsFull(page store.Page, rows, size int) bool {
+	enoughRows := page.Limit > 0 && rows >= page.Limit
+	enoughBytes := page.Bytes > 0 && size >= page.Bytes
+	return enoughRows || enoughBytes
 }
 
 func (t *txn) Commit() error {
@@ -248,14 +275,15 @@ func (t *txn) commit() (uint64, error) {
 		return t.at, nil
 	}
 	low := t.s.opt.FreeFloor
-	if t.mode == store.ReadWriteReserve || !t.puts { // who only deletes makes room, but not at once
+	// Deletions free space only after a compaction, so they may use the reserve too.
+	if t.mode == store.ReadWriteReserve || !t.puts {
 		low /= 2
 	}
 	if err := t.s.floor.check(t.size, low); err != nil {
 		return 0, err
 	}
 	at := t.at + 1
-	err := t.s.wal.prepare(int64(len(t.wrote)), t.size)
+	err := t.s.wal.beforeCommit(int64(len(t.wrote)), t.size)
 	if err == nil {
 		err = t.badger.CommitAt(at, nil)
 	}
@@ -263,7 +291,7 @@ func (t *txn) commit() (uint64, error) {
 		return 0, store.ErrTxnTooBig
 	}
 	if err == nil {
-		err = t.s.wal.follow(int64(len(t.wrote)), t.size)
+		err = t.s.wal.afterCommit(int64(len(t.wrote)), t.size)
 	}
 	if err != nil {
 		return 0, t.s.fail(err)

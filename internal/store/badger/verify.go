@@ -21,56 +21,75 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// verify reports whether the directory has a store, and checks that before Badger opens it.
-// Badger would panic on a damaged table, in a goroutine of its own. Without MANIFEST it would ignore
-// the tables. For a key that KEYREGISTRY has lost it would make a new one with the same number,
-// and read nonsense.
-func verify(opt badgerdb.Options) (used bool, err error) {
-	defer recovered(&err)
-	files, unlisted := dataFiles(opt.Dir, ".sst", ".vlog", ".mem")
+// indexCache holds the decrypted indexes of tables.
+type indexCache = ristretto.Cache[uint64, *fb.TableIndex]
+
+// verify checks the files of a directory before Badger opens it, and reports whether the directory holds a store.
+// Badger itself would panic on a damaged table, in a goroutine of its own. Without MANIFEST it would ignore
+// the tables. If KEYREGISTRY had lost a key, it would create a new one with the same id, and read garbage.
+func verify(opt badgerdb.Options) (exists bool, err error) {
+	defer recoverAsCorrupt(&err)
+	files, errListing := dataFiles(opt.Dir, ".sst", ".vlog", ".mem")
 	f, err := os.Open(filepath.Join(opt.Dir, badgerdb.ManifestFilename))
-	switch missing := errors.Is(err, fs.ErrNotExist); {
-	case missing && len(files) > 0:
+	noManifest := errors.Is(err, fs.ErrNotExist)
+	switch {
+	case noManifest && len(files) > 0:
 		return false, fmt.Errorf("%w: there are data and no %s", store.ErrCorrupt, badgerdb.ManifestFilename)
-	case missing:
-		return false, unlisted
+	case noManifest:
+		return false, errListing
 	case err != nil:
 		return false, err
 	}
 	defer f.Close()
+
 	manifest, _, err := badgerdb.ReplayManifestFile(f, opt.ExternalMagicVersion, opt)
 	if err != nil {
 		return true, engineError(err)
 	}
-	keys, err := badgerdb.OpenKeyRegistry(badgerdb.KeyRegistryOptions{Dir: opt.Dir, ReadOnly: true, EncryptionKey: opt.EncryptionKey})
+	keys, err := badgerdb.OpenKeyRegistry(badgerdb.KeyRegistryOptions{
+		Dir:           opt.Dir,
+		ReadOnly:      true,
+		EncryptionKey: opt.EncryptionKey,
+	})
 	if err != nil {
 		return true, engineError(err)
 	}
-	indexes, err := ristretto.NewCache(&ristretto.Config[uint64, *fb.TableIndex]{NumCounters: 1 << 10, MaxCost: opt.IndexCacheSize, BufferItems: 64})
+	indexes, err := ristretto.NewCache(&ristretto.Config[uint64, *fb.TableIndex]{
+		NumCounters: 1 << 10,
+		MaxCost:     opt.IndexCacheSize,
+		BufferItems: 64,
+	})
 	if err != nil {
 		return true, err
 	}
 	defer indexes.Close()
-	_, noMark := os.Stat(filepath.Join(opt.Dir, markName))
+
+	_, errMark := os.Stat(filepath.Join(opt.Dir, markName))
+	closedCleanly := errMark == nil
 	newest := slices.Max(slices.AppendSeq([]uint64{0}, maps.Keys(manifest.Tables)))
 	for _, path := range files {
+		name := filepath.Base(path)
 		id, isTable := table.ParseFileID(path)
-		listed, ok := manifest.Tables[id]
-		if isTable && id > newest && noMark == nil { // a clean close leaves no table that is only begun
-			return true, fmt.Errorf("%w: %s ends before it names %s", store.ErrCorrupt, badgerdb.ManifestFilename, filepath.Base(path))
-		} else if isTable && !ok {
-			continue // it is left from a crash, and Badger deletes it
+		entry, listed := manifest.Tables[id]
+		if isTable && id > newest && closedCleanly {
+			// A clean close leaves no unfinished table, so MANIFEST is truncated.
+			return true, fmt.Errorf("%w: %s ends before it names %s", store.ErrCorrupt, badgerdb.ManifestFilename, name)
 		}
-		if err := verifyFile(path, isTable, listed.KeyID, keys, indexes); err != nil {
-			return true, fmt.Errorf("%s: %w", filepath.Base(path), err)
+		if isTable && !listed {
+			// A crash left this table, and Badger deletes it.
+			continue
+		}
+		if err := verifyFile(path, isTable, entry.KeyID, keys, indexes); err != nil {
+			return true, fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return true, unlisted
+	return true, errListing
 }
 
-// verifyFile checks that the key of a table or log is there, and reads all blocks of a table.
-func verifyFile(path string, isTable bool, keyID uint64, keys *badgerdb.KeyRegistry, indexes *ristretto.Cache[uint64, *fb.TableIndex]) (err error) {
-	defer recovered(&err)
+// verifyFile checks that the data key of a table or a log exists, and verifies all blocks of a table.
+// The argument keyID is for a table. A log names its key itself.
+func verifyFile(path string, isTable bool, keyID uint64, keys *badgerdb.KeyRegistry, indexes *indexCache) (err error) {
+	defer recoverAsCorrupt(&err)
 	var data []byte
 	if isTable {
 		data, err = os.ReadFile(path)
@@ -82,49 +101,62 @@ func verifyFile(path string, isTable bool, keyID uint64, keys *badgerdb.KeyRegis
 	}
 	key, err := keys.DataKey(keyID)
 	if err != nil {
-		return fmt.Errorf("%w: it is under key %d, which %s does not have", store.ErrCorrupt, keyID, badgerdb.KeyRegistryFileName)
+		return fmt.Errorf("%w: it is under key %d, which %s does not have",
+			store.ErrCorrupt, keyID, badgerdb.KeyRegistryFileName)
 	}
 	if !isTable {
 		return nil
 	}
+
 	id, _ := table.ParseFileID(path)
 	t, err := table.OpenInMemoryTable(data, id, &table.Options{DataKey: key, IndexCache: indexes})
-	if err == nil {
-		indexes.Wait()        // else the index is decrypted again for each block
-		defer indexes.Clear() // the next table needs the room
-		err = t.VerifyChecksum()
-	}
 	if err != nil {
+		return engineError(err)
+	}
+	indexes.Wait()        // Until the index is in the cache, it is decrypted again for each block.
+	defer indexes.Clear() // The next table needs the space.
+	if err := t.VerifyChecksum(); err != nil {
 		return engineError(err)
 	}
 	return nil
 }
 
-// read runs a read from Badger, to which a bad block is the end of its table. So after a new one it checks the tables.
-// If they are sound, the block is of another store, or was wrong only for a moment: then it reads again.
+// read runs a read from Badger, and treats ErrKeyNotFound as success.
+//
+// Badger takes a bad block for the end of its table, so the result is suspect if this process met one meanwhile.
+// Then read verifies the tables. If they are intact, the block belongs to another store or was misread only once,
+// and read calls do again. Without the patch bad blocks are not counted, so only errors and panics are noticed.
 func (s *Store) read(do func() error) error {
 	for {
-		known := s.harmless.Load()
-		if err := mayPanic(do); err != nil && !errors.Is(err, badgerdb.ErrKeyNotFound) {
+		known := s.knownBadBlocks.Load()
+		err := mayPanic(do)
+		if err != nil && !errors.Is(err, badgerdb.ErrKeyNotFound) {
 			return cmp.Or(s.verifyTables(), fmt.Errorf("%w: %w", store.ErrCorrupt, err))
-		} else if badBlocks(s.db) == known {
+		}
+		if badBlocks(s.db) == known {
 			return nil
-		} else if err := s.verifyTables(); err != nil {
+		}
+		if err := s.verifyTables(); err != nil {
 			return err
 		}
 	}
 }
 
+// verifyTables verifies all blocks of the open store, and stops the store if one is damaged.
 func (s *Store) verifyTables() error {
 	seen := badBlocks(s.db)
 	if mayPanic(s.db.VerifyChecksum) != nil {
 		return s.fail(fmt.Errorf("%w: a block of a table does not match its checksum", store.ErrCorrupt))
 	}
-	s.harmless.Store(seen)
+	s.knownBadBlocks.Store(seen)
 	return nil
 }
 
-func mayPanic(f func() error) (err error) { defer recovered(&err); return f() }
+// mayPanic calls f, and returns a panic as ErrCorrupt.
+func mayPanic(f func() error) (err error) {
+	defer recoverAsCorrupt(&err)
+	return f()
+}
 
 func (t *txn) Verify() error {
 	if err := t.enter(false); err != nil {
@@ -134,20 +166,25 @@ func (t *txn) Verify() error {
 	return t.s.verifyTables()
 }
 
-// keyOfLog returns the number of the key of a log, or 0 if the log is empty.
+// logHeaderSize is the size of the header of a log: 8 bytes for the id of its data key, and 12 for its base IV.
+const logHeaderSize = 20
+
+// keyOfLog returns the id of the data key of a log, or 0 if the log is empty.
 func keyOfLog(path string) (uint64, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, err
 	}
 	defer f.Close()
-	head := make([]byte, 20) // the number, and the start of the cipher
-	if _, err := f.ReadAt(head, 0); err != nil && !errors.Is(err, io.EOF) {
+	header := make([]byte, logHeaderSize)
+	_, err = f.ReadAt(header, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
 		return 0, err
 	}
-	key := binary.BigEndian.Uint64(head)
-	if key == 0 && !bytes.Equal(head, make([]byte, len(head))) {
+	id := binary.BigEndian.Uint64(header)
+	empty := bytes.Equal(header, make([]byte, logHeaderSize))
+	if id == 0 && !empty {
 		return 0, fmt.Errorf("%w: the log has no key", store.ErrCorrupt)
 	}
-	return key, nil
+	return id, nil
 }
