@@ -12,7 +12,7 @@ import (
 // BenchmarkCommit commits three small rows, as staging a shard does, with and
 // without a wait for the disk. Run it on a real disk:
 //
-//	TMPDIR=/some/disk go test -run xxx -bench Commit ./internal/store
+//	TMPDIR=/some/disk go test -run xxx -bench Commit ./internal/store/badger
 func BenchmarkCommit(b *testing.B) {
 	for name, commit := range map[string]func(store.Txn) error{"sync": store.Txn.Commit, "no-sync": store.Txn.CommitNoSync} {
 		for _, workers := range []int{1, 64} {

@@ -23,9 +23,8 @@ import (
 
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/patched"
 )
-
-// These tests fail with Badger's release: see third_party/badger.patch.
 
 const rowsOfATable = 300
 
@@ -83,12 +82,14 @@ func mergeUnder(t *testing.T, fault func(dir string) (end func())) {
 }
 
 func TestAMergeCannotMakeItsTable(t *testing.T) {
+	patched.Require(t, Patched())
 	for what, to := range map[int]uint64{syscall.RLIMIT_NOFILE: 3, syscall.RLIMIT_FSIZE: 100 << 10} {
 		mergeUnder(t, func(string) func() { return limit(t, what, to) })
 	}
 }
 
 func TestAMergeFillsTheDisk(t *testing.T) {
+	patched.Require(t, Patched())
 	t.Setenv("TMPDIR", disk.Small(t, "size=64m"))
 	t.Run("small", func(t *testing.T) { // its directories are on that disk
 		mergeUnder(t, func(dir string) func() {
@@ -109,6 +110,7 @@ func startMerges(*badgerdb.DB)
 
 // Level 0 is full, so writes wait for its merge. That cannot delete one of the files.
 func TestAMergeCannotDeleteATable(t *testing.T) {
+	patched.Require(t, Patched())
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
 		s := openTest(t, dir, Options{memTable: 1 << 20})
@@ -157,6 +159,7 @@ func TestKeyRegistryStaysAsItIs(t *testing.T) {
 }
 
 func TestAMergeCannotReadABlock(t *testing.T) {
+	patched.Require(t, Patched())
 	mergeUnder(t, func(dir string) func() {
 		f, err := os.OpenFile(filepath.Join(dir, "000002.sst"), os.O_RDWR, 0)
 		if errors.Is(err, os.ErrNotExist) {
@@ -174,6 +177,7 @@ func TestAMergeCannotReadABlock(t *testing.T) {
 var syncManifest func(*os.File) error
 
 func TestASyncOfTheManifestFails(t *testing.T) {
+	patched.Require(t, Patched())
 	dir := t.TempDir()
 	sound, failed := syncManifest, false
 	defer func() { syncManifest = sound }()
@@ -195,6 +199,7 @@ func TestASyncOfTheManifestFails(t *testing.T) {
 
 // Badger reads the index of a table again when its cache has dropped it. A damaged one would hide rows.
 func TestADamagedIndexIsNotReadAgain(t *testing.T) {
+	patched.Require(t, Patched())
 	dir := t.TempDir()
 	for range 2 {
 		s := openTest(t, dir, Options{})
@@ -215,6 +220,7 @@ func TestADamagedIndexIsNotReadAgain(t *testing.T) {
 
 // While one merge waits for the disk, another takes the other tables of level 0. It must keep the mark of a deleted row.
 func TestAMergeWithinLevel0RevivesNoRow(t *testing.T) {
+	patched.Require(t, Patched())
 	sound, small := syncManifest, Options{memTable: 1 << 20}
 	defer func() { syncManifest = sound }()
 	for range 3 { // which merge comes first is chance
@@ -262,6 +268,7 @@ func TestABadgerThatRunsOnKeepsItsKey(t *testing.T) {
 // Linux reads ahead into large pages of its cache, and a sync writes the whole of each that a memory map has touched.
 // File systems without such pages pass this test anyway.
 func TestASyncWritesLittle(t *testing.T) {
+	patched.Require(t, Patched())
 	s := openTest(t, t.TempDir(), Options{})
 	defer func() { must(t, s.Close()) }()
 	for i := range 40 { // the pages grow along the log

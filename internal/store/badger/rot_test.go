@@ -12,12 +12,14 @@ import (
 	"github.com/dgraph-io/badger/v4/y"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/patched"
 )
 
 var everyByte = flag.Bool("everybyte", false, "TestDamageUnderAnOpenStore flips a bit in each byte of a table, and counts what comes of it")
 
 // Badger takes a damaged block for the end of its table. The rows of an older table must not show instead.
 func TestDamageUnderAnOpenStore(t *testing.T) {
+	patched.Require(t, Patched())
 	dir, value := t.TempDir(), ""
 	for _, v := range []string{"old", "new"} {
 		s := openTest(t, dir, Options{memTable: 1 << 20})
@@ -71,6 +73,7 @@ func TestDamageUnderAnOpenStore(t *testing.T) {
 
 // The lengths at the end of a block are hit, so Badger finds no checksum to compare. The older row must not show.
 func TestDamageAtTheEndOfABlock(t *testing.T) {
+	patched.Require(t, Patched())
 	dir := t.TempDir()
 	for _, value := range []string{"old", "new"} {
 		s := openTest(t, dir, Options{memTable: 1 << 20})
@@ -129,6 +132,7 @@ func (h healing) Error() string { h.heal(); return h.error.Error() }
 
 // A block has a wrong checksum once. The check of the tables finds nothing then, and the read must not give the older row.
 func TestAMisreadIsRepeated(t *testing.T) {
+	patched.Require(t, Patched())
 	dir := t.TempDir()
 	for _, value := range []string{"old", "new"} {
 		s := openTest(t, dir, Options{memTable: 1 << 20})

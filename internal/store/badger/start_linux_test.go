@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/dsvault/dsv/internal/store"
+	"github.com/dsvault/dsv/tests/patched"
 )
 
 // A directory that cannot be listed is not an empty one. A start would skip its checks and syncs, and take an empty log for damage.
@@ -52,6 +53,7 @@ func TestAFailedListingSkipsNoCheck(t *testing.T) {
 
 // The operator would move a sound store away.
 func TestAnErrorOfTheDiskIsNoDamage(t *testing.T) {
+	patched.Require(t, Patched())
 	dir := t.TempDir()
 	must(t, os.Mkdir(filepath.Join(dir, "MANIFEST"), 0o700)) // so that its first read fails
 	_, unread := verify(badgerdb.DefaultOptions(dir))
