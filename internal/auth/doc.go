@@ -1,5 +1,5 @@
-// Package auth decides who a caller is and what the caller may do. Make a [Book]
-// of all grants with [NewBook]; [Book.Authenticate] turns a token into a [Caller],
+// Package auth decides who a caller is and what the caller may do. Make a [TokenSet]
+// of all grants with [NewTokenSet]; [TokenSet.Authenticate] turns a token into a [Caller],
 // and [Caller.Allow] says what that caller may do. There is no I/O and no clock:
 // grants go in, decisions come out.
 //
@@ -26,13 +26,13 @@
 //
 // # Administration
 //
-// Whoever has the verb admin signs settings ([Token.Sign]), and every node judges the
+// Whoever has the verb admin signs settings ([Token.Sign]), and every node verifies the
 // signature where the setting stands in the log. The token itself is never sent. So it has no
 // other verb, and a node that is shown it refuses it.
 //
 // # Refusals
 //
-// Zero values refuse: a zero or nil [Book] knows nobody, a nil [Caller] may do
+// Zero values refuse: a zero [TokenSet] knows nobody, a nil [Caller] may do
 // nothing, a grant without prefixes or verbs allows nothing. An unknown
 // token, a wrong secret and an expired token get one and the same answer, and
 // a denial says the same whether anything exists under the name or not.
