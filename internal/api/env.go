@@ -41,7 +41,7 @@ func (c *call) env() error {
 	if bytes.Count(q.Text, []byte("\n")) > maxEnvLines {
 		return tooLarge("text", maxEnvLines, "lines")
 	}
-	e, err := envfile.Process(c.ctx, c.coord, c.session, c.path.NS, q, m)
+	e, err := envfile.Process(c.ctx, c.coord, c.session, envfile.Request{EnvRequest: q, Namespace: c.path.NS, Meta: m, MaxValue: c.s.cfg.MaxValue})
 	if err != nil {
 		return err
 	}

@@ -180,7 +180,7 @@ func (c *call) authenticate() (err error) {
 	defer text.Wipe()
 	c.session, err = c.coord.Authenticate(c.ctx, text)
 	if err == nil {
-		c.session.Hold, c.session.MaxValue = c.hold, c.s.cfg.MaxValue
+		c.session.Hold = c.hold
 	}
 	return err
 }
@@ -228,15 +228,11 @@ func (c *call) allow() error {
 	case Known, Signed:
 		return nil
 	case Observe:
-		return c.session.Caller.AllowObserve()
+		return c.session.Authorize(coordinator.OnCluster())
 	case Secret:
-		return c.session.Caller.Allow(verbs, c.path.NS, c.path.Key)
+		return c.session.Authorize(coordinator.OnSecret(verbs, c.path))
 	case Namespace:
-		for v := auth.Verb(1); v <= auth.AllVerbs; v <<= 1 {
-			if verbs&v != 0 && c.session.Caller.AllowNamespace(v, c.path.NS) == nil {
-				return nil
-			}
-		}
+		return c.session.Authorize(coordinator.AnyOnNamespace(verbs, c.path.NS))
 	}
 	return auth.ErrDenied
 }

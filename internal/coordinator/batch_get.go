@@ -34,23 +34,31 @@ type Answer struct {
 }
 
 // batchGet reads many secrets as of one point in the order. All must exist.
-func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (out dsv.BatchResult, err error) {
+func (c *Coordinator) batchGet(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op) (dsv.BatchResult, error) {
 	asked := lists.Map(ops, func(o dsv.Op) Question { return Question{Key: o.Key, Version: o.Version, Value: true} })
-	list, err := c.Read(ctx, s, ns, asked, dsv.Strict)
-	if i := slices.IndexFunc(list, func(a Answer) bool { return a.Err != nil }); i >= 0 {
-		wipe(list)
-		return out, dsv.AtIndex(withOp(list[i].Err, "batch", dsv.Path{NS: ns, Key: ops[i].Key}.String()), i+1)
+	answers, err := c.Read(ctx, s, ns, asked, dsv.Strict)
+	if err != nil {
+		return dsv.BatchResult{}, err
 	}
-	for _, a := range list {
-		out.Found, out.Position = append(out.Found, a.Found), a.Position
+	var out dsv.BatchResult
+	for i, a := range answers {
+		if a.Err != nil {
+			wipe(answers)
+			path := dsv.Path{NS: ns, Key: ops[i].Key}
+			return dsv.BatchResult{}, dsv.AtIndex(withOp(a.Err, "batch", path.String()), i+1)
+		}
+		out.Found = append(out.Found, a.Found)
+		out.Position = a.Position
 	}
-	return out, err
+	return out, nil
 }
 
-// Read answers questions about one namespace as of one point in the order: a snapshot says which
+// Read answers one or more questions about a namespace as of one point in the order: a snapshot says which
 // versions to read. The caller wipes the values.
-func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency) ([]Answer, error) {
-	if err := s.Caller.AllowNamespace(auth.Read, ns); err != nil {
+func (c *Coordinator) Read(
+	ctx context.Context, s *Session, ns dsv.Namespace, asked []Question, how dsv.Consistency,
+) ([]Answer, error) {
+	if err := s.Authorize(OnNamespace(auth.Read, ns)); err != nil {
 		return nil, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -60,45 +68,52 @@ func (c *Coordinator) Read(ctx context.Context, s *Session, ns dsv.Namespace, as
 	if err != nil {
 		return nil, err
 	}
-	if last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) }); !fresh {
+	if !fresh {
+		last := slices.MaxFunc(asked, func(a, b Question) int { return a.At.Compare(b.At) })
 		c.moveClock(ctx, dsv.ReadOptions{At: last.At}, p)
 	}
 	head := c.rep.Head(p) // before the snapshot
-	out, size := make([]Answer, len(asked)), 0
+	out := make([]Answer, len(asked))
+	size := 0
 	lookup := func(tx store.Txn) (match, error) {
 		size = 0
 		for i, q := range asked {
-			path, o := dsv.Path{NS: ns, Key: q.Key}, dsv.ReadOptions{Version: q.Version, At: q.At}
+			path := dsv.Path{NS: ns, Key: q.Key}
+			o := dsv.ReadOptions{Version: q.Version, At: q.At}
 			m, err := c.version(path, o)(tx)
 			if err != nil {
 				return match{}, err
 			}
 			out[i] = Answer{found(path, m.version, q.At), m.err}
-			if out[i].NotFinal = notFinal(o, head); q.Value && m.err == nil {
+			out[i].NotFinal = notFinal(o, head)
+			if q.Value && m.err == nil {
 				size += m.version.PaddedSize
 			}
 		}
 		return match{}, nil
 	}
 	pos, err := c.snapshot(ctx, s, auth.Read, ns, fresh, lookup)
-	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh { // the undecided write may be to a secret that nobody asks for
+	if dsv.CodeOf(err) == dsv.CodeLogUnavailable && !fresh {
+		// The undecided write may be to a secret that nobody asks for.
 		if err = c.confirmEach(ctx, s, ns, asked); err == nil {
 			pos, err = c.snapshot(ctx, s, auth.Read, ns, true, lookup)
 		}
 	}
-	if err == nil && size > maxPadded {
-		err = &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: "operations", Detail: "ask for more bytes than one batch may have: read fewer at a time"}
-	} else if err == nil {
-		err = s.Reserve(bytesPerByte * size)
-	}
 	if err != nil {
+		return nil, err
+	}
+	if size > maxPadded {
+		return nil, batchTooLarge("ask for more bytes than one batch may have: read fewer at a time")
+	}
+	if err := s.Reserve(bytesPerByte * size); err != nil {
 		return nil, err
 	}
 	var group errgroup.Group
 	group.SetLimit(getsAtOnce)
 	for i, q := range asked {
-		if out[i].Position = pos; q.Value && out[i].Err == nil {
-			group.Go(func() error { return c.rebuild(ctx, s, dsv.Path{NS: ns, Key: q.Key}, &out[i].Found, i+1) })
+		out[i].Position = pos
+		if q.Value && out[i].Err == nil {
+			group.Go(func() error { return c.readValue(ctx, s, dsv.Path{NS: ns, Key: q.Key}, &out[i].Found, i+1) })
 		}
 	}
 	if err := group.Wait(); err != nil {
@@ -114,24 +129,40 @@ func (c *Coordinator) confirmEach(ctx context.Context, s *Session, ns dsv.Namesp
 	group.SetLimit(getsAtOnce)
 	for _, q := range asked {
 		group.Go(func() error {
-			_, err := c.read(ctx, &query{share: batchShare, path: dsv.Path{NS: ns, Key: q.Key}, by: s, verb: auth.Read, lookup: func(store.Txn) (match, error) { return match{}, nil }})
+			_, err := c.read(ctx, &query{
+				path:       dsv.Path{NS: ns, Key: q.Key},
+				by:         s,
+				verb:       auth.Read,
+				lookup:     lookupNothing,
+				minTransit: batchTransit,
+			})
 			return err
 		})
 	}
 	return group.Wait()
 }
 
-// batchShare is the least that each read of a batch takes of the caller's share: a holder takes only so many requests of this node.
-const batchShare = maxTransit / 128
+// batchTransit is the least that each read of a batch counts against maxTransit, because a holder takes
+// only so many requests from one node.
+const batchTransit = maxTransit / 128
 
-// rebuild adds its value to f. index is that of its question, from 1.
-func (c *Coordinator) rebuild(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
-	r, err := c.read(ctx, &query{share: batchShare, path: path, by: s, verb: auth.Read, value: true, fresh: true, lookup: c.version(path, dsv.ReadOptions{Version: f.Version})})
-	if f.Value = r.value; err == nil {
+// readValue fills in the value of f. index is the 1-based index of its question.
+func (c *Coordinator) readValue(ctx context.Context, s *Session, path dsv.Path, f *dsv.Found, index int) error {
+	r, err := c.read(ctx, &query{
+		path:       path,
+		by:         s,
+		verb:       auth.Read,
+		lookup:     c.version(path, dsv.ReadOptions{Version: f.Version}),
+		value:      true,
+		fresh:      true,
+		minTransit: batchTransit,
+	})
+	f.Value = r.value
+	if err == nil {
 		return nil
 	}
-	if dsv.KindOf(err) == dsv.KindGone { // there may be a newer one
-		err = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Detail: "a version was destroyed while it was read: ask again"}
+	if dsv.KindOf(err) == dsv.KindGone { // There may be a newer version.
+		err = dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "a version was destroyed while it was read: ask again")
 	}
 	return dsv.AtIndex(withOp(err, "batch", path.String()), index)
 }

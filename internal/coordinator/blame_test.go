@@ -2,7 +2,6 @@ package coordinator_test
 
 import (
 	"bytes"
-	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -10,8 +9,6 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -110,19 +107,4 @@ func TestQuestionsAboutShardsTakeAShare(t *testing.T) {
 			t.Errorf("all were asked within %v", time.Since(began))
 		}
 	})
-}
-
-// This file once kept a processor busy for three minutes. It needs real time.
-func TestRenderingEnds(t *testing.T) {
-	c := core.New(t, core.Options{})
-	text := "U=https://h/" + strings.Repeat("a", 65000) + "\nV=${U}?" + strings.Repeat("a=secret(S|default '+'|urlencode)&", 43) + "\n"
-	for i := range 115 {
-		text += fmt.Sprintf("W%d=${V}x\n", i)
-	}
-	n, began := c.Nodes[0], time.Now()
-	_, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text)}, coordinator.Meta{})
-	if took := time.Since(began); dsv.KindOf(err) != dsv.KindTooLarge || took > time.Minute {
-		t.Errorf("after %v: %.200v", took, err)
-	}
-	t.Log(time.Since(began))
 }

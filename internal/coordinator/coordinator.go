@@ -33,8 +33,8 @@ type Config struct {
 	Timeout time.Duration                              // of one request; 0 = 4 s
 	Logger  *slog.Logger
 
-	// Hint returns a key's live version as other nodes tell of it, and the offset of its newest change; -1 if
-	// they tell of none. It is used for local existence queries, never for anything else. It may be nil.
+	// Hint returns a key's live version as other nodes report it, and the offset of its newest change, or -1
+	// if they report none. Only local existence queries use it. It may be nil.
 	Hint func(dsv.Path) (f dsv.Found, offset int64)
 }
 
@@ -50,8 +50,8 @@ type Coordinator struct {
 	status  *status.Reporter
 	lines   limit.Lines
 
-	signers    *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
-	forgetting atomic.Bool                                 // a timer will empty signers
+	signers      *lru.Cache[[sha256.Size]byte, *auth.Signer] // by SHA-256 of the token's text
+	purgePending atomic.Bool                                 // a timer will empty signers
 }
 
 // New makes a coordinator.
@@ -75,12 +75,13 @@ func (c *Coordinator) deadline(ctx context.Context) (context.Context, context.Ca
 	return context.WithTimeout(ctx, c.cfg.Timeout)
 }
 
-// withOp adds to an error what was being done to what.
+// withOp adds the operation and its path to an error, unless the error has them already.
 func withOp(err error, op string, path string) error {
 	if err == nil {
 		return nil
 	}
 	e := *dsv.AsError(err)
-	e.Op, e.Path = cmp.Or(e.Op, op), cmp.Or(e.Path, path)
+	e.Op = cmp.Or(e.Op, op)
+	e.Path = cmp.Or(e.Path, path)
 	return &e
 }

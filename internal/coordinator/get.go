@@ -26,9 +26,11 @@ func (c *Coordinator) Head(ctx context.Context, s *Session, path dsv.Path, o dsv
 // gets no records. However many ask, the log grows no faster.
 const clockEvery = time.Second
 
-func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool) (_ dsv.Found, err error) {
+func (c *Coordinator) get(
+	ctx context.Context, s *Session, path dsv.Path, o dsv.ReadOptions, value bool,
+) (_ dsv.Found, err error) {
 	defer func() { err = withOp(err, "get", path.String()) }()
-	if err := s.Caller.Allow(auth.Read, path.NS, path.Key); err != nil {
+	if err := s.Authorize(OnSecret(auth.Read, path)); err != nil {
 		return dsv.Found{}, err
 	}
 	if err := o.Check(); err != nil {
@@ -44,9 +46,8 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	if !fresh {
 		c.moveClock(ctx, o, p)
 	}
-	open := notFinal(o, c.rep.Head(p))
+	mayChange := notFinal(o, c.rep.Head(p))
 	q := &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, o), value: value, fresh: fresh, hold: s.Hold}
-	newest := value && !fresh && o.Version == 0 && o.At.IsZero() && c.cfg.Repair != nil
 	r, err := c.read(ctx, q)
 	if f, ok := c.hinted(q, o, r, err); ok {
 		return f, nil
@@ -54,13 +55,19 @@ func (c *Coordinator) get(ctx context.Context, s *Session, path dsv.Path, o dsv.
 	if err != nil {
 		return dsv.Found{}, err
 	}
-	if newest {
+	strictLatest := !fresh && asksForLatest(o)
+	if value && strictLatest && c.cfg.Repair != nil {
 		c.cfg.Repair.Observe(ctx, r.version, r.states)
 	}
 	f := found(path, r.version, o.At)
-	f.Value, f.Position, f.NotFinal, f.Lag = r.value, r.position, open, c.rep.Lag(p)
+	f.Value = r.value
+	f.Position = r.position
+	f.NotFinal = mayChange
+	f.Lag = c.rep.Lag(p)
 	return f, nil
 }
+
+func asksForLatest(o dsv.ReadOptions) bool { return o.Version == 0 && o.At.IsZero() }
 
 // moveClock appends a TICK if the log clock has not passed the instant that a read asks for.
 func (c *Coordinator) moveClock(ctx context.Context, o dsv.ReadOptions, p dsv.Partition) {
@@ -103,10 +110,18 @@ var errNotFound = dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "the secret or versi
 // found is the answer without its value: the version with the interval that
 // covers an instant, or with its last one.
 func found(path dsv.Path, v meta.Version, at time.Time) dsv.Found {
-	f := dsv.Found{Namespace: path.NS.String(), Key: path.Key.String(), Version: v.Number, State: stateOf(v),
-		RequestedAt: dsv.TimeOf(v.RequestedAt), Author: v.Author, PaddedSize: v.PaddedSize}
+	f := dsv.Found{
+		Namespace:   path.NS.String(),
+		Key:         path.Key.String(),
+		Version:     v.Number,
+		State:       stateOf(v),
+		RequestedAt: dsv.TimeOf(v.RequestedAt),
+		Author:      v.Author,
+		PaddedSize:  v.PaddedSize,
+	}
 	for _, iv := range v.Intervals {
-		f.ValidFrom, f.ValidTo = dsv.TimeOf(iv.From), dsv.TimeOf(iv.To)
+		f.ValidFrom = dsv.TimeOf(iv.From)
+		f.ValidTo = dsv.TimeOf(iv.To)
 		if !at.IsZero() && iv.Covers(at.UnixMicro()) {
 			break
 		}
@@ -127,7 +142,9 @@ func stateOf(v meta.Version) string {
 // hinted answers a local existence query from hints where that is newer than
 // what this node has applied; the answer says so.
 func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (dsv.Found, bool) {
-	if c.cfg.Hint == nil || q.value || o.Consistency != dsv.Local || o.Version > 0 || !o.At.IsZero() || err != nil && dsv.KindOf(err) != dsv.KindNotFound {
+	existenceQuery := !q.value && o.Consistency == dsv.Local && asksForLatest(o)
+	answered := err == nil || dsv.KindOf(err) == dsv.KindNotFound
+	if c.cfg.Hint == nil || !existenceQuery || !answered {
 		return dsv.Found{}, false
 	}
 	f, offset := c.cfg.Hint(q.path)
@@ -135,6 +152,7 @@ func (c *Coordinator) hinted(q *query, o dsv.ReadOptions, r result, err error) (
 	if offset <= c.rep.Applied(p) || err == nil && r.version.Number >= f.Version {
 		return dsv.Found{}, false
 	}
-	f.Position, f.Lag = r.position, c.rep.Lag(p)
+	f.Position = r.position
+	f.Lag = c.rep.Lag(p)
 	return f, true
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/wire"
@@ -75,7 +74,7 @@ func TestANewerLogWarnsAReader(t *testing.T) {
 		for _, n := range c.Nodes[:2] {
 			n.Lie = changeAnswers(func(m *wire.Answer) { m.Decided = dsv.LogPlaces + 10 })
 		}
-		if _, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "made anew") {
+		if _, err := reader.Coord.Get(t.Context(), reader.Session(), path, dsv.ReadOptions{}); !strings.Contains(fmt.Sprint(err), "rebuilt") {
 			t.Errorf("a strict read: %v", err)
 		}
 	})
@@ -190,41 +189,32 @@ func TestAnOverdueWriteOutlastsRestarts(t *testing.T) {
 
 // A node has missed a write, and only liars answer it in time. A caller sets the old value again, which must not count as done already.
 func TestLiarsLoseNoUpdate(t *testing.T) {
-	updates := map[string]func(*core.Node, coordinator.Meta) error{
-		"put": func(n *core.Node, m coordinator.Meta) error {
-			_, err := n.Coord.Write(ctx, n.Session(), path("K").NS, dsv.Op{Kind: dsv.OpPut, Key: path("K").Key, Value: dsv.SecretOf([]byte("old"))}, m)
-			return err
-		},
-		"file": func(n *core.Node, m coordinator.Meta) error {
-			_, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte("A=enc('a')\nK=enc('old')\n"), Update: true}, m)
-			return err
-		},
-	}
-	for name, update := range updates {
-		for _, key := range []string{"", "key"} {
-			for _, o := range []core.Options{tight, {Nodes: 5}} {
-				t.Run(fmt.Sprint(name, key, o.Nodes), func(t *testing.T) {
-					bubble(t, o, func(t *testing.T, c *core.Cluster) {
-						n := c.Nodes[2]
-						put(t, n, "A", "a")
-						put(t, n, "K", "old")
-						time.Sleep(time.Second)
-						c.DelayLog(2, 300*time.Millisecond)
-						for _, far := range c.Nodes[:2] {
-							c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
-						}
-						for _, liar := range c.Nodes[3:] {
-							liar.Lie = hideWrites
-						}
-						put(t, c.Nodes[0], "K", "new")
-						c.Must(update(n, coordinator.Meta{IdempotencyKey: key}))
-						time.Sleep(5 * time.Second)
-						if f, err := get(c.Nodes[0], dsv.ReadOptions{}); string(f.Value.Reveal()) != "old" {
-							t.Errorf("the secret is %q, %v", f.Value.Reveal(), err)
-						}
-					})
+	for _, key := range []string{"", "key"} {
+		for _, o := range []core.Options{tight, {Nodes: 5}} {
+			t.Run(fmt.Sprint(key, o.Nodes), func(t *testing.T) {
+				bubble(t, o, func(t *testing.T, c *core.Cluster) {
+					n := c.Nodes[2]
+					put(t, n, "A", "a")
+					put(t, n, "K", "old")
+					time.Sleep(time.Second)
+					c.DelayLog(2, 300*time.Millisecond)
+					for _, far := range c.Nodes[:2] {
+						c.Net.Delay(far.Host, n.Host, func() time.Duration { return 400 * time.Millisecond })
+					}
+					for _, liar := range c.Nodes[3:] {
+						liar.Lie = hideWrites
+					}
+					put(t, c.Nodes[0], "K", "new")
+					again := write("K", "old")
+					again.Meta.IdempotencyKey = key
+					_, err := send(n, dsv.OpPut, n.Session(), again)
+					c.Must(err)
+					time.Sleep(5 * time.Second)
+					if f, err := get(c.Nodes[0], dsv.ReadOptions{}); string(f.Value.Reveal()) != "old" {
+						t.Errorf("the secret is %q, %v", f.Value.Reveal(), err)
+					}
 				})
-			}
+			})
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// List returns one page of the names of a namespace, all from one snapshot; o.Limit is set.
+// List returns one page of the names of a namespace, all from one snapshot. o.Limit must be set.
 func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error) {
 	out := dsv.Names{Namespace: ns.String()}
-	if err := s.Caller.AllowNamespace(auth.List, ns); err != nil {
+	if err := s.Authorize(OnNamespace(auth.List, ns)); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -24,8 +24,10 @@ func (c *Coordinator) List(ctx context.Context, s *Session, ns dsv.Namespace, o 
 	fresh, err := c.waitFresh(ctx, p, o.Consistency, o.MinPosition)
 	if err == nil {
 		out.Position, err = c.snapshot(ctx, s, auth.List, ns, fresh, func(tx store.Txn) (match, error) {
-			names, more, err := meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted})
-			out.Names, out.Next = append([]dsv.Name{}, lists.Map(names, c.name)...), ""
+			q := meta.ListQuery{NS: ns, Prefix: o.Prefix, After: o.After, Limit: o.Limit, Deleted: o.Deleted}
+			names, more, err := meta.List(tx, p, q)
+			out.Names = append([]dsv.Name{}, lists.Map(names, c.name)...)
+			out.Next = ""
 			if more {
 				out.Next = names[len(names)-1].Key.String()
 			}
@@ -40,8 +42,8 @@ func (c *Coordinator) name(n meta.Listed) dsv.Name {
 	return dsv.Name{Key: n.Key.String(), Version: n.Version, Deleted: !n.Live, Stolen: n.Stolen >= c.rep.Quorum().K-1}
 }
 
-// Namespaces returns one page of the namespaces that the caller may list; o.Limit is set. They lie in all
-// partitions, so unless o asks for a local answer, it waits for the end of each.
+// Namespaces returns one page of the namespaces that the caller may list. o.Limit must be set.
+// Namespaces lie in all partitions, so unless o asks for a local answer, it waits for the end of each.
 func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOptions) (out dsv.Namespaces, err error) {
 	roots, err := s.Listable(o.Prefix)
 	if err = cmp.Or(err, c.rep.CheckIsolation()); err != nil {
@@ -63,7 +65,11 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		}
 		for _, root := range roots {
 			var found []string
-			if err := c.view(ctx, s.Caller.ID, 0, func(tx store.Txn) (err error) { found, err = namespacesOf(ctx, tx, p, root, o); return err }); err != nil {
+			err := c.view(ctx, s.Caller.ID, 0, func(tx store.Txn) (err error) {
+				found, err = namespacesOf(ctx, tx, p, root, o)
+				return err
+			})
+			if err != nil {
 				return out, err
 			}
 			all := slices.Compact(slices.Sorted(slices.Values(append(found, out.Namespaces...))))
@@ -71,29 +77,23 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		}
 	}
 	if len(out.Namespaces) > o.Limit {
-		out.Namespaces, out.Next = out.Namespaces[:o.Limit], out.Namespaces[o.Limit-1]
+		out.Namespaces = out.Namespaces[:o.Limit]
+		out.Next = out.Namespaces[o.Limit-1]
 	}
 	return out, nil
 }
 
-// Listable returns the prefixes under which the caller may list namespaces that lie below one, "" for all.
-func (s *Session) Listable(below string) ([]auth.Prefix, error) {
-	under, err := auth.ParsePrefix(below)
-	roots := s.Caller.Below(auth.List, under)
-	if err == nil && len(roots) == 0 {
-		err = auth.ErrDenied
-	}
-	return roots, err
-}
-
 // namespacesOf returns the first namespaces of a partition under root, one more than a page at most.
-func namespacesOf(ctx context.Context, tx store.Txn, p dsv.Partition, root auth.Prefix, o dsv.ListOptions) (found []string, _ error) {
+func namespacesOf(
+	ctx context.Context, tx store.Txn, p dsv.Partition, root auth.Prefix, o dsv.ListOptions,
+) (found []string, _ error) {
 	for len(found) <= o.Limit {
 		ns, err := meta.NextNamespace(tx, p, root.String(), o.After)
 		if err = cmp.Or(err, ctx.Err()); err != nil || ns.IsZero() {
 			return found, err
 		}
-		if o.After = ns.String(); !root.Covers(ns) {
+		o.After = ns.String()
+		if !root.Covers(ns) {
 			continue
 		}
 		names, _, err := meta.List(tx, p, meta.ListQuery{NS: ns, Limit: 1, Deleted: o.Deleted})
@@ -107,10 +107,13 @@ func namespacesOf(ctx context.Context, tx store.Txn, p dsv.Partition, root auth.
 	return found, nil
 }
 
-// snapshot looks up something about a whole namespace, and returns the place in the log of the
+// snapshot looks up something about a whole namespace, and returns the log position of the
 // state where it found that. It is the newest state, which the holders confirm as for one secret;
 // with fresh, this node's own is recent enough. lookup may be called more than once.
-func (c *Coordinator) snapshot(ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool, lookup func(store.Txn) (match, error)) (dsv.Position, error) {
+func (c *Coordinator) snapshot(
+	ctx context.Context, s *Session, verb auth.Verb, ns dsv.Namespace, fresh bool,
+	lookup func(store.Txn) (match, error),
+) (dsv.Position, error) {
 	r, err := c.read(ctx, &query{path: dsv.Path{NS: ns}, by: s, verb: verb, fresh: fresh, lookup: lookup})
 	return r.position, err
 }

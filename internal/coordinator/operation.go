@@ -10,6 +10,9 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
+var errOutcomeForgotten = dsv.E(dsv.KindGone, dsv.CodeForgotten,
+	"the operation is older than outcomes are kept; this does not mean that it had no effect")
+
 // Operation tells what became of a write. Only the write's caller and callers with the right
 // observe may ask; for anybody else it does not exist. If the write is undecided, this node first
 // applies what is in the log, so "pending" means: not decided when the question was asked. The
@@ -39,16 +42,23 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	case err != nil:
 		return dsv.Outcome{}, withOp(err, "operation", "")
 	case st.State == meta.TxForgotten:
-		return dsv.Outcome{}, dsv.E(dsv.KindGone, dsv.CodeForgotten, "the operation is older than outcomes are kept; this does not mean that it had no effect")
-	case st.Caller != "" && st.Caller != s.Caller.ID && s.Caller.AllowObserve() != nil:
+		return dsv.Outcome{}, errOutcomeForgotten
+	case st.Caller != "" && st.Caller != s.Caller.ID && s.Authorize(OnCluster()) != nil:
 		return dsv.Outcome{}, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no operation of this caller has this id")
 	}
 	pos := dsv.Position{Partition: t.Partition, Offset: st.DecidedOffset}
-	out := dsv.Outcome{Operation: asked.String(), State: st.State.String(), Code: st.Code, Position: pos, Results: results(dsv.Namespace{}, st, t, pos)}
+	out := dsv.Outcome{
+		Operation: asked.String(),
+		State:     st.State.String(),
+		Code:      st.Code,
+		Position:  pos,
+		Results:   results(dsv.Namespace{}, st, t, pos),
+	}
 	if st.State == meta.TxNone {
 		out.State = dsv.Pending
 	} else if st.Code == meta.CodeOvertaken { // no effect, and no answer either
-		out.State, out.Code = dsv.Expired, ""
+		out.State = dsv.Expired
+		out.Code = ""
 	}
 	return out, nil
 }

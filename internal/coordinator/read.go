@@ -22,10 +22,13 @@ type query struct {
 	value  bool                           // the value is wanted too
 	fresh  bool                           // this node's state is recent enough; else the holders must confirm it
 
-	hold     func(bytes int) error // counts the memory for shards and value before they take it; nil if the caller has
-	share    int                   // the least that it takes of the caller's share
-	onlySize int                   // > 0: rebuild only a value of this padded size
+	hold       func(bytes int) error // charges the memory for shards and value; nil if that is done already
+	minTransit int                   // the least that the read counts against maxTransit, in bytes
+	onlySize   int                   // if positive, only a value of this padded size is combined
 }
+
+// lookupNothing is the lookup of a query that only wants this node's state to be confirmed.
+func lookupNothing(store.Txn) (match, error) { return match{}, nil }
 
 // match is what a lookup finds. Its err is an answer too: 404 or 410.
 type match struct {
@@ -33,8 +36,7 @@ type match struct {
 	err     error
 }
 
-// shareSet names the shards that the value is rebuilt from, zero where
-// there is none.
+// shareSet names the shards that the value is combined from. It is zero if there is no value.
 func (m match) shareSet() dsv.ShareSet {
 	if m.err != nil || m.version.Destroyed {
 		return dsv.ShareSet{}
@@ -42,18 +44,17 @@ func (m match) shareSet() dsv.ShareSet {
 	return m.version.ShareSet
 }
 
-// result is the end of a read.
+// result is the outcome of a read.
 type result struct {
 	version  meta.Version
 	value    dsv.Secret
-	states   map[int]state.ShardState // what the holders said of their shards, by rank
+	states   map[int]state.ShardState // what the holders reported of their shards, by rank
 	position dsv.Position
-	pending  bool // a holder has named a write whose decision the read did not wait for, or one holder alone could hide a write
+	pending  bool // see confirmation.pending
 }
 
-// quorumRead is one read under way. It asks holders for two things at once:
-// shards to rebuild the value from, and proof that this node's state is the
-// newest (see confirm).
+// quorumRead is one read in progress. It asks the holders for two things at once: shards, which go to its
+// combiner, and evidence that this node's state is the newest, which goes to its confirmation.
 type quorumRead struct {
 	c         *Coordinator
 	q         *query
@@ -61,26 +62,18 @@ type quorumRead struct {
 	holders   []dsv.NodeID
 	k         int
 
-	match           match
-	offset          int64 // of the snapshot in which match was found
-	applied         int64 // offset applied here before match was looked up
-	ownersChangedAt int64 // the newest change of owners applied here before the holders were asked
+	match   match
+	offset  int64 // of the snapshot in which match was found
+	applied int64 // offset applied here before match was looked up
+	held    int   // bytes of value that were charged to the caller
 
 	gathering *peer.Gathering
-	shards    map[int][]byte // good ones, by rank
-	states    map[int]state.ShardState
-	failed    error // of a holder; a denial goes before any other
-	ahead     error // a holder knows what this node's log does not have
-	held      int   // bytes of value that were counted for the caller
-	rounds    int   // how often the share set changed under this read
+	rounds    int   // how often the share set has changed under this read
+	failed    error // of a holder; a denial takes precedence
+	ahead     error // a holder knows something that this node's log lacks
 
-	confirmed bool  // match is the newest state, or as fresh as the query asks for
-	replies   int   // holders that count for the proof
-	decided   int64 // the largest offset that a holder has named: of a decision, or of a change of owners
-	staged    map[dsv.TxID]struct{}
-	unnamed   bool // a holder has more staged than it named
-	pending   bool // see result
-	behind    bool // a holder has a log or a store that this node does not know
+	confirmation
+	shards combiner
 }
 
 // bytesPerByte is how much memory a read takes for each byte of its value: as a value, and in shards.
@@ -92,8 +85,11 @@ const notLooked = -2
 // maxRounds bounds how often the share set may change under one read.
 const maxRounds = 8
 
-// read answers a query. With an error that is a 404 or 410, the result has the
-// position.
+// smallRead is the size of a shard up to which a read does not count against maxTransit. The limit on a
+// caller's requests bounds such reads.
+const smallRead = 4 << 10
+
+// read answers a query. With an error that is a 404 or 410, the result has the position.
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
 	err := c.rep.Usable(p)
@@ -103,7 +99,8 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	if err != nil {
 		return result{}, err
 	}
-	if _, err := c.rep.Tokens().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil { // it may have waited for a position
+	// The token may have expired or been revoked while the request waited for a position.
+	if _, err := c.rep.Tokens().Authenticate(q.by.Signer, time.Now().UnixMicro()); err != nil {
 		return result{}, err
 	}
 	holders, err := c.rep.Holders(q.path.NS)
@@ -113,14 +110,16 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	r := c.newQuorumRead(q, holders)
 	defer r.close()
 	if q.path.Key.IsZero() && !q.fresh {
-		r.applied = notLooked // that can take long, so it is done once, when the holders have answered
+		r.applied = notLooked // A scan can take long, so it is done once, when the holders have answered.
 	} else if err := r.look(ctx); err != nil {
 		return result{}, err
 	}
-	if up := lists.Count(holders, c.peers.Reachable); up < r.k && r.needsShards() { // no value can be rebuilt: fail fast
-		return result{}, r.tooFew(up)
+	reachable := lists.Count(holders, c.peers.Reachable)
+	if reachable < r.k && r.needsShards() {
+		return result{}, r.tooFew(reachable)
 	}
-	if size := max(r.shardSize(), q.share); size > 4<<10 { // the limit of a caller's requests bounds smaller ones
+	size := max(r.shardSize(), q.minTransit)
+	if size > smallRead {
 		release, err := acquireTransit(ctx, &c.reads, q.by, int64(size))
 		if err != nil {
 			return result{}, err
@@ -131,16 +130,20 @@ func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 }
 
 func (c *Coordinator) newQuorumRead(q *query, holders []dsv.NodeID) *quorumRead {
-	return &quorumRead{c: c, q: q, partition: c.rep.PartitionOf(q.path.NS), holders: holders, k: c.rep.Quorum().K, decided: -1,
-		shards: make(map[int][]byte, 4), states: make(map[int]state.ShardState, 5), staged: map[dsv.TxID]struct{}{}, confirmed: q.fresh}
+	return &quorumRead{
+		c:            c,
+		q:            q,
+		partition:    c.rep.PartitionOf(q.path.NS),
+		holders:      holders,
+		k:            c.rep.Quorum().K,
+		confirmation: confirmation{confirmed: q.fresh, decided: -1, staged: map[dsv.TxID]struct{}{}},
+		shards:       newCombiner(),
+	}
 }
 
-// close gives up the requests, and wipes the shards: k of them are the value.
+// close abandons the requests to the holders, and wipes the shards.
 func (r *quorumRead) close() {
-	for _, s := range r.shards {
-		clear(s)
-	}
-	clear(r.shards)
+	r.shards.wipe()
 	if r.gathering != nil {
 		r.gathering.Close()
 	}
@@ -149,26 +152,39 @@ func (r *quorumRead) close() {
 // look evaluates the query on a new snapshot.
 func (r *quorumRead) look(ctx context.Context) error {
 	r.applied = r.c.rep.Applied(r.partition)
-	queue, free := r.q.by.Caller.ID, 0
+	queue := r.q.by.Caller.ID
+	freeScans := 0
 	switch {
 	case r.q.verb == auth.Watch:
 		queue += " watches" // writers cause these scans, and must not hold up the token's other work
 	case r.q.verb == auth.Read || !r.q.path.Key.IsZero():
-		free = 4 // for the intervals of versions that were undeleted, or a short history
+		freeScans = 4 // for the intervals of versions that were undeleted, or a short history
 	}
-	return r.c.view(ctx, queue, free, func(tx store.Txn) error {
+	return r.c.view(ctx, queue, freeScans, func(tx store.Txn) error {
 		head, err := meta.ReadHead(tx, r.partition)
-		if r.offset = head.Offset; err == nil {
-			r.match, err = r.q.lookup(tx)
+		r.offset = head.Offset
+		if err != nil {
+			return err
 		}
-		if more := r.match.version.PaddedSize - r.held; err == nil && more > 0 && r.q.hold != nil && r.needsShards() {
-			r.held, err = r.held+more, r.q.hold(bytesPerByte*more)
+		r.match, err = r.q.lookup(tx)
+		if err != nil {
+			return err
 		}
-		return err
+		return r.chargeMemory()
 	})
 }
 
-// needsShards reports whether the answer has a value to rebuild.
+// chargeMemory charges the caller for the matched value, as far as an earlier lookup has not done so.
+func (r *quorumRead) chargeMemory() error {
+	more := r.match.version.PaddedSize - r.held
+	if more <= 0 || r.q.hold == nil || !r.needsShards() {
+		return nil
+	}
+	r.held += more
+	return r.q.hold(bytesPerByte * more)
+}
+
+// needsShards reports whether the answer has a value to combine.
 func (r *quorumRead) needsShards() bool {
 	return r.wantsValue() && !r.match.shareSet().IsZero()
 }
@@ -185,6 +201,7 @@ func (r *quorumRead) wantsValue() bool {
 	return r.q.value && (r.q.onlySize == 0 || r.match.version.PaddedSize == r.q.onlySize)
 }
 
+// run gathers answers until the match is confirmed and its value, if one is wanted, can be combined.
 func (r *quorumRead) run(ctx context.Context) (result, error) {
 	if r.confirmed && !r.needsShards() {
 		return r.result(dsv.Secret{})
@@ -198,8 +215,8 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 			err = r.confirm(ctx)
 		case r.confirmed && !r.needsShards():
 			return r.result(dsv.Secret{})
-		case r.confirmed && len(r.shards) >= r.k:
-			return r.combine()
+		case r.confirmed && r.shards.count() >= r.k:
+			return r.resultWithValue()
 		default:
 			err = r.next(ctx)
 		}
@@ -207,35 +224,45 @@ func (r *quorumRead) run(ctx context.Context) (result, error) {
 	return result{}, err
 }
 
-// bearsLiar reports whether one of the replies may be false: any n-w+2 holders include two that have staged a write.
-func (r *quorumRead) bearsLiar() bool { return r.replies >= len(r.holders)-r.c.rep.Quorum().W+2 }
-
-// enough reports whether the replies can confirm a state. Where k bear no liar, as with four or seven nodes, they
-// do if no other answers within a quarter of a second, unless one has shown that this node is behind.
-func (r *quorumRead) enough(began time.Time) bool {
-	if r.replies < r.k || r.bearsLiar() {
-		return r.replies >= r.k
+func (r *quorumRead) resultWithValue() (result, error) {
+	value, err := r.shards.combine(r.c.rep.Quorum(), r.c.rep.ClusterID(), r.q.path, &r.match.version)
+	if err != nil {
+		return result{}, err
 	}
-	return !r.behind && (r.gathering.Left()+r.gathering.Outstanding() == 0 || time.Since(began) > time.Second/4)
+	return r.result(value)
 }
 
 func (r *quorumRead) result(value dsv.Secret) (result, error) {
-	return result{version: r.match.version, value: value, states: r.states, pending: r.pending, position: dsv.Position{Partition: r.partition, Offset: r.offset}}, r.match.err
+	return result{
+		version:  r.match.version,
+		value:    value,
+		states:   r.shards.states,
+		pending:  r.pending,
+		position: dsv.Position{Partition: r.partition, Offset: r.offset},
+	}, r.match.err
 }
 
-// tooFew is the error of a read that cannot be answered, with the holders that
-// said nothing.
+// tooFew is the error of a read that cannot be answered. It names the holders that did not answer.
 func (r *quorumRead) tooFew(have int) error {
 	if err := r.noFallback(); err != nil {
 		return err
 	}
-	e := &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotEnoughShards, Path: r.q.path.String(),
-		Detail: "too few holders answered with a good shard", Have: have, Need: r.k, RetryAfter: time.Second, Err: r.failed}
-	if why := dsv.AsError(r.failed); r.failed != nil && why.Code == dsv.CodeNotReady && !r.confirmed {
-		e.Detail += ": " + why.Detail + ". If they only lag, consistency=local reads what they have"
+	e := &dsv.Error{
+		Kind:       dsv.KindUnavailable,
+		Code:       dsv.CodeNotEnoughShards,
+		Path:       r.q.path.String(),
+		Detail:     "too few holders answered with a good shard",
+		Have:       have,
+		Need:       r.k,
+		RetryAfter: time.Second,
+		Err:        r.failed,
 	}
+	if dsv.CodeOf(r.failed) == dsv.CodeNotReady && !r.confirmed {
+		e.Detail += ": " + dsv.AsError(r.failed).Detail + ". If they only lag, consistency=local reads what they have"
+	}
+	asked := r.gathering != nil
 	for rank, h := range r.holders {
-		if _, answered := r.states[rank]; !answered && (r.gathering != nil || !r.c.peers.Reachable(h)) {
+		if !r.shards.answered(rank) && (asked || !r.c.peers.Reachable(h)) {
 			e.Silent = append(e.Silent, string(h))
 		}
 	}
@@ -243,8 +270,12 @@ func (r *quorumRead) tooFew(have int) error {
 }
 
 // errOldLog refuses a read that needs the newest state.
-var errOldLog = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, RetryAfter: time.Second,
-	Detail: "the log was made anew, and this node does not follow the new one yet; use another node"}
+var errOldLog = &dsv.Error{
+	Kind:       dsv.KindUnavailable,
+	Code:       dsv.CodeLogUnavailable,
+	Detail:     "the log was rebuilt, and this node does not follow the new one yet; use another node",
+	RetryAfter: time.Second,
+}
 
 // noFallback returns why a barrier in the log cannot replace the holders' answers, nil if it can.
 func (r *quorumRead) noFallback() error {

@@ -27,22 +27,39 @@ func (c *Coordinator) answered(req *txn.Request) (first dsv.TxID, ok bool, err e
 	return first, ok, err
 }
 
-// Answered returns what became of the request under an idempotency key, as far as this node has applied the log.
-func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (meta.TxState, error) {
+// KeyState is what has become of the request under an idempotency key.
+type KeyState uint8
+
+// The states of an idempotency key.
+const (
+	KeyOpen      KeyState = iota // no outcome is known
+	KeyRejected                  // the log has rejected the request, and keeps that answer under the key
+	KeyCommitted                 // the request has taken effect
+)
+
+// Answered returns the state of one of the caller's idempotency keys, as far as this node has applied the log.
+func (c *Coordinator) Answered(s *Session, ns dsv.Namespace, key string) (KeyState, error) {
 	first, ok, err := c.answered(&txn.Request{NS: ns, Caller: s.Caller.ID, IdempotencyKey: key})
 	if !ok {
-		return meta.TxNone, err
+		return KeyOpen, err
 	}
 	st, err := c.lookupTx(first)
-	return st.State, err
+	switch st.State {
+	case meta.TxRejected:
+		return KeyRejected, err
+	case meta.TxCommitted:
+		return KeyCommitted, err
+	}
+	return KeyOpen, err
 }
 
-// repeat answers a repetition from the kept outcome. It must have the same
-// operations (the log compares their shape) with the same values, as far as
-// the caller may read them and they can be rebuilt.
-func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, first dsv.TxID) ([]dsv.Written, dsv.Position, error) {
+// repeat answers a repeated request from the outcome of the first. Both must have the same operations, and
+// the same values as far as the caller may read them and they can be read in time.
+func (c *Coordinator) repeat(
+	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
+) ([]dsv.Written, dsv.Position, error) {
 	st, err := c.lookupTx(first)
-	if err = cmp.Or(c.rep.Usable(first.Partition), err); err != nil { // the log may have lost that outcome
+	if err = cmp.Or(c.rep.Usable(first.Partition), err); err != nil { // The log may have lost that outcome.
 		return nil, dsv.Position{}, err
 	}
 	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {
@@ -52,31 +69,60 @@ func (c *Coordinator) repeat(ctx context.Context, s *Session, req *txn.Request, 
 		return nil, dsv.Position{}, txn.Rejection(st, req)
 	}
 	for i, o := range req.Ops {
-		if o.Value.Reveal() == nil || s.Caller.Allow(auth.Read, req.NS, o.Key) != nil || i >= len(st.Results) {
+		path := dsv.Path{NS: req.NS, Key: o.Key}
+		if o.Value.Reveal() == nil || i >= len(st.Results) || !s.Can(OnSecret(auth.Read, path)) {
 			continue
 		}
-		path := dsv.Path{NS: req.NS, Key: o.Key}
-		short, cancel := context.WithTimeout(ctx, compareTimeout)
-		got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, value: true, fresh: true, hold: s.Hold,
-			lookup: c.version(path, dsv.ReadOptions{Version: st.Results[i].Version})})
-		cancel()
-		if dsv.KindOf(err) == dsv.KindTooMany {
+		if err := c.checkSameValue(ctx, s, path, st.Results[i].Version, o.Value); err != nil {
 			return nil, dsv.Position{}, err
-		}
-		same := err != nil || got.value.Equal(o.Value)
-		got.value.Wipe()
-		if !same {
-			return nil, dsv.Position{}, errReused
 		}
 	}
 	pos := dsv.Position{Partition: first.Partition, Offset: st.DecidedOffset}
 	return results(req.NS, st, first, pos), pos, nil
 }
 
-func sameShape(s *metapb.OpShape, o txn.Op) bool {
-	return s.GetKey() == o.Key.String() && s.GetKind() == o.Kind && s.GetAll() == o.All && slices.Equal(s.GetVersions(), o.Versions) &&
-		(s.IfVersion == nil) == (o.IfVersion == nil) && (o.IfVersion == nil || *s.IfVersion == *o.IfVersion)
+// checkSameValue returns errReused if a version has another value. A version that cannot be read in time
+// counts as the same, unless the caller's own limits were the cause.
+func (c *Coordinator) checkSameValue(
+	ctx context.Context, s *Session, path dsv.Path, version uint64, value dsv.Secret,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
+	got, err := c.read(ctx, &query{
+		path:   path,
+		by:     s,
+		verb:   auth.Read,
+		lookup: c.version(path, dsv.ReadOptions{Version: version}),
+		value:  true,
+		fresh:  true,
+		hold:   s.Hold,
+	})
+	defer got.value.Wipe()
+	switch {
+	case dsv.KindOf(err) == dsv.KindTooMany:
+		return err
+	case err == nil && !got.value.Equal(value):
+		return errReused
+	}
+	return nil
 }
 
-var errReused = &dsv.Error{Kind: dsv.KindUnprocessable, Code: dsv.CodeIdempotencyReuse, Field: "Idempotency-Key",
-	Detail: "was used for another request; use a new one"}
+func sameShape(s *metapb.OpShape, o txn.Op) bool {
+	sameTarget := s.GetKey() == o.Key.String() && s.GetKind() == o.Kind
+	sameVersions := s.GetAll() == o.All && slices.Equal(s.GetVersions(), o.Versions)
+	return sameTarget && sameVersions && sameCondition(s.IfVersion, o.IfVersion)
+}
+
+func sameCondition(a, b *uint64) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return *a == *b
+}
+
+var errReused = &dsv.Error{
+	Kind:   dsv.KindUnprocessable,
+	Code:   dsv.CodeIdempotencyReuse,
+	Field:  "Idempotency-Key",
+	Detail: "was used for another request; use a new one",
+}

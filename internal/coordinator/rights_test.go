@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -260,5 +261,74 @@ func TestKeysOfCallersAreForgotten(t *testing.T) {
 				t.Errorf("it has the keys of %d callers, and a minute later of %d", before, after)
 			}
 		}
+	})
+}
+
+// An administrator who is dismissed can neither make his successor nor hide his tokens.
+func TestAnAdministratorCanBeDismissed(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		issue := func(r auth.Request) string {
+			s, err := auth.Issue(auth.NewToken(), r)
+			c.Must(err)
+			c.Admin.Sign(c.Config().ID(), s)
+			n.Applied(commitlog.Control, c.Append(commitlog.Control, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}))
+			return s.Id
+		}
+		if n.Rep.Tokens().Has(issue(auth.Request{Name: "successor", Verbs: auth.Admin.Names(), Prefixes: []string{""}})) {
+			t.Error("an administrator has made another one")
+		}
+		for range 250 {
+			issue(auth.Request{Name: "long", Verbs: slices.Repeat([]string{"read"}, 100), Prefixes: []string{""}})
+		}
+		first, next, err := n.Coord.ListTokens(ctx, n.Session(), "")
+		c.Must(err)
+		rest, last, err := n.Coord.ListTokens(ctx, n.Session(), next)
+		if err != nil || len(first) != 200 || len(rest) != 52 || last != "" || slices.ContainsFunc(first, func(t dsv.Token) bool { return len(t.Verbs) > 20 }) {
+			t.Errorf("%d and %d tokens, then %q: %v", len(first), len(rest), last, err)
+		}
+		if text, _ := dsv.TimeOf(1 << 58).MarshalJSON(); new(dsv.Time).UnmarshalJSON(text) != nil {
+			t.Errorf("no client reads the end %s", text)
+		}
+	})
+}
+
+// A caller who waits for a place in the log is judged again when it has come.
+func TestRevokedWhileItWaits(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n := c.Nodes[0]
+		token, id := c.Grant("lister", auth.List, "app")
+		c.Eventually(time.Minute, func() error { _, err := n.Coord.Authenticate(ctx, token); return err })
+		s, at := n.As(token), put(t, n, "A", "1").Position
+		at.Offset++
+		got := make(chan error)
+		go func() {
+			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			got <- err
+		}()
+		c.RevokeToken(id)
+		time.Sleep(time.Second)
+		put(t, n, "LATER", "1")
+		kind(t, "the list", <-got, dsv.KindUnauthenticated)
+	})
+}
+
+func TestATokenEndsWhileItWaits(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		n, token := c.Nodes[0], auth.NewToken()
+		at := put(t, n, "A", "1").Position
+		made, err := auth.Issue(token, auth.Request{Name: "lister", Prefixes: []string{"app"}, Verbs: []string{"list"}, Life: 2 * time.Second})
+		c.Must(err)
+		c.Append(commitlog.Control, c.Signed(made))
+		c.Eventually(time.Second, func() error { _, err := n.Coord.Authenticate(ctx, token.Text()); return err })
+		s, got := n.As(token.Text()), make(chan error)
+		at.Offset++
+		go func() {
+			_, err := n.Coord.List(ctx, s, path("K").NS, dsv.ListOptions{Limit: 9, MinPosition: &at})
+			got <- err
+		}()
+		time.Sleep(3 * time.Second)
+		put(t, n, "LATER", "1")
+		kind(t, "the list", <-got, dsv.KindUnauthenticated)
 	})
 }

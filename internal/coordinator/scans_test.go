@@ -12,7 +12,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -212,7 +211,17 @@ func TestAWriterDoesNotTakeAnotherTokensTurn(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		began := time.Now()
-		_, err := envfile.Process(ctx, n.Coord, n.Session(), ns, dsv.EnvRequest{Text: []byte("K=secret(K)\n")}, coordinator.Meta{})
+		// This is what a .env file does: a turn to parse it, a read, and a turn to render it.
+		takeTurn := func() {
+			end, err := n.Coord.Turn(ctx, n.Session())
+			c.Must(err)
+			end()
+		}
+		takeTurn()
+		answers, err := n.Coord.Read(ctx, n.Session(), ns, []coordinator.Question{{Key: path("K").Key, Value: true}}, dsv.Strict)
+		c.Must(err)
+		takeTurn()
+		err = answers[0].Err
 		if err != nil || time.Since(began) > 100*time.Millisecond || answered.Load() > 20 {
 			t.Errorf("%v after %v, and %d watchers have had their turn", err, time.Since(began), answered.Load())
 		}

@@ -17,10 +17,10 @@ import (
 const holderWait = time.Second
 
 // Shards tells, for every version of a secret, what each holder says of its
-// shard. It rebuilds nothing.
+// shard. It combines no value.
 func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (dsv.Shards, error) {
 	out := dsv.Shards{Namespace: path.NS.String(), Key: path.Key.String(), Versions: []dsv.VersionShards{}}
-	if err := s.Caller.Allow(auth.History, path.NS, path.Key); err != nil {
+	if err := s.Authorize(OnSecret(auth.History, path)); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -35,9 +35,9 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 	if err != nil && (len(versions) == 0 || dsv.KindOf(err) != dsv.KindUnavailable) {
 		return out, withOp(err, "shards", path.String())
 	}
-	// Where too few holders answer, what this node knows must do: that is when
-	// people ask.
-	for _, v := range slices.Backward(versions) { // the time may not be enough for all
+	// If too few holders answer, the versions that this node knows are used: operators ask in just that case.
+	// The newest come first, as the time may not be enough for all.
+	for _, v := range slices.Backward(versions) {
 		if !v.Destroyed {
 			out.Versions = append(out.Versions, c.shardsOf(ctx, s, path, v, holders))
 		}
@@ -46,12 +46,17 @@ func (c *Coordinator) Shards(ctx context.Context, s *Session, path dsv.Path) (ds
 	return out, nil
 }
 
-func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID) dsv.VersionShards {
+func (c *Coordinator) shardsOf(
+	ctx context.Context, s *Session, path dsv.Path, v meta.Version, holders []dsv.NodeID,
+) dsv.VersionShards {
 	out := dsv.VersionShards{Version: v.Number, ShareSet: v.ShareSet.String()}
-	if release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K)); err == nil { // holders decrypt the shard
+	// No shard is sent, but each holder decrypts its own, so the probe counts like a read.
+	release, err := acquireTransit(ctx, &c.reads, s, int64(v.PaddedSize/c.rep.Quorum().K))
+	if err == nil {
 		defer release()
 	}
-	g := c.peers.Gather(ctx, holders, replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}, s.proof(auth.History))
+	probe := replica.FetchRequest{Path: path, Set: v.ShareSet, Version: v.Number, Probe: true, Local: true}
+	g := c.peers.Gather(ctx, holders, probe, s.proof(auth.History))
 	defer g.Close()
 	if ctx.Err() == nil {
 		g.More(len(holders))
@@ -63,7 +68,7 @@ func (c *Coordinator) shardsOf(ctx context.Context, s *Session, path dsv.Path, v
 		}
 	}
 	otherwise := "silent"
-	if ctx.Err() != nil { // they have not had their time
+	if ctx.Err() != nil { // The holders have not had time to answer.
 		otherwise = state.ShardNotAsked.String()
 	}
 	for rank, h := range holders {

@@ -19,14 +19,17 @@ const (
 	maxChanged = 10_000                 // secrets in one answer
 )
 
-var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten, "the changes since this position cannot be told: watch without one, then read what you need again")
+var errPositionGone = dsv.E(dsv.KindGone, dsv.CodeForgotten,
+	"the changes since this position cannot be told: watch without one, then read what you need again")
 
 // Changes waits for secrets of a namespace to change after from, for half the time of a request at most.
 // With from nil it returns the present position at once. No changes are kept for it: each secret's
-// row has the place of its newest one. A position in an earlier log is KindGone, since a new log may
+// row has the offset of its newest one. A position in an earlier log is KindGone, since a new log may
 // have older values; so is one after which more than 10,000 secrets have changed.
-func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position) (out dsv.Changes, err error) {
-	if err := s.Caller.AllowNamespace(auth.Watch, ns); err != nil {
+func (c *Coordinator) Changes(
+	ctx context.Context, s *Session, ns dsv.Namespace, prefix string, from *dsv.Position,
+) (out dsv.Changes, err error) {
+	if err := s.Authorize(OnNamespace(auth.Watch, ns)); err != nil {
 		return out, err
 	}
 	ctx, cancel := c.deadline(ctx)
@@ -34,7 +37,7 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 	p := c.rep.PartitionOf(ns)
 	out.Changes = []dsv.Name{}
 	if from == nil {
-		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, func(store.Txn) (match, error) { return match{}, nil })
+		out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, false, lookupNothing)
 		return out, err
 	}
 	if from.Partition != p || from.Offset < c.rep.Log().First()-1 {
@@ -48,17 +51,20 @@ func (c *Coordinator) Changes(ctx context.Context, s *Session, ns dsv.Namespace,
 		if c.rep.Touched(ns) > from.Offset {
 			break
 		}
-		if time.Now().After(end) && (c.rep.Lag(p) > 0 || c.rep.Ended(p)) { // another node may hear more
-			return out, replica.ErrLogSilent
-		} else if time.Now().After(end) {
-			out.Position = *from
-			return out, c.rep.CheckIsolation()
+		if !time.Now().After(end) {
+			continue
 		}
+		if c.rep.Lag(p) > 0 || c.rep.Ended(p) { // Another node may know of more changes.
+			return out, replica.ErrLogSilent
+		}
+		out.Position = *from
+		return out, c.rep.CheckIsolation()
 	}
 	var changed []meta.Listed
 	out.Position, err = c.snapshot(ctx, s, auth.Watch, ns, true, func(tx store.Txn) (m match, err error) {
-		more := false
-		changed, more, err = meta.List(tx, p, meta.ListQuery{NS: ns, Prefix: prefix, Since: from.Offset, Limit: maxChanged, Deleted: true})
+		q := meta.ListQuery{NS: ns, Prefix: prefix, Since: from.Offset, Limit: maxChanged, Deleted: true}
+		var more bool
+		changed, more, err = meta.List(tx, p, q)
 		if more {
 			m.err = errPositionGone
 		}

@@ -21,10 +21,19 @@ type Meta struct {
 	IdempotencyKey string    // "" = none
 	RequestedAt    time.Time // kept beside the version; decides nothing
 
-	Checks []*metapb.Check
+	// Preconditions are about other secrets of the namespace. The write takes effect only if all still hold.
+	// They are ignored while the log has records of level 1.
+	Preconditions []Precondition
 }
 
-func (m Meta) Check() error {
+// Precondition says which version of a secret is live. Version 0 says that none is.
+type Precondition struct {
+	Key     dsv.Key
+	Version uint64
+}
+
+// Validate refuses a malformed idempotency key.
+func (m Meta) Validate() error {
 	bad := func(r rune) bool { return r < ' ' || r > '~' }
 	if len(m.IdempotencyKey) > dsv.MaxIdempotency || strings.ContainsFunc(m.IdempotencyKey, bad) {
 		return dsv.Invalid("Idempotency-Key", "must be 1 to 128 printable ASCII characters")
@@ -47,7 +56,9 @@ func (c *Coordinator) Write(ctx context.Context, s *Session, ns dsv.Namespace, o
 
 // Batch does all operations or none, at one point in the order: either writes
 // or gets. Values are not compared with the current ones.
-func (c *Coordinator) Batch(ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta) (out dsv.BatchResult, err error) {
+func (c *Coordinator) Batch(
+	ctx context.Context, s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta,
+) (out dsv.BatchResult, err error) {
 	if err := s.CheckBatch(ns, ops, m); err != nil {
 		return dsv.BatchResult{}, err
 	}
@@ -64,31 +75,55 @@ func (c *Coordinator) request(s *Session, ns dsv.Namespace, ops []dsv.Op, m Meta
 		m.RequestedAt = time.Now()
 	}
 	list := lists.Map(ops, func(o dsv.Op) txn.Op {
-		return txn.Op{Kind: logKinds[o.Kind], Key: o.Key, Value: o.Value, IfVersion: o.IfVersion, All: o.All, Versions: o.Versions}
+		return txn.Op{
+			Kind:      logKinds[o.Kind],
+			Key:       o.Key,
+			Value:     o.Value,
+			IfVersion: o.IfVersion,
+			All:       o.All,
+			Versions:  o.Versions,
+		}
 	})
-	if len(m.Checks) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level < 2 {
-		m.Checks = nil
+	var checks []*metapb.Check
+	if len(m.Preconditions) > 0 && c.rep.ConfigOf(c.rep.PartitionOf(ns)).Level >= 2 {
+		checks = lists.Map(m.Preconditions, func(p Precondition) *metapb.Check {
+			return &metapb.Check{Key: p.Key.String(), Version: p.Version}
+		})
 	}
-	return &txn.Request{NS: ns, Ops: list, Checks: m.Checks, Caller: s.Caller.ID, Proof: s.proof(0), RequestID: m.RequestID,
-		IdempotencyKey: m.IdempotencyKey, RequestedAt: m.RequestedAt, Sent: new(sync.WaitGroup)}
+	return &txn.Request{
+		NS:             ns,
+		Ops:            list,
+		Checks:         checks,
+		Caller:         s.Caller.ID,
+		Proof:          s.proof(0),
+		RequestID:      m.RequestID,
+		IdempotencyKey: m.IdempotencyKey,
+		RequestedAt:    m.RequestedAt,
+		Sent:           new(sync.WaitGroup),
+	}
 }
 
-// run runs a transaction, unless its idempotency key is answered already. With compare, an update
-// of the value that the secret has writes nothing, except for the answer that an idempotency key
-// keeps.
-func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, compare bool) ([]dsv.Written, dsv.Position, error) {
+// run runs a transaction, unless its idempotency key is answered already. With compare, an update to the
+// value that the secret has writes nothing, except for the answer that an idempotency key keeps.
+//
+// A request with preconditions never gets the answer of an earlier try, because it may have read older
+// versions than that try did. It gets errReused, and its caller reads again.
+func (c *Coordinator) run(
+	ctx context.Context, s *Session, req *txn.Request, compare bool,
+) ([]dsv.Written, dsv.Position, error) {
 	ctx, cancel := c.deadline(ctx)
 	defer cancel()
 	first, known, err := c.answered(req)
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	if known && len(req.Checks) == 0 { // a file with reads is tried again: see below
+	if known && len(req.Checks) == 0 {
 		return c.repeat(ctx, s, req, first)
 	}
 	todo := req
-	if op := req.Ops[0]; compare && (op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT) {
-		if err := c.cfg.Runner.Admit(req); err != nil { // before a read that could take long
+	op := req.Ops[0]
+	if compare && (op.Kind == metapb.OpKind_UPDATE || op.Kind == metapb.OpKind_PUT) {
+		if err := c.cfg.Runner.Admit(req); err != nil { // Refuse early: the read can take long.
 			return nil, dsv.Position{}, err
 		}
 		same, pos, err := c.unchanged(ctx, s, req.NS, op)
@@ -96,35 +131,51 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 		case err != nil:
 			return nil, pos, err
 		case same > 0 && req.IdempotencyKey == "":
-			return []dsv.Written{{Namespace: req.NS.String(), Key: op.Key.String(), Version: same, Unchanged: true, Position: pos}}, pos, nil
+			w := dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Version: same, Unchanged: true, Position: pos}
+			return []dsv.Written{w}, pos, nil
 		case same > 0:
 			keep := *req
 			keep.Ops = []txn.Op{{Kind: metapb.OpKind_KEEP, Asked: op.Kind, Key: op.Key, IfVersion: op.IfVersion, Version: same}}
 			todo = &keep
 		}
 	}
-	size := int64(0)
-	for _, op := range todo.Ops {
-		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // padding adds up to a half
-	}
-	release, err := acquireTransit(ctx, &c.writes, s, min(size, maxTransit))
+	release, err := acquireTransit(ctx, &c.writes, s, c.transitSize(todo))
 	if err != nil {
 		return nil, dsv.Position{}, err
 	}
-	defer func() { release() }() // what the log has decided must not wait for the last holder: that one may be away
+	defer func() { release() }() // A decided write must not wait for its last holder, which may be down.
 	res, err := c.cfg.Runner.Run(ctx, todo)
-	if now := release; err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
-		release = func() { go func(sent *sync.WaitGroup) { sent.Wait(); now() }(todo.Sent) }
+	if err != nil && (ctx.Err() != nil || dsv.AsError(err).Phase == dsv.PhaseWriting) {
+		release = afterSending(todo.Sent, release)
 	}
 	switch {
 	case err != nil:
 		return nil, dsv.Position{}, err
 	case res.Status.State == meta.TxCommitted:
 		return results(req.NS, res.Status, res.Tx, res.Position), res.Position, nil
-	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0: // what a file has read may be older than what its twin has
+	case res.Status.Code == dsv.CodeIdempotencyReuse, len(req.Checks) > 0:
 		return nil, dsv.Position{}, errReused
 	}
 	return c.repeat(ctx, s, req, res.Status.DuplicateOf)
+}
+
+// transitSize estimates the bytes that a request sends to each holder, up to maxTransit.
+func (c *Coordinator) transitSize(req *txn.Request) int64 {
+	size := int64(0)
+	for _, op := range req.Ops {
+		size += int64(op.Value.Len()*3/2/c.rep.Quorum().K) + 1<<10 // Padding adds up to a half.
+	}
+	return min(size, maxTransit)
+}
+
+// afterSending defers release until the shards of an abandoned write have left this node, without blocking.
+func afterSending(sent *sync.WaitGroup, release func()) func() {
+	return func() {
+		go func() {
+			sent.Wait()
+			release()
+		}()
+	}
 }
 
 // results are the answers of a transaction's writes. With a namespace they
@@ -132,43 +183,61 @@ func (c *Coordinator) run(ctx context.Context, s *Session, req *txn.Request, com
 func results(ns dsv.Namespace, st meta.TxStatus, tx dsv.TxID, pos dsv.Position) []dsv.Written {
 	out := make([]dsv.Written, len(st.Results))
 	for i, r := range st.Results {
-		out[i] = dsv.Written{Version: r.Version, ValidFrom: dsv.TimeOf(r.ValidFromUs), PreviousValidTo: dsv.TimeOf(r.ValidToUs),
-			Unchanged: r.Unchanged, Position: pos}
+		out[i] = dsv.Written{
+			Version:         r.Version,
+			ValidFrom:       dsv.TimeOf(r.ValidFromUs),
+			PreviousValidTo: dsv.TimeOf(r.ValidToUs),
+			Unchanged:       r.Unchanged,
+			Position:        pos,
+		}
 		if !ns.IsZero() {
-			out[i].Namespace, out[i].Key, out[i].Operation = ns.String(), r.Key, tx.String()
+			out[i].Namespace = ns.String()
+			out[i].Key = r.Key
+			out[i].Operation = tx.String()
 		}
 	}
 	return out
 }
 
-// compareTimeout bounds the rebuilding of a value only to compare it.
+// compareTimeout bounds a read whose value is only compared.
 const compareTimeout = 500 * time.Millisecond
 
 // unchanged returns the version whose value an update would write again, 0 if the newest one has
 // another value. It is a strict read before the write begins, so that nothing is stored for an
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
-// be rebuilt in time, or is not of the version that if_version names, counts as different: the log
+// be read in time, or is not of the version that if_version names, counts as different: the log
 // then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
 func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op) (uint64, dsv.Position, error) {
-	if s.Caller.Allow(auth.Read, ns, op.Key) != nil {
+	path := dsv.Path{NS: ns, Key: op.Key}
+	if !s.Can(OnSecret(auth.Read, path)) {
 		return 0, dsv.Position{}, nil
 	}
 	short, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
-	path := dsv.Path{NS: ns, Key: op.Key}
-	got, err := c.read(short, &query{path: path, by: s, verb: auth.Read, lookup: c.version(path, dsv.ReadOptions{}), value: true,
-		onlySize: shard.PaddedSize(op.Value.Len())})
+	got, err := c.read(short, &query{
+		path:     path,
+		by:       s,
+		verb:     auth.Read,
+		lookup:   c.version(path, dsv.ReadOptions{}),
+		value:    true,
+		onlySize: shard.PaddedSize(op.Value.Len()),
+	})
 	defer got.value.Wipe()
-	switch {
-	case isDenial(err):
+	if isDenial(err) {
 		return 0, got.position, err
-	case err != nil, got.pending, got.value.Reveal() == nil, op.IfVersion != nil && *op.IfVersion != got.version.Number, !got.value.Equal(op.Value):
+	}
+	certain := err == nil && !got.pending && got.value.Reveal() != nil
+	conditionHolds := op.IfVersion == nil || *op.IfVersion == got.version.Number
+	if !certain || !conditionHolds || !got.value.Equal(op.Value) {
 		return 0, got.position, nil
 	}
-	if f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index}); err != nil && ctx.Err() != nil {
+	// Dishonest holders could hide a write, so the log has to confirm the version.
+	f, err := c.Head(ctx, s, path, dsv.ReadOptions{Consistency: dsv.Index})
+	if err != nil && ctx.Err() != nil {
 		return 0, got.position, err
-	} else if err != nil || f.Version != got.version.Number {
-		return 0, got.position, nil // holders that lie could hide a write, so the log has to bear them out
+	}
+	if err != nil || f.Version != got.version.Number {
+		return 0, got.position, nil
 	}
 	return got.version.Number, got.position, nil
 }

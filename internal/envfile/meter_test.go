@@ -1,4 +1,4 @@
-package coordinator_test
+package envfile_test
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -29,7 +30,7 @@ func TestLargeFilesAreRendered(t *testing.T) {
 				if dialect == "docker" && text != many { // it has no line ends
 					continue
 				}
-				if e, err := envfile.Process(ctx, n.Coord, n.Session(), path("K").NS, dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, coordinator.Meta{}); err != nil || len(e.Rendered) < 100_000 {
+				if e, err := envfile.Process(ctx, n.Coord, n.Session(), request(dsv.EnvRequest{Text: []byte(text), Dialect: dialect}, "")); err != nil || len(e.Rendered) < 100_000 {
 					t.Errorf("%s, %.10q: %d bytes, %.200v", dialect, text, len(e.Rendered), err)
 				}
 			}
@@ -37,12 +38,12 @@ func TestLargeFilesAreRendered(t *testing.T) {
 	})
 }
 
-// The work on a file ends when its caller hangs up, or has used up his share of memory.
+// The work on a file ends when its caller hangs up, or has used up its quota of memory.
 func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n, full := c.Nodes[0], errors.New("the share is used up")
 		for _, want := range []error{coordinator.ErrLate, full} {
-			request, hangUp := context.WithCancel(ctx)
+			ctx, hangUp := context.WithCancel(ctx)
 			s, calls := n.Session(), 0
 			s.Hold = func(int) error {
 				if calls++; calls == 3000 && want == full {
@@ -52,10 +53,25 @@ func TestWorkOnAFileEndsWithTheRequest(t *testing.T) {
 				}
 				return nil
 			}
-			_, err := envfile.Process(request, n.Coord, s, path("K").NS, dsv.EnvRequest{Text: []byte(strings.Repeat("A=x\n", 1000))}, coordinator.Meta{})
+			_, err := envfile.Process(ctx, n.Coord, s, plain(strings.Repeat("A=x\n", 1000)))
 			if hangUp(); err != want || calls != 3000 {
 				t.Errorf("%v after %d passes, want %v", err, calls, want)
 			}
 		}
 	})
+}
+
+// Rendering this file without a bound would take minutes. The test needs real time.
+func TestRenderingEnds(t *testing.T) {
+	c := core.New(t, core.Options{})
+	text := "U=https://h/" + strings.Repeat("a", 65000) + "\nV=${U}?" + strings.Repeat("a=secret(S|default '+'|urlencode)&", 43) + "\n"
+	for i := range 115 {
+		text += fmt.Sprintf("W%d=${V}x\n", i)
+	}
+	n, began := c.Nodes[0], time.Now()
+	_, err := envfile.Process(ctx, n.Coord, n.Session(), plain(text))
+	if took := time.Since(began); dsv.KindOf(err) != dsv.KindTooLarge || took > time.Minute {
+		t.Errorf("after %v: %.200v", took, err)
+	}
+	t.Log(time.Since(began))
 }

@@ -1,6 +1,6 @@
 // Package apitest serves the API over real TLS in front of a coordinator in
 // memory, for tests of what stands above the coordinator: routes, client,
-// dsvctl. Callers and requests are judged by the real code; versions, intervals
+// dsvctl. Callers and requests are checked by the real code; versions, intervals
 // and conditions are kept in the simplest way, without shards, log or peers.
 package apitest
 
@@ -82,7 +82,7 @@ func (c *Coordinator) put(q *metapb.Setting) {
 	c.tokens[q.Id] = t
 }
 
-func (c *Coordinator) book() *auth.TokenSet {
+func (c *Coordinator) tokenSet() *auth.TokenSet {
 	var grants []auth.Grant
 	for _, t := range c.tokens {
 		g, err := auth.FromProto(t)
@@ -160,7 +160,7 @@ func (c *Coordinator) Authenticate(_ context.Context, proof dsv.Secret) (*coordi
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	signer := auth.NewSigner("test", t)
-	caller, err := c.book().Authenticate(signer, time.Now().UnixMicro())
+	caller, err := c.tokenSet().Authenticate(signer, time.Now().UnixMicro())
 	return &coordinator.Session{Caller: caller, Signer: signer}, err
 }
 
@@ -177,7 +177,7 @@ func (c *Coordinator) Write(_ context.Context, s *coordinator.Session, ns dsv.Na
 	if w, ok := c.done[m.IdempotencyKey]; ok {
 		return w, nil
 	}
-	if err := c.judge(ns, op); err != nil {
+	if err := c.precondition(ns, op); err != nil {
 		return dsv.Written{}, err
 	}
 	w := c.apply(s, ns, op, m)
@@ -200,7 +200,7 @@ func (c *Coordinator) Batch(_ context.Context, s *coordinator.Session, ns dsv.Na
 		return out, err
 	}
 	for i, op := range ops {
-		if err := c.judge(ns, op); err != nil {
+		if err := c.precondition(ns, op); err != nil {
 			return out, dsv.AtIndex(err, i+1)
 		}
 	}
@@ -221,8 +221,8 @@ func live(list []version) bool {
 	return len(list) > 0 && list[len(list)-1].State == dsv.VersionCurrent
 }
 
-// judge is the precondition of an operation.
-func (c *Coordinator) judge(ns dsv.Namespace, op dsv.Op) error {
+// precondition returns why the log would reject an operation, or nil.
+func (c *Coordinator) precondition(ns dsv.Namespace, op dsv.Op) error {
 	p := dsv.Path{NS: ns, Key: op.Key}
 	list := c.secrets[p]
 	current := uint64(0)
@@ -249,7 +249,7 @@ func (c *Coordinator) apply(s *coordinator.Session, ns dsv.Namespace, op dsv.Op,
 	p := dsv.Path{NS: ns, Key: op.Key}
 	list := c.secrets[p]
 	out := dsv.Written{Namespace: ns.String(), Key: op.Key.String(), Version: uint64(len(list))}
-	if op.HasValue() && live(list) && s.Caller.Allow(auth.Read, ns, op.Key) == nil && bytes.Equal(list[len(list)-1].value, op.Value.Reveal()) {
+	if op.HasValue() && live(list) && s.Can(coordinator.OnSecret(auth.Read, p)) && bytes.Equal(list[len(list)-1].value, op.Value.Reveal()) {
 		out.Unchanged, out.Position = true, c.position()
 		return out
 	}
@@ -316,7 +316,7 @@ func (c *Coordinator) PutSetting(_ context.Context, s dsv.Setting) (dsv.SettingA
 	defer c.mu.Unlock()
 	q := &metapb.Setting{Type: s.Type, Id: s.ID, Revision: s.Revision, Value: s.Value, Author: s.Author, Signature: s.Signature}
 	if err == nil {
-		err = c.book().VerifyAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
+		err = c.tokenSet().VerifyAdmin(s.Author, Epoch.UnixMicro(), func(key []byte) bool { return auth.Signed(key, c.state.Cluster, q) })
 	}
 	if err == nil && s.Revision == 2 && c.tokens[s.ID] == nil {
 		err = errNotFound

@@ -10,7 +10,6 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/meta"
 )
 
 func (c *Coordinator) Get(_ context.Context, _ *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error) {
@@ -172,8 +171,8 @@ func (c *Coordinator) Changes(_ context.Context, _ *coordinator.Session, ns dsv.
 	return out, err
 }
 
-func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (meta.TxState, error) {
-	return meta.TxNone, nil
+func (c *Coordinator) Answered(*coordinator.Session, dsv.Namespace, string) (coordinator.KeyState, error) {
+	return coordinator.KeyOpen, nil
 }
 
 func (c *Coordinator) Turn(context.Context, *coordinator.Session) (func(), error) {

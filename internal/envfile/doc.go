@@ -1,0 +1,9 @@
+// Package envfile serves a .env file on a node: it stores the file's enc() values and reads its secret()
+// references, all or none. Start at [Process]. Package dotenv has the syntax, and the coordinator does every
+// read and write, so a file tells a caller nothing that single requests would not.
+//
+// A file is parsed once (parse.go). An attempt (attempt.go) then reads the secrets that the file names
+// (read.go), decides what each reference needs (resolve.go), renders the answer (render.go) and writes one
+// batch (store.go). The versions that were read are preconditions of that batch. If one has changed, the
+// next attempt begins. meter.go bounds the processor time and memory that a file may take.
+package envfile

@@ -1,0 +1,119 @@
+package envfile
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// resolve finds the state of each reference, the faults, and the operations to write.
+func (a *attempt) resolve() {
+	a.out.Template = string(a.plan.Template)
+	for _, r := range a.refs {
+		if r.Kind != dotenv.Secret && !a.hasEnc(r.ID()) {
+			a.stores[r.ID()] = a.resolveEnc(r)
+		}
+	}
+	for _, r := range a.refs {
+		answer := a.found[r.ID()]
+		state := a.stateOf(r)
+		a.out.References = append(a.out.References, dsv.Reference{
+			Line:      r.Line,
+			Reference: r.String(),
+			State:     state,
+			Version:   answer.Version,
+			NotFinal:  answer.NotFinal,
+		})
+		if fault, ok := explain(r, dsv.Code(state)); ok {
+			a.out.Faults = append(a.out.Faults, fault)
+		}
+	}
+}
+
+// stateOf returns the state of a reference: one of the dsv.Ref constants, or the code of a fault.
+func (a *attempt) stateOf(r dotenv.Ref) string {
+	err := a.found[r.ID()].Err
+	switch {
+	case r.Kind != dotenv.Secret:
+		return a.stores[r.ID()]
+	case err == nil || a.hasEnc(r.ID()):
+		return dsv.RefFound
+	case r.HasDefault && dsv.CodeOf(err) == dsv.CodeNotFound:
+		return dsv.RefDefault
+	}
+	return string(dsv.CodeOf(err))
+}
+
+// resolveEnc returns the state of an enc(), and adds the operation that it needs.
+func (a *attempt) resolveEnc(r dotenv.Ref) string {
+	old := a.found[r.ID()]
+	exists := old.Err == nil
+	unreadable := old.Err == auth.ErrDenied
+	value, known := a.values[r.ID()]
+	missing := slices.ContainsFunc(a.plan.Missing, func(m dotenv.Ref) bool { return m.Key == r.Key })
+	if exists && known && !missing && old.Value.Equal(value) {
+		return dsv.RefSame
+	}
+
+	op := dsv.Op{Kind: dsv.OpCreate, Key: r.Key, Value: value, IfVersion: a.ifVersion(r.Key)}
+	switch {
+	case unreadable && a.Update:
+		op.Kind = dsv.OpPut
+	case !unreadable && op.IfVersion != nil && *op.IfVersion != old.Version:
+		return string(dsv.CodeVersionMismatch)
+	case exists && !a.Update:
+		return string(dsv.CodeExists)
+	case exists:
+		op.Kind = dsv.OpUpdate
+	}
+	access := coordinator.OnSecret(coordinator.VerbsOf(op.Kind), dsv.Path{NS: a.Namespace, Key: r.Key})
+	if err := a.session.Authorize(access); err != nil {
+		return string(dsv.CodeDenied)
+	}
+	a.ops = append(a.ops, op)
+	if op.Kind == dsv.OpCreate {
+		return dsv.RefNew
+	}
+	return dsv.RefChanged
+}
+
+// ifVersion returns the condition that the request gives with the value of a key, or nil.
+func (f *file) ifVersion(key dsv.Key) *uint64 {
+	for _, op := range f.Values {
+		if op.Key == key {
+			return op.IfVersion
+		}
+	}
+	return nil
+}
+
+// explain returns the fault that a code means for a reference, and false if the code is no fault.
+func explain(r dotenv.Ref, code dsv.Code) (dsv.Fault, bool) {
+	var detail string
+	switch code {
+	case dsv.CodeNotFound:
+		detail = "does not exist in " + r.NS.String()
+		if !r.At.IsZero() {
+			detail += " at " + r.At.Format(time.RFC3339)
+		}
+	case dsv.CodeDestroyed:
+		detail = "was destroyed"
+	case dsv.CodeExists:
+		detail = "exists already in " + r.NS.String()
+	case dsv.CodeVersionMismatch:
+		detail = "was changed or deleted by somebody else meanwhile"
+	case dsv.CodeDenied:
+		verb := "stored"
+		if r.Kind == dotenv.Secret {
+			verb = "read"
+		}
+		detail = "may not be " + verb + " in " + r.NS.String() + " by this caller"
+	default:
+		return dsv.Fault{}, false
+	}
+	return faultOf(r, code, detail), true
+}
