@@ -8,10 +8,10 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Config is everything a node is told. Its YAML form is the file that
-// `dsvnode serve --config FILE` reads (LoadConfig) and `dsvctl init` writes;
-// the names are the yaml tags, nested as here. It holds paths, never secrets,
-// so it may be printed. The zero Config does not start.
+// Config is the configuration of a node. Its YAML form is the file that `dsvctl init` writes and Load reads.
+// It holds paths and no secrets, so it may be printed. The zero Config is not valid.
+//
+// A field with the tag `deprecated` is a key of an earlier release. Load accepts it with a warning.
 type Config struct {
 	Cluster     ClusterConfig   `yaml:"cluster"`
 	Node        SelfConfig      `yaml:"node"`
@@ -28,137 +28,168 @@ type Config struct {
 	Repair      RepairConfig    `yaml:"repair,omitempty"`
 	Limits      LimitsConfig    `yaml:"limits,omitempty"`
 	Telemetry   TelemetryConfig `yaml:"telemetry,omitempty"`
+
+	// Warnings has one message for each deprecated setting that Load or Parse accepted. The caller shows them.
+	Warnings []string `yaml:"-"`
 }
 
 // ClusterConfig names the cluster.
 type ClusterConfig struct {
-	// Name of the cluster: 1 to 63 of [a-z0-9-]. Topics are NAME.log and NAME.control. Certificates name it, so it must be the only one of its name in its trust domain.
+	// Name of the cluster: 1 to 63 of [a-z0-9-]. The topics are NAME.log and NAME.control. Certificates
+	// contain the name, so it must be unique in its trust domain.
 	Name string `yaml:"name"`
-	// ID of the cluster: SHA-256 of its first CONFIG, which `dsvctl init` makes and an operator signs. A log that begins with another one is refused.
+	// ID of the cluster, written by `dsvctl init`: the SHA-256 of the first CONFIG record. A node refuses a
+	// log that begins with another CONFIG.
 	ID string `yaml:"id"`
 }
 
 // SelfConfig says which member this node is.
 type SelfConfig struct {
-	// ID of this node: one of members.
+	// ID of this node. It must be listed in `members`.
 	ID dsv.NodeID `yaml:"id"`
-	// Directory of the store; made if it is missing, 0700.
+	// Data directory. If it is missing, the node creates it with mode 0700.
 	DataDir string `yaml:"data_dir"`
 }
 
-// APIConfig is the public HTTP API.
+// APIConfig configures the public HTTP API.
 type APIConfig struct {
-	// Address to listen on. Default: every interface, the port of this node's members row.
+	// Address to listen on. Default: every interface, with the port of this node's row in `members`.
 	Listen string `yaml:"listen,omitempty"`
 	// Largest value of a secret: 1 byte to 1 MiB.
 	MaxValueBytes Size `yaml:"max_value_bytes,omitempty"`
-	// Time in which every request is answered: 100ms to 9s, less than the 10s an undecided transaction lives.
+	// Time within which every request is answered: 100ms to 9s. An undecided transaction expires after 10s.
 	RequestTimeout time.Duration `yaml:"request_timeout,omitempty"`
-	// Requests served at once. One token gets no more than it leaves to others (alone half of them), then 429.
+	// Most requests served at once. One token may use only as many as stay free for others, so at most half.
+	// Further requests get 429.
 	MaxInFlight int `yaml:"max_in_flight,omitempty"`
-	// How long a node that is told to stop says "not ready" and still serves, so that load balancers take it out first: 0s to 1m.
+	// How long a stopping node reports "not ready" and still serves, so that load balancers remove it
+	// first: 0s to 1m.
 	Drain time.Duration `yaml:"drain,omitempty"`
+	// It must equal `api` in this node's row in `members`, which replaces it.
+	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }
 
-// PeerConfig is the port between nodes.
+// PeerConfig configures the port on which nodes talk to each other.
 type PeerConfig struct {
-	// Address to listen on (TCP). Default: every interface, the port of this node's members row.
+	// Address to listen on (TCP). Default: every interface, with the port of this node's row in `members`.
 	Listen string `yaml:"listen,omitempty"`
+	// It must equal `peer` in this node's row in `members`, which replaces it.
+	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
 }
 
-// GossipConfig is the gossip port.
+// GossipConfig configures the gossip port.
 type GossipConfig struct {
-	// Address to listen on (UDP and TCP), an IP and a port. Default: 0.0.0.0 and the port of this node's members row.
+	// IP address and port to listen on (UDP and TCP). Default: 0.0.0.0, with the port of this node's row in
+	// `members`.
 	Listen string `yaml:"listen,omitempty"`
+	// It must equal `gossip` in this node's row in `members`, which replaces it.
+	Advertise string `yaml:"advertise,omitempty" deprecated:"true"`
+	// A node joins at the gossip address of every member. Other addresses in this list have no effect.
+	Join []string `yaml:"join,omitempty" deprecated:"true"`
 }
 
-// Member is one node of the cluster, as all others see it. Members that came later are learnt from the
-// log, and need no row.
+// Member holds the addresses at which others reach one node. A node learns of later members from the log,
+// so those need no row.
 type Member struct {
 	// ID of the member: 1 to 64 of [a-z0-9-].
 	ID dsv.NodeID `yaml:"id"`
-	// host:port of its port between nodes.
+	// host:port at which other nodes reach the member.
 	Peer string `yaml:"peer"`
-	// host:port of its gossip port.
+	// host:port of the member's gossip port.
 	Gossip string `yaml:"gossip"`
-	// host:port of its HTTP API.
+	// host:port of the member's HTTP API.
 	API string `yaml:"api"`
 }
 
-// LogConfig is the ordered log.
+// LogConfig configures the ordered log.
 type LogConfig struct {
-	// host:port of the Kafka brokers to start from.
+	// host:port of each Kafka broker to bootstrap from.
 	Brokers []string `yaml:"brokers"`
-	// Partitions of NAME.log, fixed when the cluster is made: 1 to 1024.
+	// Partitions of NAME.log: 1 to 1024. The number is fixed when the cluster is created.
 	Partitions int `yaml:"partitions,omitempty"`
-	// How long records stay in the log. Older ones are deleted once the state behind them stands in the log: 1s to 10 years.
+	// How long records stay in the log: 1s to 10 years. Older records are deleted once the log has a snapshot
+	// that covers them.
 	Keep time.Duration `yaml:"keep,omitempty"`
-	// Speak TLS to the brokers, with this node's identity. Only tests and one-machine set-ups say false.
+	// Use TLS to the brokers, with this node's identity. Turn it off only for tests and on a single machine.
 	TLS bool `yaml:"tls"`
-	// What a Kafka that others run asks for.
+	// Settings for an external Kafka.
 	Kafka KafkaConfig `yaml:"kafka,omitempty"`
 }
 
-// KafkaConfig is what a Kafka that others run asks for. The zero value is a Kafka that trusts
+// KafkaConfig holds what an external Kafka requires of its clients. The zero value suits a Kafka that trusts
 // the cluster's own certificates.
 type KafkaConfig struct {
-	// Stands before the names of both topics: at most 100 of [a-zA-Z0-9._-].
+	// Prefix of the names of both topics: at most 100 of [a-zA-Z0-9._-].
 	TopicPrefix string `yaml:"topic_prefix,omitempty"`
-	// Authority that signed the brokers' certificates, PEM; of a public one the system's file, such as /etc/ssl/certs/ca-certificates.crt. Default: the cluster's own.
+	// Certificate of the CA that signed the brokers' certificates, PEM. For a public CA, name the system's
+	// file, such as /etc/ssl/certs/ca-certificates.crt. Default: the cluster's own CA.
 	CA string `yaml:"ca,omitempty"`
-	// Certificate to show to the brokers, PEM, leaf first. Default: with `ca` none, else this node's own.
+	// Client certificate for the brokers, PEM, leaf first. Default: none if `ca` is set, else this node's own.
 	Cert string `yaml:"cert,omitempty"`
-	// Its private key, PEM, mode 0600.
+	// Private key of `cert`, PEM, mode 0600.
 	Key string `yaml:"key,omitempty"`
 	// SASL mechanism: SCRAM-SHA-512, SCRAM-SHA-256 or PLAIN. Default: no login.
 	Mechanism string `yaml:"mechanism,omitempty"`
-	// User of the login.
+	// SASL user.
 	User string `yaml:"user,omitempty"`
-	// File with the user's password, one line, mode 0600. It is read at each login.
+	// File with the user's password on one line, mode 0600. It is read at each login.
 	PasswordFile string `yaml:"password_file,omitempty"`
 }
 
-// KeyFiles are the keys beside those of the identity.
+// KeyFiles names the files of the keys that are not part of the TLS identity.
 type KeyFiles struct {
-	// File of the cluster's log key, mode 0600.
+	// File with the cluster's log key, mode 0600.
 	Log string `yaml:"log"`
-	// File of the cluster's gossip key, mode 0600.
+	// File with the cluster's gossip key, mode 0600.
 	Gossip string `yaml:"gossip"`
-	// File of this member's own key, mode 0600. Without it no store of this node counts.
+	// File with this member's own key, mode 0600. The cluster accepts no store of this node without it.
 	Member string `yaml:"member"`
-	// File with the public keys of the people who open this node when no keeper has its root key, made by `dsvctl init`. Default: none; nobody can open it then, and everything on it is lost.
+	// File with the public keys of the key custodians, written by `dsvctl init`. They unseal this node when
+	// the keepers have lost its root key. Default: none; the node's data is then lost with the keepers' shares.
 	People string `yaml:"people,omitempty"`
 }
 
-// RepairConfig bounds repair.
+// RepairConfig configures the repair of missing shards.
 type RepairConfig struct {
-	// A read has lost shards made again before all others when k + trigger_buffer good ones or fewer are left: 0 to n - k.
+	// A read that finds at most k + trigger_buffer good shards has the missing ones repaired before all
+	// others: 0 to n - k.
 	TriggerBuffer int `yaml:"trigger_buffer,omitempty"`
+	// How long a read waits for the repair that it began: up to 9s. Default: 50ms.
+	Deadline time.Duration `yaml:"deadline,omitempty" deprecated:"true"`
+	// It has no effect: repair adapts its pace to the other nodes.
+	ScanRate int `yaml:"scan_rate,omitempty" deprecated:"true"`
 }
 
-// LimitsConfig bounds what a node takes.
+// LimitsConfig bounds the memory and disk space that a node uses.
 type LimitsConfig struct {
-	// Shards staged and not yet decided, in all, of which the writes that come through one node take
-	// half at most; above that 429. At least 8 MiB.
+	// Total size of the shards that are staged and not yet decided: at least 8 MiB. The writes that come
+	// through one node may use half of it. Further writes get 429.
 	StagedBytes Size `yaml:"staged_bytes,omitempty"`
-	// Free space below which writes are refused with 507.
+	// Free disk space below which writes are refused with 507.
 	FreeFloorBytes Size `yaml:"free_floor_bytes,omitempty"`
-	// Size of the file that a node gives up to start on a full disk, and writes anew when there is room; 0 for none.
+	// Size of a reserve file. A node deletes it in order to start on a full disk, and writes it again when
+	// there is space. 0 turns it off.
 	BallastBytes Size `yaml:"ballast_bytes,omitempty"`
 }
 
-// TelemetryConfig is what the node says about itself.
+// TelemetryConfig configures the log output of a process.
 type TelemetryConfig struct {
-	// debug, info, warn or error.
+	// Lowest level that is logged: debug, info, warn or error.
 	LogLevel string `yaml:"log_level,omitempty"`
-	// json or text.
+	// Format of the log output: json or text.
 	LogFormat string `yaml:"log_format,omitempty"`
 }
 
-// Default holds every default there is. The quorum has none on purpose.
+// Default returns a Config with every default. The quorum has none, because it decides how many nodes
+// together can read every secret.
 func Default() Config {
 	return Config{
-		API:       APIConfig{MaxValueBytes: dsv.MaxValue, RequestTimeout: 4 * time.Second, MaxInFlight: 1024, Drain: 5 * time.Second},
+		API: APIConfig{
+			MaxValueBytes:  dsv.MaxValue,
+			RequestTimeout: 4 * time.Second,
+			MaxInFlight:    1024,
+			Drain:          5 * time.Second,
+		},
 		Log:       LogConfig{Partitions: 12, Keep: 7 * 24 * time.Hour, TLS: true},
 		Keepers:   dsv.KeeperSet{Threshold: 2},
 		Repair:    RepairConfig{TriggerBuffer: 1},
@@ -167,7 +198,16 @@ func Default() Config {
 	}
 }
 
-// IndexOf returns where a member is in a list, or -1.
+// Self returns this node's row in Members. Check refuses a configuration without one.
+func (c *Config) Self() Member {
+	i := IndexOf(c.Members, c.Node.ID)
+	if i < 0 {
+		return Member{}
+	}
+	return c.Members[i]
+}
+
+// IndexOf returns the index of the member with the given ID, or -1.
 func IndexOf(members []Member, id dsv.NodeID) int {
 	return slices.IndexFunc(members, func(m Member) bool { return m.ID == id })
 }

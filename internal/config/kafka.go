@@ -8,20 +8,28 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Files are the paths in k: ca, cert, key and password_file, "" where there is none.
-func (k *KafkaConfig) Files() []*string { return []*string{&k.CA, &k.Cert, &k.Key, &k.PasswordFile} }
+// Files returns the fields of k that are paths: CA, Cert, Key and PasswordFile. Any of them may be empty.
+func (k *KafkaConfig) Files() []*string {
+	return []*string{&k.CA, &k.Cert, &k.Key, &k.PasswordFile}
+}
 
 func (k *KafkaConfig) check(f *Faults, tls bool) {
-	if len(k.TopicPrefix) > 100 || strings.Trim(strings.ToLower(k.TopicPrefix), "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
+	const topicCharacters = "abcdefghijklmnopqrstuvwxyz0123456789._-"
+	if len(k.TopicPrefix) > 100 || strings.Trim(strings.ToLower(k.TopicPrefix), topicCharacters) != "" {
 		f.Add("log.kafka.topic_prefix", "%q must be at most 100 of [a-zA-Z0-9._-]", k.TopicPrefix)
 	}
-	for _, x := range []struct{ name, have, needs, value string }{
-		{"cert", k.Cert, "ca", k.CA}, {"cert", k.Cert, "key", k.Key}, {"key", k.Key, "cert", k.Cert},
-		{"user", k.User, "mechanism", k.Mechanism}, {"user", k.User, "password_file", k.PasswordFile},
-		{"mechanism", k.Mechanism, "user", k.User}, {"password_file", k.PasswordFile, "user", k.User},
-	} {
-		if x.have != "" && x.value == "" {
-			f.Add("log.kafka."+x.needs, "is missing: log.kafka.%s needs it", x.name)
+	dependencies := []struct{ key, value, needed, neededValue string }{
+		{"cert", k.Cert, "ca", k.CA},
+		{"cert", k.Cert, "key", k.Key},
+		{"key", k.Key, "cert", k.Cert},
+		{"user", k.User, "mechanism", k.Mechanism},
+		{"user", k.User, "password_file", k.PasswordFile},
+		{"mechanism", k.Mechanism, "user", k.User},
+		{"password_file", k.PasswordFile, "user", k.User},
+	}
+	for _, d := range dependencies {
+		if d.value != "" && d.neededValue == "" {
+			f.Add("log.kafka."+d.needed, "is missing: log.kafka.%s needs it", d.key)
 		}
 	}
 	if k.Mechanism != "" {
@@ -32,37 +40,53 @@ func (k *KafkaConfig) check(f *Faults, tls bool) {
 	}
 }
 
-// CheckFiles records under log.kafka what is wrong with the files of k. Of a pair that is not
-// complete it says nothing: checkLog does.
+// CheckFiles records under log.kafka what is wrong with the files that k names. It skips a certificate without
+// its key and a key without its certificate, which Config.Check reports.
 func (k *KafkaConfig) CheckFiles(f *Faults) {
 	if k.PasswordFile != "" {
 		checkSecret(f, "log.kafka.password_file", k.PasswordFile, identity.ReadPasswordFile)
 	}
-	if k.CA != "" && (k.Cert == "") == (k.Key == "") {
-		_, err := k.guest()
+	paired := (k.Cert == "") == (k.Key == "")
+	if k.CA != "" && paired {
+		_, err := k.loadIdentity()
 		f.addLines("log.kafka", err)
 	}
 }
 
-func (k *KafkaConfig) guest() (*identity.Identity, error) {
+// loadIdentity loads the identity for brokers that have a CA of their own.
+func (k *KafkaConfig) loadIdentity() (*identity.Identity, error) {
 	return identity.LoadGuest(identity.Files{CA: k.CA, Cert: k.Cert, Key: k.Key})
 }
 
-// LogClient returns how to reach the log; its keys, the incarnation and the logger are left to
-// the caller. own is shown to brokers that trust the cluster's certificates; nil is plain TCP.
-// guest is what is shown to others, or nil: Watch it.
-func (c *Config) LogClient(own *identity.Identity) (lc commitlog.Config, guest *identity.Identity, err error) {
+// LogClient returns the configuration of a client of the log. The caller adds keys, incarnation and logger.
+//
+// own is the identity for brokers that trust the cluster's certificates, and nil means plain TCP. If log.kafka
+// names a CA, LogClient loads and returns the external identity that replaces own. The caller must watch that
+// identity for renewals.
+func (c *Config) LogClient(own *identity.Identity) (client commitlog.Config, external *identity.Identity, err error) {
 	k := c.Log.Kafka
-	lc = commitlog.Config{Brokers: c.Log.Brokers, Cluster: k.TopicPrefix + c.Cluster.Name, ClusterID: c.Cluster.ID, Partitions: c.Log.Partitions}
-	lc.Login = commitlog.Login{Mechanism: k.Mechanism, User: k.User, From: k.PasswordFile, Password: func() (dsv.Secret, error) { return identity.ReadPasswordFile(k.PasswordFile) }}
+	client = commitlog.Config{
+		Brokers:    c.Log.Brokers,
+		Cluster:    k.TopicPrefix + c.Cluster.Name,
+		ClusterID:  c.Cluster.ID,
+		Partitions: c.Log.Partitions,
+		Login: commitlog.Login{
+			Mechanism: k.Mechanism,
+			User:      k.User,
+			From:      k.PasswordFile,
+			Password:  func() (dsv.Secret, error) { return identity.ReadPasswordFile(k.PasswordFile) },
+		},
+	}
+	shown := own
 	if k.CA != "" {
-		if guest, err = k.guest(); err != nil {
-			return lc, nil, err
+		external, err = k.loadIdentity()
+		if err != nil {
+			return client, nil, err
 		}
-		own = guest
+		shown = external
 	}
-	if c.Log.TLS && own != nil {
-		lc.TLS = own.BrokerTLS
+	if c.Log.TLS && shown != nil {
+		client.TLS = shown.BrokerTLS
 	}
-	return lc, guest, nil
+	return client, external, nil
 }

@@ -3,54 +3,60 @@ package config
 import (
 	"cmp"
 	"os"
+	"path/filepath"
 
 	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// etcFiles are where a process that is told nothing looks for its identity.
+// etcFiles is where a process looks for its identity by default.
 var etcFiles = identity.Files{CA: "/etc/dsv/ca.crt", Cert: "/etc/dsv/tls.crt", Key: "/etc/dsv/tls.key"}
 
-// WorkloadAPI stands for the files of an identity that comes from the SPIFFE Workload API.
+// WorkloadAPI takes the place of the files for an identity that comes from the SPIFFE Workload API.
 var WorkloadAPI = identity.Files{CA: identity.SocketVar, Cert: identity.SocketVar, Key: identity.SocketVar}
 
-// ownFiles returns the first identity that exists: from the SPIFFE Workload API, in the working
-// directory, or else in /etc/dsv.
-func ownFiles() identity.Files {
+// keeperFiles returns the first identity that exists: that of the SPIFFE Workload API, that in the working
+// directory, or that in /etc/dsv.
+func keeperFiles() identity.Files {
 	if os.Getenv(identity.SocketVar) != "" {
 		return WorkloadAPI
 	}
 	here := identity.Files{CA: "ca.crt", Cert: "tls.crt", Key: "tls.key"}
-	if _, err := os.Stat(here.Cert); err == nil {
+	if exists(here.Cert) {
 		return here
 	}
 	return etcFiles
 }
 
-// KeeperConfig is everything a keeper is told: by flags and environment, never
-// by a file. It says nothing about nodes.
+// KeeperConfig is the configuration of a keeper, which comes from flags and the environment. A keeper needs to
+// know nothing of the nodes.
 type KeeperConfig struct {
-	// Address to listen on.
+	// Listen is the address to listen on.
 	Listen string
-	// Identity of the keeper.
+	// Identity names the keeper's certificate files, or is WorkloadAPI.
 	Identity identity.Files
-	// InsecureShares is a folder where the shares are kept over a restart. "" is right for
-	// every keeper that protects something: they are in memory only.
+	// InsecureShares is a folder that keeps the shares across a restart. Leave it empty for every keeper that
+	// protects real secrets: the shares are then in memory only.
 	InsecureShares string
-	// What it says about itself.
+	// Telemetry configures the log output.
 	Telemetry TelemetryConfig
+	// Warnings has one message for each deprecated variable that is set. The caller shows them.
+	Warnings []string
 }
 
-// DefaultKeeperConfig lets `dsvnode keeper` start without an argument.
+// DefaultKeeperConfig returns the configuration with which `dsvnode keeper` starts if it has no arguments.
 func DefaultKeeperConfig() KeeperConfig {
+	files, warnings := identityFromEnv(keeperFiles())
 	return KeeperConfig{
 		Listen:    ":8410",
-		Identity:  ownFiles(),
+		Identity:  files,
 		Telemetry: Default().Telemetry,
+		Warnings:  warnings,
 	}
 }
 
-// Load reads the identity, nil if it comes from the Workload API. It reports every fault of c at once.
+// Load checks c and returns the keeper's identity, or nil if that comes from the Workload API. The error lists
+// every fault.
 func (c KeeperConfig) Load() (*identity.Identity, error) {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
@@ -59,33 +65,36 @@ func (c KeeperConfig) Load() (*identity.Identity, error) {
 	return id, f.Err("keeper config", "")
 }
 
-// BrokerConfig is everything the embedded broker is told, by flags and
-// environment.
+// BrokerConfig is the configuration of the embedded broker, which comes from flags and the environment.
 type BrokerConfig struct {
-	// Address to listen on.
+	// Listen is the address to listen on.
 	Listen string
-	// Address that clients are told: one they can dial. Default: Listen.
+	// Advertise is the address that the broker tells its clients to dial. The default is Listen.
 	Advertise string
-	// Directory of the log; made if it is missing, 0700.
+	// DataDir is the directory of the log. If it is missing, the broker creates it with mode 0700.
 	DataDir string
-	// Identity of the broker; without one (all three empty) it speaks plain TCP and must listen on loopback.
+	// TLS names the broker's certificate files. If it is zero, the broker uses plain TCP and must listen on loopback.
 	TLS identity.Files
-	// What it says about itself.
+	// Telemetry configures the log output.
 	Telemetry TelemetryConfig
+	// Warnings has one message for each deprecated variable that is set. The caller shows them.
+	Warnings []string
 }
 
-// DefaultBrokerConfig needs no more than a data directory. It listens on
-// loopback.
+// DefaultBrokerConfig returns a configuration that listens on loopback and lacks only DataDir.
 func DefaultBrokerConfig() BrokerConfig {
+	files, warnings := identityFromEnv(etcFiles)
 	return BrokerConfig{
 		Listen:    "127.0.0.1:9094",
-		TLS:       etcFiles,
+		TLS:       files,
 		Telemetry: Default().Telemetry,
+		Warnings:  warnings,
 	}
 }
 
-// Load fills in Advertise and reads the identity, nil for plain TCP. It reports every fault of c at once.
-func (c *BrokerConfig) Load() (id *identity.Identity, err error) {
+// Load fills in Advertise, checks c and returns the broker's identity, or nil for plain TCP. The error lists every
+// fault. Load refuses a data directory that lies in a cluster directory of release 4b0478b.
+func (c *BrokerConfig) Load() (*identity.Identity, error) {
 	f := &Faults{}
 	checkListen(f, "listen", c.Listen)
 	c.Advertise = cmp.Or(c.Advertise, c.Listen)
@@ -94,9 +103,15 @@ func (c *BrokerConfig) Load() (id *identity.Identity, err error) {
 	}
 	required(f, "data_dir", c.DataDir)
 	c.DataDir = disk.Abs(c.DataDir)
-	if c.TLS != (identity.Files{}) {
+	parent := filepath.Dir(c.DataDir)
+	if !f.Has("data_dir") && isOldCluster(parent) {
+		return nil, oldDirectoryError(parent)
+	}
+	var id *identity.Identity
+	switch {
+	case c.TLS != identity.Files{}:
 		id = checkRole(f, "tls", c.TLS, identity.RoleBroker)
-	} else if !f.Has("listen") && !loopback(c.Listen) {
+	case !f.Has("listen") && !isLoopback(c.Listen):
 		f.Add("tls", "is missing: without certificates the broker listens on loopback only, not on %q", c.Listen)
 	}
 	checkTelemetry(f, c.Telemetry)

@@ -13,84 +13,91 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/dsvault/dsv/tests/configtest"
 )
 
-var update = flag.Bool("update", false, "write the reference into docs/OPERATIONS.md")
+var update = flag.Bool("update", false, "write the generated tables into docs/reference/configuration.md")
 
 const (
-	operations = "../../docs/OPERATIONS.md"
-	begin      = "<!-- reference: begin (made by `make generate`) -->\n"
-	end        = "<!-- reference: end -->"
+	referencePage = "../../docs/reference/configuration.md"
+	begin         = "<!-- reference: begin (made by `make generate`) -->\n"
+	end           = "<!-- reference: end -->"
 )
 
-// TestReference: the table in docs/OPERATIONS.md is what Config says: every
-// key, its default, its environment variable and its comment.
+// TestReference checks that the manual lists every key of Config with its default, its environment variable and
+// its comment.
 func TestReference(t *testing.T) {
-	b, err := os.ReadFile(operations)
+	b, err := os.ReadFile(referencePage)
 	if err != nil {
 		t.Fatal(err)
 	}
 	text := string(b)
-	i, j := strings.Index(text, begin), strings.Index(text, end)
+	i := strings.Index(text, begin)
+	j := strings.Index(text, end)
 	if i < 0 || j < i {
-		t.Fatalf("%s has no place for the reference", operations)
+		t.Fatalf("%s has no place for the reference", referencePage)
 	}
 	want := text[:i+len(begin)] + reference(t) + text[j:]
 	if want == text {
 		return
 	}
 	if !*update {
-		t.Fatalf("the reference in %s is not what Config says: run make generate", operations)
+		t.Fatalf("the reference in %s is not what Config says: run make generate", referencePage)
 	}
-	if err := os.WriteFile(operations, []byte(want), 0o644); err != nil {
+	if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// reference is the Markdown table of all keys.
+// reference returns the Markdown tables of the current and the deprecated keys.
 func reference(t *testing.T) string {
 	comments := fieldComments(t)
 	env := map[string]string{}
 	for _, o := range overrides {
 		env[o.Key] = o.Env
 	}
-	var out strings.Builder
-	out.WriteString("\n| key | default | what it is |\n|---|---|---|\n")
-	keysOf(reflect.ValueOf(Default()), "", func(path string, owner reflect.Type, field string, v reflect.Value) {
-		doc := comments[owner.Name()+"."+field]
+	var current, deprecated strings.Builder
+	visitKeys(reflect.ValueOf(Default()), "", func(path string, owner reflect.Type, k key, v reflect.Value) {
+		doc := comments[owner.Name()+"."+k.field.Name]
 		if doc == "" {
-			t.Errorf("%s.%s has no comment", owner.Name(), field)
+			t.Errorf("%s.%s has no comment", owner.Name(), k.field.Name)
 		}
-		def := ""
+		if k.deprecated {
+			fmt.Fprintf(&deprecated, "| `%s` | %s |\n", path, doc)
+			return
+		}
+		defaultValue := ""
 		if !v.IsZero() {
-			def = fmt.Sprintf("`%v`", v.Interface())
+			defaultValue = fmt.Sprintf("`%v`", v.Interface())
 		}
-		if e := env[path]; e != "" {
-			doc += " Overridden by `" + e + "`."
+		if env[path] != "" {
+			doc += " Overridden by `" + env[path] + "`."
 		}
-		fmt.Fprintf(&out, "| `%s` | %s | %s |\n", path, def, doc)
+		fmt.Fprintf(&current, "| `%s` | %s | %s |\n", path, defaultValue, doc)
 	})
-	out.WriteString("\n")
-	return out.String()
+	return "\n| key | default | what it is |\n|---|---|---|\n" + current.String() +
+		"\n### Deprecated keys\n\nA node accepts these optional keys with a warning.\n" +
+		"\n| key | effect |\n|---|---|\n" + deprecated.String() + "\n"
 }
 
-// keysOf visits every key that has a value of its own.
-func keysOf(v reflect.Value, path string, visit func(path string, owner reflect.Type, field string, v reflect.Value)) {
-	for i, name := range yamlNames(v.Type()) {
-		at, f := join(path, name), v.Field(i)
-		row := f.Type().Kind() == reflect.Slice && f.Type().Elem().Kind() == reflect.Struct
+// visitKeys visits every key below v that is not a block or a list of blocks.
+func visitKeys(v reflect.Value, path string, visit func(path string, owner reflect.Type, k key, v reflect.Value)) {
+	for _, k := range keysOf(v.Type()) {
+		keyPath := join(path, k.name)
+		value := v.FieldByIndex(k.field.Index)
 		switch {
-		case row:
-			keysOf(reflect.Zero(f.Type().Elem()), at+"[]", visit)
-		case f.Kind() == reflect.Struct:
-			keysOf(f, at, visit)
+		case value.Kind() == reflect.Slice && value.Type().Elem().Kind() == reflect.Struct:
+			visitKeys(reflect.Zero(value.Type().Elem()), keyPath+"[]", visit)
+		case value.Kind() == reflect.Struct:
+			visitKeys(value, keyPath, visit)
 		default:
-			visit(at, v.Type(), v.Type().Field(i).Name, f)
+			visit(keyPath, v.Type(), k, value)
 		}
 	}
 }
 
-// fieldComments are the comments above struct fields, "Type.Field", in one line.
+// fieldComments returns the comment of each struct field on one line, by "Type.Field".
 func fieldComments(t *testing.T) map[string]string {
 	out := map[string]string{}
 	for _, file := range []string{"config.go", "../identity/identity.go", "../../requests.go", "../../dsv.go"} {
@@ -123,11 +130,10 @@ func addComments(out map[string]string, f *ast.File) {
 	})
 }
 
-// TestExamplesInDocs: every YAML block of the documentation that is a node's
-// configuration is one.
+// TestExamplesInDocs checks that every node configuration in the manual is valid.
 func TestExamplesInDocs(t *testing.T) {
 	found := 0
-	for _, file := range []string{operations, "../../README.md"} {
+	for _, file := range configtest.ManualPages(t) {
 		b, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

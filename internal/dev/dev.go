@@ -121,8 +121,12 @@ func (c *Cluster) start(ctx, life context.Context) error {
 // log.
 func (c *Cluster) prepareDir(ctx context.Context) error {
 	c.lay = setup.Layout{Dir: c.opt.Dir}
-	var err error
-	if c.topo, err = setup.LoadTopology(c.lay.Topology()); errors.Is(err, os.ErrNotExist) {
+	err := config.RefuseOldDirectory(c.opt.Dir)
+	if err != nil {
+		return err
+	}
+	c.topo, err = setup.LoadTopology(c.lay.Topology())
+	if errors.Is(err, os.ErrNotExist) {
 		c.topo, err = plan(c.opt.FirstPort)
 	}
 	if err != nil {

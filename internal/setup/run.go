@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/crypt"
 	"github.com/dsvault/dsv/internal/dial"
 	"github.com/dsvault/dsv/internal/disk"
@@ -72,6 +73,9 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 		return err
 	}
 	defer r.unlock()
+	for _, warning := range o.Topology.Warnings {
+		r.say("WARNING: in the topology, %s", warning)
+	}
 	if err := r.files(); err != nil {
 		return err
 	}
@@ -247,6 +251,9 @@ func (r *Runner) writeTopology() error {
 // readStored returns the topology of a directory, nil if that is new. It refuses a
 // directory that has other files and no topology; empty folders may be mounts.
 func readStored(l Layout) (*Topology, error) {
+	if err := config.RefuseOldDirectory(l.Dir); err != nil {
+		return nil, err
+	}
 	if t, err := LoadTopology(l.Topology()); !errors.Is(err, fs.ErrNotExist) {
 		return &t, err
 	}

@@ -17,42 +17,45 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 )
 
-// Ports where a topology names none.
+// The ports of a topology that names none.
 const (
-	defaultAPIPort    = 8400 // peer and gossip are the next two
-	defaultKeeperPort = 8410 // for ParseKeepers
+	defaultAPIPort    = 8400 // The peer and gossip ports are the next two.
+	defaultKeeperPort = 8410
 )
 
-// Topology describes a cluster. `dsvctl init --file` reads it from YAML. Its blocks are those of
-// a node's configuration file, but for nodes, from which members follows.
+// Topology describes a cluster. `dsvctl init --file` reads it from YAML. Its blocks are those of a node's
+// configuration file, except that Nodes takes the place of the members.
 type Topology struct {
-	// Name of the cluster. Its id is left out at first: init makes it.
+	// Cluster names the cluster. The ID is empty until init derives it.
 	Cluster config.ClusterConfig `yaml:"cluster"`
-	// The first CONFIG, from which the id follows, signed. Left out at first.
+	// Config is the signed first CONFIG record in base64, from which the ID is derived. init writes it.
 	Config string `yaml:"config,omitempty"`
-	// See people.Cluster. Left out until a key of the operator is replaced.
+	// Fingerprint is that of people.Cluster. It is empty until an operator key is replaced.
 	Fingerprint string `yaml:"fingerprint,omitempty"`
-	// By default init takes what suits the number of nodes.
+	// Quorum defaults to the one that suits the number of nodes.
 	Quorum dsv.Quorum `yaml:"quorum"`
-	// The files of log.kafka are here, and each node gets copies.
+	// Log names the brokers. The files of log.kafka are on this machine, and each node gets copies.
 	Log config.LogConfig `yaml:"log"`
-	// The nodes.
+	// Nodes lists the members of the cluster.
 	Nodes []Node `yaml:"nodes"`
-	// All nodes use the same keepers.
+	// Keepers lists the keepers, which all nodes share.
 	Keepers dsv.KeeperSet `yaml:"keepers"`
+
+	// Warnings has the messages about deprecated keys that LoadTopology accepted. Run prints them.
+	Warnings []string `yaml:"-"`
 }
 
 // Node is one node of a topology.
 type Node struct {
-	// 1 to 64 of [a-z0-9-].
+	// ID is 1 to 64 of [a-z0-9-].
 	ID dsv.NodeID `yaml:"id"`
-	// Name or address at which the others and clients reach it.
+	// Host is the name or address at which other nodes and clients reach the node.
 	Host string `yaml:"host"`
-	// More names and addresses for its certificate.
+	// Names lists further names and addresses for the node's certificate.
 	Names []string `yaml:"names,omitempty"`
-	// Ports of the HTTP API, between nodes, and of gossip. Default 8400, 8401, 8402.
+	// Ports default to 8400, 8401 and 8402.
 	Ports Ports `yaml:"ports"`
-	// Directory of the store, relative to the node's folder. Default data.
+	// DataDir is the data directory, relative to the node's folder. The default is data.
 	DataDir string `yaml:"data_dir"`
 }
 
@@ -63,16 +66,23 @@ type Ports struct {
 	Gossip int `yaml:"gossip"`
 }
 
-// LoadTopology reads a topology from YAML and checks it. The error lists every fault with
-// its line.
+// LoadTopology reads a topology from YAML and checks it. It also accepts the keys of release 4b0478b, with
+// Warnings. The error lists every fault with its line.
 func LoadTopology(path string) (Topology, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return Topology{}, &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Op: "topology", Path: path, Detail: "cannot be read", Err: err}
+		return Topology{}, &dsv.Error{
+			Kind:   dsv.KindInvalid,
+			Code:   dsv.CodeInvalid,
+			Op:     "topology",
+			Path:   path,
+			Detail: "cannot be read",
+			Err:    err,
+		}
 	}
 	f := &config.Faults{}
 	t := Topology{Log: config.LogConfig{TLS: true}}
-	f.DecodeYAML(text, &t)
+	t.decode(f, text)
 	if !f.Unread {
 		t.check(f)
 	}
@@ -104,8 +114,8 @@ func (t *Topology) check(f *config.Faults) {
 	t.checkAsConfig(f)
 }
 
-// checkAsConfig checks the node configuration that will be written. What it says of members is
-// about nodes.
+// checkAsConfig checks the configuration that the first node will get, and reports its faults under the keys of
+// the topology.
 func (t *Topology) checkAsConfig(f *config.Faults) {
 	c := t.NodeConfig(t.Nodes[0])
 	c.Cluster.ID = cmp.Or(c.Cluster.ID, "made-later")
@@ -113,10 +123,13 @@ func (t *Topology) checkAsConfig(f *config.Faults) {
 	if err == nil {
 		return
 	}
-	for _, x := range dsv.AsError(err).Faults {
-		at := inTopology(x.Name)
-		if block, _, _ := strings.Cut(at, "."); !f.Has(block+".host") && !slices.Contains([]string{"api", "peer", "gossip"}, block) { // else it follows from a fault that is there
-			f.Add(at, "%s", inTopology(x.Detail))
+	for _, fault := range dsv.AsError(err).Faults {
+		path := inTopology(fault.Name)
+		block, _, _ := strings.Cut(path, ".")
+		// The addresses of a node follow from its host, and the listeners from those addresses.
+		derived := f.Has(block+".host") || slices.Contains([]string{"api", "peer", "gossip"}, block)
+		if !derived {
+			f.Add(path, "%s", inTopology(fault.Detail))
 		}
 	}
 }
@@ -128,9 +141,11 @@ func inTopology(s string) string {
 	return strings.ReplaceAll(memberAddress.ReplaceAllString(s, "nodes$1.ports.$2"), "members", "nodes")
 }
 
+// fill sets the defaults.
 func (t *Topology) fill() {
 	d := config.Default()
-	t.Log.Partitions, t.Log.Keep = cmp.Or(t.Log.Partitions, d.Log.Partitions), cmp.Or(t.Log.Keep, d.Log.Keep)
+	t.Log.Partitions = cmp.Or(t.Log.Partitions, d.Log.Partitions)
+	t.Log.Keep = cmp.Or(t.Log.Keep, d.Log.Keep)
 	t.Keepers.Threshold = cmp.Or(t.Keepers.Threshold, d.Keepers.Threshold)
 	if t.Quorum == (dsv.Quorum{}) {
 		t.Quorum = quorumFor(len(t.Nodes))
@@ -144,8 +159,8 @@ func (t *Topology) fill() {
 	}
 }
 
-// quorumFor returns the quorum for a number of nodes, none with fewer than three. k is
-// how many nodes together can read everything; docs/SMALL.md has the table that follows.
+// quorumFor returns the default quorum for a number of nodes, or the zero quorum for fewer than three.
+// docs/install/small-cluster.md shows what each quorum survives.
 func quorumFor(nodes int) dsv.Quorum {
 	switch {
 	case nodes < 3:
@@ -178,11 +193,19 @@ func (t *Topology) members() []dsv.NodeID {
 // configure sets in c what follows from the topology for one node. Paths are relative to
 // the node's folder.
 func (t *Topology) configure(c *config.Config, n Node) {
-	c.Cluster, c.Quorum, c.Log, c.Keepers = t.Cluster, t.Quorum, t.Log, t.Keepers
+	c.Cluster = t.Cluster
+	c.Quorum = t.Quorum
+	c.Keepers = t.Keepers
+	c.Log = t.Log
 	c.Log.Kafka = kafkaIn("", t.Log.Kafka)
 	c.Node = config.SelfConfig{ID: n.ID, DataDir: n.DataDir}
 	c.Members = lists.Map(t.Nodes, func(m Node) config.Member {
-		return config.Member{ID: m.ID, Peer: join(m.Host, m.Ports.Peer), Gossip: join(m.Host, m.Ports.Gossip), API: join(m.Host, m.Ports.API)}
+		return config.Member{
+			ID:     m.ID,
+			Peer:   join(m.Host, m.Ports.Peer),
+			Gossip: join(m.Host, m.Ports.Gossip),
+			API:    join(m.Host, m.Ports.API),
+		}
 	})
 	c.Identity = Identity("")
 	c.Keys = config.KeyFiles{Log: logKeyFile, Gossip: gossipKeyFile, Member: memberKeyFile, People: peopleFile}
@@ -197,44 +220,3 @@ func (t *Topology) NodeConfig(n Node) config.Config {
 }
 
 func join(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
-
-// ParseNodes reads the value of `dsvctl init --nodes`: ID=HOST or ID=HOST:PORT, separated by
-// commas. PORT is that of the API; the next two are for other nodes and for gossip.
-func ParseNodes(s string) ([]Node, error) { return parseList("nodes", s) }
-
-// ParseKeepers reads the value of `dsvctl init --keepers`: ID=HOST or ID=HOST:PORT, separated
-// by commas.
-func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
-	list, err := parseList("keepers", s)
-	return lists.Map(list, func(k Node) dsv.KeeperAddress {
-		return dsv.KeeperAddress{Keeper: k.ID, Addr: join(k.Host, cmp.Or(k.Ports.API, defaultKeeperPort))}
-	}), err
-}
-
-// ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. "" is the zero quorum, which
-// Check replaces by the default or refuses.
-func ParseQuorum(s string) (q dsv.Quorum, err error) {
-	if _, err := fmt.Sscanf(cmp.Or(s, "0,0,0"), "%d,%d,%d\n", &q.N, &q.K, &q.W); err != nil {
-		return dsv.Quorum{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
-	}
-	return q, nil
-}
-
-func parseList(flag, s string) (out []Node, err error) {
-	f := &config.Faults{}
-	for i, item := range strings.Split(s, ",") {
-		id, host, ok := strings.Cut(strings.TrimSpace(item), "=")
-		port := 0
-		if h, p, err := net.SplitHostPort(host); err == nil {
-			n, err := strconv.Atoi(p)
-			ok = ok && err == nil && n > 0
-			host, port = h, n
-		}
-		if !ok || id == "" || host == "" {
-			f.Add(fmt.Sprintf("%s[%d]", flag, i), "%q must be ID=HOST or ID=HOST:PORT", item)
-			continue
-		}
-		out = append(out, Node{ID: dsv.NodeID(id), Host: strings.Trim(host, "[]"), Ports: Ports{API: port}})
-	}
-	return out, f.Err("--"+flag, "")
-}

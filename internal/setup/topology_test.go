@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/configtest"
 )
 
 const goodTopology = `cluster: {name: prod}
@@ -139,22 +140,23 @@ func TestParseLists(t *testing.T) {
 	}
 }
 
-// TestExamplesInDocs: every YAML block of the documentation that is a topology
-// is one.
+// TestExamplesInDocs checks that every topology in the manual is valid.
 func TestExamplesInDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/OPERATIONS.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	found := 0
-	for _, m := range regexp.MustCompile("(?s)( *)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
-		block := strings.TrimSpace(strings.ReplaceAll("\n"+m[2], "\n"+m[1], "\n"))
-		if !strings.Contains(block, "\nnodes:") {
-			continue
+	for _, page := range configtest.ManualPages(t) {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
 		}
-		found++
-		if _, err := load(t, block); err != nil {
-			t.Error(err)
+		for _, m := range regexp.MustCompile("(?s)( *)```yaml\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+			block := strings.TrimSpace(strings.ReplaceAll("\n"+m[2], "\n"+m[1], "\n"))
+			if !strings.Contains(block, "\nnodes:") {
+				continue
+			}
+			found++
+			if _, err := load(t, block); err != nil {
+				t.Errorf("%s: %v", page, err)
+			}
 		}
 	}
 	if found == 0 {
@@ -162,19 +164,18 @@ func TestExamplesInDocs(t *testing.T) {
 	}
 }
 
-// TestKeysInDocs: each key that only a topology has stands in the example or in the
-// table below it.
+// TestKeysInDocs checks that the reference has each key of a topology, in the example or in a table.
 func TestKeysInDocs(t *testing.T) {
-	text, err := os.ReadFile("../../docs/OPERATIONS.md")
+	text, err := os.ReadFile("../../docs/reference/topology.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, part, _ := strings.Cut(string(text), "## A cluster by hand")
-	part, _, _ = strings.Cut(part, "`dsvctl init")
 	for prefix, row := range map[string]any{"": Topology{}, "nodes[].": Node{}} {
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(row)) {
 			key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			if !strings.Contains(part, "| `"+prefix+key+"` |") && !regexp.MustCompile(`[ {]`+key+`: `).MatchString(part) && !strings.Contains(part, " "+key+":\n") {
+			inTable := strings.Contains(string(text), "| `"+prefix+key+"` |")
+			inExample := regexp.MustCompile(`[ {\n]` + key + `:[ \n]`).Match(text)
+			if key != "-" && !inTable && !inExample {
 				t.Errorf("%s%s is not explained", prefix, key)
 			}
 		}

@@ -21,7 +21,7 @@ func Good() string {
 	return good
 }
 
-// Listed is each fault of err as "line path: detail", line 0 left out.
+// Listed returns each fault of err as "path: detail". It fails the test unless err is a KindInvalid error.
 func Listed(t *testing.T, err error) []string {
 	t.Helper()
 	var e *dsv.Error

@@ -1,0 +1,10 @@
+// Package config reads and checks the configuration of a node, a keeper and the embedded broker.
+//
+// Start with Load, which reads a node's dsv.yaml into a Config. Every check collects all faults in a
+// Faults, so that one run reports each of them with its key and line. Package setup uses the same decoder and
+// rules for the topology file.
+//
+// The comments on the fields in config.go are the text of docs/reference/configuration.md, which
+// `make generate` writes. Keys of earlier releases are handled in deprecated.go, and olddir.go recognizes
+// the directories that this version cannot open.
+package config

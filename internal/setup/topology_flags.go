@@ -1,0 +1,76 @@
+package setup
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/lists"
+)
+
+// ParseNodes reads the value of `dsvctl init --nodes`: ID=HOST or ID=HOST:PORT, separated by commas. PORT is that
+// of the API; the next two ports are for other nodes and for gossip.
+func ParseNodes(s string) ([]Node, error) {
+	items, err := parseItems("nodes", s)
+	return lists.Map(items, func(n flagItem) Node {
+		return Node{ID: n.id, Host: n.host, Ports: Ports{API: n.port}}
+	}), err
+}
+
+// ParseKeepers reads the value of `dsvctl init --keepers`: ID=HOST or ID=HOST:PORT, separated by commas.
+func ParseKeepers(s string) ([]dsv.KeeperAddress, error) {
+	items, err := parseItems("keepers", s)
+	return lists.Map(items, func(k flagItem) dsv.KeeperAddress {
+		return dsv.KeeperAddress{Keeper: k.id, Addr: join(k.host, cmp.Or(k.port, defaultKeeperPort))}
+	}), err
+}
+
+// ParseQuorum reads the value of `dsvctl init --quorum`: N,K,W. An empty value gives the zero quorum, which
+// Topology.Check replaces by the default or refuses.
+func ParseQuorum(s string) (dsv.Quorum, error) {
+	var q dsv.Quorum
+	if s == "" {
+		return q, nil
+	}
+	if _, err := fmt.Sscanf(s, "%d,%d,%d\n", &q.N, &q.K, &q.W); err != nil {
+		return dsv.Quorum{}, dsv.Invalid("--quorum", "must be N,K,W, like 5,3,4")
+	}
+	return q, nil
+}
+
+// flagItem is one ID=HOST[:PORT] of a flag. Without a port, port is 0.
+type flagItem struct {
+	id   dsv.NodeID
+	host string
+	port int
+}
+
+// parseItems returns the well-formed items of a flag's value, and an error that lists the others.
+func parseItems(flag, value string) ([]flagItem, error) {
+	f := &config.Faults{}
+	var items []flagItem
+	for i, text := range strings.Split(value, ",") {
+		item, ok := parseItem(text)
+		if !ok {
+			f.Add(fmt.Sprintf("%s[%d]", flag, i), "%q must be ID=HOST or ID=HOST:PORT", text)
+			continue
+		}
+		items = append(items, item)
+	}
+	return items, f.Err("--"+flag, "")
+}
+
+func parseItem(text string) (flagItem, bool) {
+	id, address, _ := strings.Cut(strings.TrimSpace(text), "=")
+	host, portText, err := net.SplitHostPort(address)
+	if err != nil {
+		return flagItem{id: dsv.NodeID(id), host: strings.Trim(address, "[]")}, id != "" && address != ""
+	}
+	port, err := strconv.Atoi(portText)
+	validPort := err == nil && port > 0
+	return flagItem{id: dsv.NodeID(id), host: host, port: port}, id != "" && host != "" && validPort
+}
