@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"math"
 	"net/http"
@@ -14,116 +13,102 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// json answers with v.
-func (c *call) json(status int, v any) error {
-	b, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return c.bytes(status, mediaJSON, b)
-}
-
-// reply answers with what the coordinator has returned.
-func (c *call) reply(v any, err error) error {
-	if err != nil {
-		return err
-	}
-	return c.json(http.StatusOK, v)
-}
-
-// replyAt is reply for an answer that stands on a place in the log: see setPosition.
-func (c *call) replyAt(v any, err error, p dsv.Position, lag time.Duration, local bool) error {
-	if err == nil {
-		c.setPosition(p, lag, local)
-	}
-	return c.reply(v, err)
-}
-
-// empty answers without a body.
-func (c *call) empty(status int) error {
-	c.begin(status)
-	c.w.WriteHeader(status)
-	return nil
-}
-
-// bytes answers with b itself.
-func (c *call) bytes(status int, contentType string, b []byte) error {
+// Send answers with a body. It returns nil, so that a handler can end with it: a broken connection is no
+// error that anybody could be told of.
+func (c *Call) Send(status int, contentType string, body []byte) error {
 	h := c.begin(status)
 	h.Set("Content-Type", contentType)
-	h["Content-Length"] = []string{strconv.Itoa(len(b))}
-	c.w.WriteHeader(status)
-	_, _ = c.w.Write(b) // there is nobody to tell of a broken connection
+	h["Content-Length"] = []string{strconv.Itoa(len(body))}
+	c.W.WriteHeader(status)
+	_, _ = c.W.Write(body)
 	return nil
 }
 
-// begin sets what every answer has.
-func (c *call) begin(status int) http.Header {
-	c.status = status
-	h := c.w.Header()
-	h.Set("Cache-Control", "no-store")
-	if h["Dsv-Code"] == nil { // a problem has set its own
-		h.Set("Dsv-Code", "ok") // no login page has it
+// SendEmpty is Send without a body.
+func (c *Call) SendEmpty(status int) error {
+	c.begin(status)
+	c.W.WriteHeader(status)
+	return nil
+}
+
+// BeginChunk prepares W for the next part of a streamed answer with status 200, and gives the client the
+// full time to read that part. An error that the handler returns afterwards only ends the stream.
+func (c *Call) BeginChunk(contentType string) {
+	c.begin(http.StatusOK).Set("Content-Type", contentType)
+	_ = http.NewResponseController(c.W).SetWriteDeadline(time.Now().Add(writeTimeout))
+}
+
+// EndChunk sends what was written since BeginChunk, releases the memory that the request holds, and renews
+// its deadline. It returns false if the stream must end, because the client is gone or the node is stopping.
+func (c *Call) EndChunk() (more bool) {
+	c.memory.release()
+	if http.NewResponseController(c.W).Flush() != nil || c.server.draining.Load() {
+		return false
 	}
-	h["X-Request-Id"] = []string{c.id}
+	c.renewDeadline()
+	return true
+}
+
+// begin records the status, and sets the headers that every answer has.
+func (c *Call) begin(status int) http.Header {
+	c.status = status
+	h := c.W.Header()
+	h.Set("Cache-Control", "no-store")
+	if h["Dsv-Code"] == nil { // An error has set its own code.
+		h.Set("Dsv-Code", "ok") // By this header, clients tell a node's answer from a proxy's login page.
+	}
+	h["X-Request-Id"] = []string{c.ID}
 	return h
 }
 
-// setPosition sets DSV-Position and, for an answer from this node's own state,
-// DSV-Lag.
-func (c *call) setPosition(p dsv.Position, lag time.Duration, local bool) {
-	h := c.w.Header()
-	h["Dsv-Position"] = []string{p.String()}
-	if local || lag > 0 {
-		h["Dsv-Lag"] = []string{strconv.FormatInt(lag.Milliseconds(), 10)}
+// fail logs err if it is internal, and answers with it unless an answer has begun.
+func (c *Call) fail(err error) {
+	e := publicError(err, c.Route.Write)
+	if e.Kind == dsv.KindInternal {
+		c.server.cfg.Log.Error("request failed",
+			"request_id", c.ID, "method", c.Route.Method, "route", c.Route.Pattern, "error", err)
+	}
+	if c.status == 0 {
+		c.writeError(e)
 	}
 }
 
-func etag(version uint64) []string { return []string{`"` + strconv.FormatUint(version, 10) + `"`} }
-
-// setHeader sets a header, unless its value is empty.
-func setHeader(h http.Header, name, value string) {
-	if value != "" {
-		h[name] = []string{value}
+// writeError sets the headers that errors have in every protocol, and has the protocol write the rest.
+func (c *Call) writeError(e *dsv.Error) {
+	h := c.W.Header()
+	h["Dsv-Code"] = []string{string(e.Code)} // An answer to HEAD has no body for the code.
+	if e.RetryAfter > 0 {
+		h["Retry-After"] = []string{strconv.Itoa(int(math.Ceil(e.RetryAfter.Seconds())))}
 	}
+	c.protocol.WriteError(c, e)
 }
 
-// errNoIdentity is the same whatever the caller sent and whatever exists, like auth.ErrDenied.
-var errNoIdentity = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated, `no usable identity: send "Authorization: Bearer TOKEN" with a token that is valid now`)
+var (
+	errUnauthenticated = dsv.E(dsv.KindUnauthenticated, dsv.CodeUnauthenticated,
+		"no usable identity: send a token that is valid now")
+	errOutcomeUnknown = dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
+		"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
+	errInternal = dsv.E(dsv.KindInternal, dsv.CodeInternal,
+		"an internal error; the node's log has it under the request id")
+)
 
-// shown is err as the caller gets it: refusals in their one text, internal
-// errors without their cause, an expired deadline as what it means.
-func shown(err error, write bool) *dsv.Error {
+// publicError returns err as the caller may see it. A refusal has one text whatever its cause, an internal
+// error loses its cause, and a request that ran out of time says what that means for a read or a write.
+func publicError(err error, write bool) *dsv.Error {
 	e := dsv.AsError(err)
 	switch {
 	case e.Kind == dsv.KindUnauthenticated:
-		return errNoIdentity
-	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0: // it tells nothing about secrets
-		return e
+		return errUnauthenticated
+	case e.Code == dsv.CodeAdministration, e.Kind == dsv.KindDenied && len(e.Faults) > 0:
+		return e // These details tell nothing about secrets.
 	case e.Kind == dsv.KindDenied:
 		return &dsv.Error{Kind: e.Kind, Code: dsv.CodeDenied, Detail: auth.ErrDenied.Detail, Index: e.Index}
-	case e.Kind == dsv.KindInternal && (errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)):
-		if write {
-			return dsv.E(dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown,
-				"it is not known whether the write took effect: repeat it with its idempotency key, or read the secret first")
-		}
-		return coordinator.ErrLate
-	case e.Kind == dsv.KindInternal:
-		return dsv.E(dsv.KindInternal, dsv.CodeInternal, "an internal error; the node's log has it under the request id")
+	case e.Kind != dsv.KindInternal:
+		return e
+	case !errors.Is(err, context.DeadlineExceeded) && !errors.Is(err, context.Canceled):
+		return errInternal
+	case write:
+		return errOutcomeUnknown
 	}
-	return e
-}
-
-// problem answers with e.
-func (c *call) problem(e *dsv.Error) {
-	h := c.w.Header()
-	h["Dsv-Code"] = []string{string(e.Code)} // an answer to HEAD has no body
-	if e.Kind == dsv.KindUnauthenticated {
-		h.Set("Www-Authenticate", `Bearer realm="dsv"`)
-	}
-	if e.RetryAfter > 0 {
-		h["Retry-After"] = []string{strconv.Itoa(max(1, int(math.Ceil(e.RetryAfter.Seconds()))))}
-	}
-	setHeader(h, "Dsv-Operation", e.Operation)
-	b, _ := json.Marshal(e.Problem(c.id)) // plain fields always encode
-	_ = c.bytes(e.Kind.Status(), dsv.ProblemType, b)
+	return coordinator.ErrLate
 }

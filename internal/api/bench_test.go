@@ -78,8 +78,8 @@ func (readCloser) Close() error { return nil }
 func BenchmarkTLS(b *testing.B) {
 	v := newInstant()
 	n := apitest.Serve(b, v, nil)
-	c := newClient(b, v.Token(auth.AllVerbs, ""), n)
-	p := mustPath(b, "team-a/app", "DB_PASSWORD")
+	c := apitest.NewClient(b, v.Token(auth.AllVerbs, ""), n)
+	p := apitest.MustPath(b, "team-a/app", "DB_PASSWORD")
 	b.Run("get", func(b *testing.B) {
 		b.RunParallel(func(pb *testing.PB) {
 			for pb.Next() {
@@ -106,12 +106,12 @@ func BenchmarkTLS(b *testing.B) {
 func BenchmarkBesideSlowRequests(b *testing.B) {
 	v := newInstant()
 	n := apitest.Serve(b, v, nil)
-	c, slow := newClient(b, v.Token(auth.AllVerbs, ""), n), v.Token(auth.Read, "other")
+	c, slow := apitest.NewClient(b, v.Token(auth.AllVerbs, ""), n), v.Token(auth.Read, "other")
 	read := func(b *testing.B) {
 		took := make([]time.Duration, b.N)
 		for i := range took {
 			start := time.Now()
-			if _, err := c.Get(b.Context(), mustPath(b, "team-a/app", "DB_PASSWORD"), nil); err != nil {
+			if _, err := c.Get(b.Context(), apitest.MustPath(b, "team-a/app", "DB_PASSWORD"), nil); err != nil {
 				b.Fatal(err)
 			}
 			took[i] = time.Since(start)

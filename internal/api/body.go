@@ -1,101 +1,119 @@
 package api
 
 import (
+	"cmp"
+	"fmt"
 	"io"
-	"mime"
-	"slices"
+	"math"
+	"time"
 
 	"github.com/dsvault/dsv"
 )
 
-// jsonSlack is what a JSON body may have besides three times its values:
-// base64 takes 4/3, text with escapes usually less than 3.
-const jsonSlack = 64 << 10
+const (
+	// freeBody is the size up to which the body of a signed request is not charged. Signed requests share the
+	// quota of all unauthenticated clients, who must not be able to keep a revocation out.
+	freeBody = 1 << 10
 
-// The media types of requests and answers.
-const mediaJSON, mediaBytes, mediaText = "application/json", "application/octet-stream", "text/plain; charset=utf-8"
+	// pacePerByte slows the bodies that one caller sends at the same time to 16 MB a second together.
+	// A single body is not slowed.
+	pacePerByte = 60 * time.Nanosecond
 
-// mediaType reads Content-Type and refuses what no call takes.
-func (c *call) mediaType() (string, error) {
-	if e := c.r.Header["Content-Encoding"]; len(e) > 0 && e[0] != "identity" {
-		return "", unsupported("Content-Encoding must be absent")
-	}
-	t, params, err := mime.ParseMediaType(c.r.Header.Get("Content-Type"))
-	if err == nil && (t == mediaBytes || t == mediaJSON && slices.Contains([]string{"", "utf-8", "UTF-8"}, params["charset"])) {
-		return t, nil
-	}
-	return "", unsupported("Content-Type must be application/json (UTF-8), or application/octet-stream where the body is a value")
+	// maxRead bounds one read of a body. A body in tiny chunks would otherwise fill a large buffer unpaced.
+	maxRead = 16 << 10
+
+	// maxDiscarded bounds what is read and discarded of a body that is too large.
+	maxDiscarded = 16 << 20
+)
+
+// TooLarge returns the error for a field that exceeds a limit.
+func TooLarge(field string, limit int, unit string) error {
+	detail := fmt.Sprintf("is larger than %d %s", limit, unit)
+	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: field, Detail: detail}
 }
 
-func unsupported(detail string) error {
-	return dsv.E(dsv.KindUnsupportedMedia, dsv.CodeUnsupportedMedia, detail)
-}
+// ReadBody returns the whole body, which the caller wipes. A body of more than limit bytes is refused, under
+// the name field. Public routes must not call it.
+//
+// The body may have come slowly. So the request then gets its full time again, and its token is
+// authenticated and authorized again.
+func (c *Call) ReadBody(limit int, field string) (dsv.Secret, error) {
+	bodies := &c.server.quotas.bodies
+	bodies.Take(c.memory.caller, 1, math.MaxInt64)
+	defer bodies.Release(c.memory.caller, 1)
 
-// readBody reads the whole body, at most limit bytes: what is longer is
-// refused, and no more of it is kept. Then the request has its whole time again, and its caller
-// is judged again: the body may have come slowly, and the token may be revoked by now.
-func (c *call) readBody(limit int, what string) (dsv.Secret, error) {
-	c.s.bodies.Take(c.caller, 1, 1<<62)
-	defer c.s.bodies.Release(c.caller, 1)
+	if c.R.ContentLength > int64(limit) {
+		c.discardBody()
+		return dsv.Secret{}, TooLarge(field, limit, "bytes")
+	}
 	most := limit + 1
-	if n := c.r.ContentLength; n > int64(limit) {
-		c.dropBody()
-		return dsv.Secret{}, tooLarge(what, limit, "bytes")
-	} else if n >= 0 {
-		most = int(n)
+	if c.R.ContentLength >= 0 {
+		most = int(c.R.ContentLength)
 	}
-	b, err := dsv.ReadSecret(arriving{c, true}, most)
-	if dsv.KindOf(err) == dsv.KindTooMany {
+	free := c.Route.Guard == Signed && c.R.ContentLength >= 0 && c.R.ContentLength <= freeBody
+	body, err := dsv.ReadSecret(bodyReader{call: c, charged: !free}, most)
+	switch {
+	case dsv.KindOf(err) == dsv.KindTooMany:
 		return dsv.Secret{}, err
-	}
-	if err != nil {
+	case err != nil:
 		return dsv.Secret{}, dsv.Invalid("body", "did not arrive whole")
+	case body.Len() > limit:
+		body.Wipe()
+		c.discardBody()
+		return dsv.Secret{}, TooLarge(field, limit, "bytes")
 	}
-	if b.Len() > limit {
-		b.Wipe()
-		c.dropBody()
-		return dsv.Secret{}, tooLarge(what, limit, "bytes")
-	}
-	c.restart()
-	if c.route.Guard != Signed {
-		if err = c.authenticate(); err == nil {
-			err = c.allow()
-		}
-	}
-	if err != nil {
-		b.Wipe()
+	c.renewDeadline()
+	if err := c.reauthorize(); err != nil {
+		body.Wipe()
 		return dsv.Secret{}, err
 	}
-	return b, nil
+	return body, nil
 }
 
-// maxDropped bounds what is read and dropped of a body that is too large.
-const maxDropped = 16 << 20
+func (c *Call) reauthorize() error {
+	if c.Route.Guard == Signed {
+		return nil
+	}
+	if err := c.Authenticate(); err != nil {
+		return err
+	}
+	return c.authorize()
+}
 
-// dropBody reads the rest of a body that is too large. Else the
-// connection would be closed on it, and clients that send their whole body before
-// they read would lose the answer. A client that waits for "100 Continue" sends none.
-func (c *call) dropBody() {
-	waits := c.r.Header["Expect"] != nil && c.r.ContentLength >= 0
-	if !waits {
-		_, _ = io.CopyN(io.Discard, arriving{c, false}, maxDropped)
+// discardBody reads the rest of a body that is too large. Otherwise the connection would be closed on it, and
+// a client that sends its whole body before it reads would lose the answer.
+func (c *Call) discardBody() {
+	awaitsContinue := c.R.Header["Expect"] != nil && c.R.ContentLength >= 0
+	if !awaitsContinue {
+		_, _ = io.CopyN(io.Discard, bodyReader{call: c}, maxDiscarded)
 	}
 }
 
-// jsonBody reads a body that must be JSON and has size bytes of values at
-// most. field is as in decodeObject.
-func (c *call) jsonBody(size int, field func(d *decoder, name string) error) error {
-	m, err := c.mediaType()
-	if err != nil {
-		return err
+// bodyReader reads a request's body within the caller's limits.
+type bodyReader struct {
+	call    *Call
+	charged bool // bytes are charged as they arrive, so a length that is only announced takes nothing
+}
+
+func (r bodyReader) Read(b []byte) (int, error) {
+	r.pace()
+	n, err := r.call.R.Body.Read(b[:min(len(b), maxRead)])
+	if !r.charged {
+		return n, err
 	}
-	if m != mediaJSON {
-		return unsupported("Content-Type must be application/json")
+	return n, cmp.Or(r.call.Hold(n), err)
+}
+
+// pace allows an authenticated connection more bytes, after a pause if its caller is sending other bodies too.
+// An unauthenticated connection gets no more than it was allowed when the request began.
+func (r bodyReader) pace() {
+	conn, ok := connOf(r.call.R)
+	if !ok || !conn.authenticated.Load() {
+		return
 	}
-	b, err := c.readBody(3*size+jsonSlack, "body")
-	if err != nil {
-		return err
+	conn.Allow(maxUnused)
+	if conn.Moved.Load() > freeBytes {
+		others := r.call.server.quotas.bodies.Of(r.call.memory.caller) - 1
+		time.Sleep(time.Duration(conn.Moved.Swap(0)*others) * pacePerByte)
 	}
-	defer b.Wipe()
-	return decodeObject(b.Reveal(), field)
 }

@@ -66,7 +66,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 		<-refused
 	}
 	held := heap() - before
-	mustStatus(t, call(t, n, "PUT", "/v1/ns/app/secrets/K?upsert=true", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), http.StatusOK)
+	apitest.MustStatus(t, apitest.Call(t, n, "PUT", "/v1/ns/app/secrets/K?upsert=true", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), http.StatusOK)
 	close(end)
 	all.Wait()
 	if held > 64<<20 {
@@ -136,16 +136,16 @@ func TestBytesOfOneToken(t *testing.T) {
 	n := apitest.Serve(t, v, nil)
 	api.HoldAtMost(n.Server, 1000)
 	token := v.Token(auth.AllVerbs, "")
-	put := func(size int) reply {
-		return call(t, n, "PUT", "/v1/ns/a/secrets/K?upsert=true", token, strings.Repeat("x", size), "Content-Type: application/octet-stream")
+	put := func(size int) apitest.Reply {
+		return apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K?upsert=true", token, strings.Repeat("x", size), "Content-Type: application/octet-stream")
 	}
-	mustStatus(t, put(900), http.StatusOK)
-	mustStatus(t, put(900), http.StatusOK) // the first has given its share back
-	mustStatus(t, call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusOK)
-	mustProblem(t, put(1001), http.StatusTooManyRequests, "too_many_requests")
+	apitest.MustStatus(t, put(900), http.StatusOK)
+	apitest.MustStatus(t, put(900), http.StatusOK) // the first has given its share back
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusOK)
+	apitest.MustProblem(t, put(1001), http.StatusTooManyRequests, "too_many_requests")
 	api.HoldAtMost(n.Server, 800)
-	mustProblem(t, call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusTooManyRequests, "too_many_requests")
-	mustProblem(t, call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"get","key":"K"}]}`), http.StatusTooManyRequests, "too_many_requests")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), http.StatusTooManyRequests, "too_many_requests")
+	apitest.MustProblem(t, apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"get","key":"K"}]}`), http.StatusTooManyRequests, "too_many_requests")
 }
 
 // Over HTTP/1.1 many clients send their whole body before they read. The 413

@@ -30,8 +30,8 @@ func TestTheLargestTokenArrives(t *testing.T) {
 	}
 	s.Author = "0123456789abcdef"
 	b, _ := json.Marshal(auth.ToSend(s))
-	if r := call(t, apitest.Serve(t, apitest.New(), nil), "POST", "/v1/settings", "", string(b)); strings.Contains(r.body, "did not arrive") {
-		t.Errorf("%d bytes: %s", len(b), r.body)
+	if r := apitest.Call(t, apitest.Serve(t, apitest.New(), nil), "POST", "/v1/settings", "", string(b)); strings.Contains(r.Text, "did not arrive") {
+		t.Errorf("%d bytes: %s", len(b), r.Text)
 	}
 }
 
@@ -40,8 +40,8 @@ func TestAnEncInATextKeepsTheLimitOfValues(t *testing.T) {
 	n := apitest.Serve(t, v, func(c *api.Config) { c.MaxValue = 100 })
 	for size, want := range map[int]int{100: http.StatusOK, 101: http.StatusRequestEntityTooLarge} {
 		body := fmt.Sprintf(`{"text": "B%d=enc('%s')"}`, size, strings.Repeat("x", size))
-		if r := call(t, n, "POST", "/v1/ns/a/env", v.Token(auth.AllVerbs, ""), body); r.StatusCode != want {
-			t.Errorf("%d bytes: %d %s", size, r.StatusCode, r.body)
+		if r := apitest.Call(t, n, "POST", "/v1/ns/a/env", v.Token(auth.AllVerbs, ""), body); r.StatusCode != want {
+			t.Errorf("%d bytes: %d %s", size, r.StatusCode, r.Text)
 		}
 	}
 }

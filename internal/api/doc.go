@@ -1,50 +1,26 @@
-// Package api serves the HTTP API over TLS: routes, guards, decoding, answers,
-// probes, metrics and the OpenAPI document. It knows no store, shard or keeper:
-// everything it does is asked of a [Coordinator].
+// Package api is the HTTPS listener of a node, and the pipeline that every request passes. It knows no wire
+// format: a [Protocol] brings the routes, finds the token and the names in a request, and writes errors.
+// Package api/v1 is the native protocol. Neither package knows a store, a shard or a keeper: all work is
+// asked of a [Coordinator].
 //
-// # The way of a request
+// # The pipeline
 //
-// Every route stands in one table with its guard (table.go); nothing else
-// registers a handler. A request passes, in this order: the seal (503 `sealed`),
-// authentication (401), the caller's share of the requests in flight (429), the
-// names in its path (400), the caller's rights for the route's verbs (403), its query and
-// headers (400), its body (400, 413, 415), and only then the coordinator. So
-// nothing is read of a body, and nothing looked up, for a caller who may not
-// have it, and a refusal says the same whatever exists. Probes and the
-// OpenAPI document skip all of it: they name no secret.
+// Every handler stands in a protocol's table of routes, with its [Guard]. A request passes these steps in
+// this order (pipeline.go):
 //
-// What a request costs falls on its sender (share.go, guest.go): a caller can have
-// at most as many requests, and bytes of bodies and values, as it leaves to all
-// others. Connections without a request of a known caller are bounded, and the
-// host that has the most of them loses its oldest.
+//  1. the seal (503);
+//  2. authentication (401);
+//  3. the caller's quota of requests in flight (429);
+//  4. the names in the request (400);
+//  5. the caller's rights for the route's verbs (403);
+//  6. the handler, which reads the query and the headers, then the body, and only then asks the coordinator.
 //
-// The API judges what is about HTTP and JSON: names, headers, types and sizes.
-// Whether the operations make sense is for the coordinator to say.
+// So no body is read and nothing is looked up for a caller who may not have it, and a refusal is the same
+// whatever exists. Public routes, such as the probes, skip steps 1 to 5.
 //
-// # Names
+// # Limits
 //
-// A namespace is one element of the path with "/" written %2F; the path is
-// matched in its escaped form. Instead it may ride in X-DSV-Namespace, the
-// element then being "-" or the same namespace.
-//
-// # Bodies
-//
-// A value is a JSON object with "value" (strict base64) or "text" (UTF-8), or
-// the raw body with application/octet-stream. JSON is read strictly: an unknown
-// or repeated field, a wrong type, trailing data and ill-formed UTF-8 are 400
-// naming the field. A JSON body may have three times the bytes of the largest
-// value and 64 KiB; the value itself is bounded by MaxValue. Unknown query
-// parameters are refused as well.
-//
-// # Answers
-//
-// JSON with times in RFC 3339, UTC, microseconds, null where there is none;
-// errors are application/problem+json (RFC 9457): type, title, status, code,
-// detail, request_id, and where it applies field, phase, retry_after (seconds),
-// operation, index, have, need, silent, faults. DSV-Position is the place in
-// the log that the answer stands on, DSV-Lag (milliseconds) how far behind this
-// node was for a local answer. Headers carry what a body has no room for: with
-// HEAD, raw values and 204 that is DSV-Version, DSV-Valid-From, DSV-Valid-To,
-// DSV-Requested-At, DSV-Author, DSV-Padded-Size, DSV-State, DSV-Not-Final,
-// DSV-From-Hint, DSV-Operation.
+// The cost of a request falls on its sender. A caller can hold at most as many requests, and bytes of bodies
+// and values, as it leaves to all others (quota.go). Connections on which no authenticated request runs are
+// bounded in number and in rate, and the host that has the most of them loses its oldest (conn.go).
 package api

@@ -7,17 +7,11 @@ import (
 	"github.com/go-chi/chi/v5"
 )
 
-// Handler is the whole API, without a listener.
-func (s *Server) Handler() http.Handler { return s.router }
-
-// Routes is the table of routes.
-func (s *Server) Routes() []Route { return table() }
-
 // WalkRoutes lists "METHOD pattern" of everything the router serves.
 func WalkRoutes(t *testing.T, s *Server) []string {
 	t.Helper()
 	var list []string
-	err := chi.Walk(s.router, func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
+	err := chi.Walk(s.router.mux, func(method, route string, _ http.Handler, _ ...func(http.Handler) http.Handler) error {
 		list = append(list, method+" "+route)
 		return nil
 	})
@@ -28,4 +22,4 @@ func WalkRoutes(t *testing.T, s *Server) []string {
 }
 
 // HoldAtMost sets how many bytes the requests under way may hold.
-func HoldAtMost(s *Server, n int64) { s.mostHeld = n }
+func HoldAtMost(s *Server, n int64) { s.quotas.maxMemory = n }

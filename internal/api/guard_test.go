@@ -60,7 +60,7 @@ func TestEveryRouteHasAGuard(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	table := map[string]api.Route{}
-	for _, rt := range n.Server.Routes() {
+	for _, rt := range n.Routes() {
 		table[rt.Method+" "+rt.Pattern] = rt
 	}
 	walked := api.WalkRoutes(t, n.Server)
@@ -91,13 +91,13 @@ func TestRoutesTimesRoles(t *testing.T) {
 	h := n.Server.Handler()
 	everything := auth.AllVerbs
 	owner := v.Token(everything, "team-a")
-	mustStatus(t, call(t, n, "POST", "/v1/ns/team-a/secrets/THERE", owner, `{"text":"x"}`), 201)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/team-a/secrets/THERE", owner, `{"text":"x"}`), 201)
 
 	right := map[api.Guard]string{
-		api.Known: v.Token(auth.List, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
+		api.Authenticated: v.Token(auth.List, "elsewhere"), api.Observe: v.Token(auth.Observe, "elsewhere"),
 		api.Namespace: owner, api.Secret: owner,
 	}
-	for _, rt := range n.Server.Routes() {
+	for _, rt := range n.Routes() {
 		name := rt.Method + " " + rt.Pattern
 		if rt.Guard == api.Signed {
 			continue // no token opens these: see tests/integration/original_closed_test.go
@@ -119,7 +119,7 @@ func TestRoutesTimesRoles(t *testing.T) {
 			}
 		}
 		denied := map[string]string{}
-		if rt.Guard != api.Known && rt.Guard != api.Observe {
+		if rt.Guard != api.Authenticated && rt.Guard != api.Observe {
 			denied["other namespace"] = v.Token(everything, "team-ab", "team-b", "team-a/sub")
 		}
 		switch rt.Guard {
@@ -181,13 +181,13 @@ func TestBatchOperationsAreJudgedOneByOne(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	token := v.Token(auth.Create, "a")
-	r := call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"create","key":"A","text":"1"},{"op":"delete","key":"B"}]}`)
-	p := mustProblem(t, r, 403, "denied")
+	r := apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"create","key":"A","text":"1"},{"op":"delete","key":"B"}]}`)
+	p := apitest.MustProblem(t, r, 403, "denied")
 	if p.Index != 2 || v.Count("batch") != 0 {
 		t.Errorf("index %d, batches %d", p.Index, v.Count("batch"))
 	}
-	r = call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"put","key":"A","text":"1"}]}`)
-	mustProblem(t, r, 403, "denied")
+	r = apitest.Call(t, n, "POST", "/v1/ns/a/batch", token, `{"operations":[{"op":"put","key":"A","text":"1"}]}`)
+	apitest.MustProblem(t, r, 403, "denied")
 }
 
 func TestSealedAnswersProbesAlone(t *testing.T) {
@@ -196,7 +196,7 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 	reason := "1 of 2 keepers hold this node's share"
 	n.Sealed.Store(&reason)
 	token := v.Token(auth.AllVerbs, "")
-	for _, rt := range n.Server.Routes() {
+	for _, rt := range n.Routes() {
 		got := send(n.Server.Handler(), rt, pathOf(rt, "a", "K"), token, nil)
 		switch {
 		case rt.Pattern == "/readyz":
@@ -218,21 +218,21 @@ func TestSealedAnswersProbesAlone(t *testing.T) {
 		}
 	}
 	n.Sealed.Store(nil)
-	mustStatus(t, call(t, n, "GET", "/readyz", "", ""), 200)
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/readyz", "", ""), 200)
 	n.Sealed.Store(new("the node has stopped"))
-	mustProblem(t, call(t, n, "GET", "/v1/cluster", token, ""), 503, "sealed")
-	mustStatus(t, call(t, n, "GET", "/readyz", "", ""), 503)
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/cluster", token, ""), 503, "sealed")
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/readyz", "", ""), 503)
 }
 
 // TestRoutesTimesRoles believes the table of routes. So these are named here: all others ask for a right.
 func TestRoutesThatAskForNoRight(t *testing.T) {
 	got := map[api.Guard]string{}
-	for _, rt := range apitest.Serve(t, apitest.New(), nil).Server.Routes() {
+	for _, rt := range apitest.Serve(t, apitest.New(), nil).Routes() {
 		got[rt.Guard] += " " + rt.Pattern
 	}
 	for guard, want := range map[api.Guard]string{
-		api.Public: " /livez /livez /readyz /readyz /v1/openapi.json",
-		api.Known:  " /v1/operations/{id} /v1/ns /v1/ns/{ns}/env",
+		api.Public:        " /livez /livez /readyz /readyz /v1/openapi.json",
+		api.Authenticated: " /v1/operations/{id} /v1/ns /v1/ns/{ns}/env",
 	} {
 		if got[guard] != want {
 			t.Errorf("%q, want %q", got[guard], want)

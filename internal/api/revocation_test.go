@@ -35,8 +35,8 @@ func TestARevocationGetsThrough(t *testing.T) {
 	hold("/v1/ns/a/batch", v.Token(auth.Read, "a"), 256<<10-64)
 	hold("/v1/settings", "", 64<<10)
 	hold("/v1/settings", "", 64<<10)
-	r := call(t, n, "POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"operator","signature":"`+strings.Repeat("A", 86)+`=="}`)
+	r := apitest.Call(t, n, "POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"operator","signature":"`+strings.Repeat("A", 86)+`=="}`)
 	if r.StatusCode == http.StatusTooManyRequests {
-		t.Errorf("it is refused before its signature is looked at: %s", r.body)
+		t.Errorf("it is refused before its signature is looked at: %s", r.Text)
 	}
 }

@@ -11,12 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/go-chi/chi/v5"
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/coordinator"
-	"github.com/dsvault/dsv/internal/envfile"
 	"github.com/dsvault/dsv/internal/limit"
 )
 
@@ -25,142 +21,100 @@ const (
 	readTimeout       = 30 * time.Second
 	writeTimeout      = 60 * time.Second
 	idleTimeout       = 2 * time.Minute
-	maxHeaderBytes    = 4 << 10 // net/http adds 4 KiB; tiny headers take twenty times their size
-	maxHeaders        = 100     // names, as in Apache httpd
-
-	maxHeld     = 512 << 20 // bytes of bodies, shards and values, of all requests under way
-	maxWatching = 4096
+	maxHeaderBytes    = 4 << 10 // net/http adds 4 KiB; tiny headers take twenty times their size in memory
 )
 
-// Config of a Server. It has no defaults: package node has checked it.
+// Config configures a Server. It has no defaults and is not validated here.
 type Config struct {
-	// State returns the node's coordinator, or nil and why the node is sealed. It is
-	// asked on every request and must not block.
-	State func() (c Coordinator, sealed string)
-	// Checks are the named checks behind /readyz, beside the seal. need is its parameter "for": "", "read" or "write".
-	Checks  func(need string) []Check
-	Metrics func(AddMetric) // the node's own figures
-	Log     *slog.Logger    // access at debug, internal errors at error
+	// Protocols are served side by side. The first one also answers requests that match no route.
+	Protocols []Protocol
 
-	// Other protocols on the same port, by their name in ALPN. Each function owns its
-	// connection, which counts as unauthenticated until it calls known; the TLS settings of Serve
-	// must offer them.
+	// State returns the node's coordinator, or nil and the reason why the node is sealed. It is called for
+	// every request and must not block.
+	State func() (c Coordinator, sealed string)
+	// Checks returns the checks of /readyz other than the seal. need is "", "read" or "write".
+	Checks func(need string) []Check
+	// Metrics adds the node's own figures to /metrics.
+	Metrics func(AddMetric)
+	// Log gets each request at level debug, and internal errors at level error.
+	Log *slog.Logger
+
+	// Other has the handlers of protocols other than HTTP, by their ALPN names, which the TLS configuration
+	// of Serve must offer. Each owns its connection, which counts as unauthenticated until it calls known.
 	Other map[string]func(c *tls.Conn, known func())
 
 	MaxValue       int           // bytes
-	MaxInFlight    int           // requests at a time; see crowd.Share
+	MaxInFlight    int           // requests at a time, divided among callers by a limit.Quota
 	RequestTimeout time.Duration // until the coordinator must have answered
 }
 
-// Check is one named check of /readyz. Reason is shown to anyone who asks: it
-// names no secret.
-type Check struct {
-	Name   string
-	OK     bool
-	Reason string // why not; if OK, what is wrong all the same
-}
-
-// AddMetric takes one figure for /metrics: a counter if its name ends in _total, else a gauge. No label names a secret or a caller.
-type AddMetric func(name, help string, value float64, labels map[string]string)
-
-// Server serves the API. It answers 503 to everything but the probes while the node is sealed.
+// Server serves the API. While the node is sealed, it answers 503 on all routes that need a coordinator.
 type Server struct {
 	cfg      Config
-	inFlight limit.Quota // requests
-	watching limit.Quota // requests that wait for changes
-	memory   limit.Quota // bytes
-	bodies   limit.Quota // that are being read, see perByte
-	mostHeld int64       // bytes
-	draining atomic.Bool
-	duration *prometheus.HistogramVec // of requests
-	router   chi.Router
 	http     *http.Server
-	guests   limit.Conns
-	resting  atomic.Int64 // connections, see goOn
+	router   *router
+	conns    connLimiter
+	quotas   quotas
+	duration *prometheus.HistogramVec // of requests
+	draining atomic.Bool
 }
 
-// New makes a Server; nothing listens yet.
+// New returns a Server that does not listen yet. It panics if two routes have the same method and pattern.
 func New(cfg Config) *Server {
-	s := &Server{cfg: cfg, router: chi.NewRouter(), mostHeld: maxHeld}
-	s.duration = prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name:    "dsv_http_request_duration_seconds",
-		Help:    "Time from a request's headers to its answer.",
-		Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
-	}, []string{"route", "method", "code"})
-	s.register()
+	s := &Server{
+		cfg:      cfg,
+		quotas:   quotas{maxInFlight: int64(cfg.MaxInFlight), maxMemory: maxMemory},
+		duration: newDurationHistogram(),
+	}
+	s.router = newRouter(cfg.Protocols, s.serve)
 	s.http = &http.Server{
-		Handler:           s.router,
+		Handler:           s.Handler(),
 		ReadHeaderTimeout: readHeaderTimeout,
 		ReadTimeout:       readTimeout,
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-			return context.WithValue(ctx, guestKey{}, guestUnder(c))
-		},
-		ConnState: s.goOn,
-		ErrorLog:  slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
+		ConnContext:       withConn,
+		ConnState:         s.conns.stateChanged,
+		ErrorLog:          slog.NewLogLogger(cfg.Log.Handler(), slog.LevelDebug),
+		// Setting this map turns HTTP/2 off. An HTTP/2 connection carries hundreds of requests, and the
+		// limits on unauthenticated clients count connections.
+		TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){},
 	}
-	// Setting this turns HTTP/2 off. Its connections carry hundreds of requests each, and
-	// the limits on strangers count connections.
-	s.http.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){}
 	for name, serve := range cfg.Other {
 		s.http.TLSNextProto[name] = func(_ *http.Server, c *tls.Conn, _ http.Handler) {
-			g := guestUnder(c)
-			serve(c, func() { g.enter(); g.Allow(math.MaxInt64) })
+			conn := connUnder(c)
+			serve(c, func() {
+				conn.enter()
+				conn.Allow(math.MaxInt64)
+			})
 		}
 	}
 	return s
 }
 
-// Serve answers on l until Shutdown, then returns nil. It owns l.
+// Handler returns the routes with their pipeline. The limits on connections apply only through Serve.
+func (s *Server) Handler() http.Handler { return s.router.mux }
+
+// Serve answers on l until Shutdown, and then returns nil. It closes l.
 func (s *Server) Serve(l net.Listener, conf *tls.Config) error {
 	s.http.TLSConfig = conf.Clone()
-	if err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.admit}, "", ""); !errors.Is(err, http.ErrServerClosed) {
-		return err
+	err := s.http.ServeTLS(limit.Listener{Listener: l, Wrap: s.conns.admit}, "", "")
+	if errors.Is(err, http.ErrServerClosed) {
+		return nil
 	}
-	return nil
+	return err
 }
 
-// Drain makes /readyz say that the node is not ready. Everything else is served on, and each
-// answer asks its client to open a new connection, so that none is left idle when Shutdown
-// closes it.
+// Drain makes /readyz report that the node is not ready. All else is still served, and each answer asks its
+// client to open a new connection, so that none is idle when Shutdown closes it.
 func (s *Server) Drain() { s.draining.Store(true) }
 
-// Shutdown stops listening, waits for the requests in flight until ctx ends,
-// then cuts them off. That is no fault of the server: a backup may take hours. Idempotent.
+// Shutdown stops listening, waits for the requests in flight until ctx ends, and then cuts them off. That is
+// no error, as a backup may take hours. Shutdown may be called more than once.
 func (s *Server) Shutdown(ctx context.Context) {
 	if s.http.Shutdown(ctx) != nil {
 		s.cfg.Log.Warn("this node stops, and cuts off the requests and backups that have not ended")
 		_ = s.http.Close()
 	}
-}
-
-// Coordinator is what the API asks of package coordinator. Every method but Authenticate
-// judges the session again by itself, ends by the context's deadline, and
-// returns *dsv.Error where a caller can do something about it.
-//
-// Values handed over belong to the coordinator; values it returns (Found.Value)
-// belong to the API, which wipes them.
-type Coordinator interface {
-	Authenticate(ctx context.Context, proof dsv.Secret) (*coordinator.Session, error)
-
-	envfile.Secrets
-
-	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
-	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
-	History(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
-	List(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error)
-	Namespaces(ctx context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error)
-	Changes(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string, from *dsv.Position) (dsv.Changes, error)
-	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
-	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
-	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
-
-	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
-	Rotate(ctx context.Context, m coordinator.Command) error
-
-	SettingScope() (dsv.SettingScope, error)
-	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
-	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)
 }

@@ -47,26 +47,26 @@ func TestErrorsOfTheVault(t *testing.T) {
 			500, dsv.Problem{Code: dsv.CodeInternal, Detail: "an internal error; the node's log has it under the request id"}},
 	} {
 		v.FailWith(func(string) error { return tt.err })
-		r := call(t, n, "GET", "/v1/ns/a/secrets/K", token, "")
-		p := mustProblem(t, r, tt.status, tt.err.Code)
+		r := apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, "")
+		p := apitest.MustProblem(t, r, tt.status, tt.err.Code)
 		tt.want.Type, tt.want.Title, tt.want.Status, tt.want.RequestID = "urn:dsv:problem:"+string(tt.err.Code), p.Title, tt.status, p.RequestID
 		if diff := cmp.Diff(tt.want, p); diff != "" || p.Title == "" {
 			t.Errorf("%s: %s", tt.err.Code, diff)
 		}
-		if strings.Contains(r.body, "hunter2") {
-			t.Errorf("a cause leaked: %s", r.body)
+		if strings.Contains(r.Text, "hunter2") {
+			t.Errorf("a cause leaked: %s", r.Text)
 		}
 		if (r.Header.Get("Retry-After") != "") != (tt.err.RetryAfter > 0) {
 			t.Errorf("Retry-After %q", r.Header.Get("Retry-After"))
 		}
 	}
 	v.FailWith(func(string) error { return errors.New("plain") })
-	mustProblem(t, call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
 	v.FailWith(func(string) error { return context.DeadlineExceeded })
-	mustProblem(t, call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 503, "not_ready")
-	mustProblem(t, call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":""}`), 504, "outcome_unknown")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 503, "not_ready")
+	apitest.MustProblem(t, apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":""}`), 504, "outcome_unknown")
 	v.FailWith(func(string) error { panic("secret hunter2") })
-	mustProblem(t, call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K", token, ""), 500, "internal")
 }
 
 func TestInFlightIsBounded(t *testing.T) {
@@ -82,24 +82,24 @@ func TestInFlightIsBounded(t *testing.T) {
 		first <- refusal{status: w.Code}
 	}()
 	<-inside
-	r := call(t, n, "GET", "/v1/cluster", token, "")
-	mustProblem(t, r, 429, "too_many_requests")
+	r := apitest.Call(t, n, "GET", "/v1/cluster", token, "")
+	apitest.MustProblem(t, r, 429, "too_many_requests")
 	if r.Header.Get("Retry-After") != "1" {
 		t.Errorf("Retry-After %q", r.Header.Get("Retry-After"))
 	}
-	mustStatus(t, call(t, n, "GET", "/livez", "", ""), 200)
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/livez", "", ""), 200)
 	close(end)
 	if got := <-first; got.status != 400 {
 		t.Errorf("the first: %d", got.status)
 	}
-	mustStatus(t, call(t, n, "GET", "/v1/tokens", token, ""), 200)
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/tokens", token, ""), 200)
 }
 
 func TestVaultGetsADeadline(t *testing.T) {
 	v := apitest.New()
 	var left time.Duration
 	n := apitest.Serve(t, deadlines{v, &left}, func(c *api.Config) { c.RequestTimeout = time.Minute })
-	mustStatus(t, call(t, n, "GET", "/v1/cluster", v.Token(auth.Observe, ""), ""), 200)
+	apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/cluster", v.Token(auth.Observe, ""), ""), 200)
 	if left <= 50*time.Second || left > time.Minute {
 		t.Errorf("the vault has %v", left)
 	}
@@ -119,28 +119,28 @@ func (d deadlines) Status(ctx context.Context, s *coordinator.Session) (dsv.Stat
 func TestOtherMethodsAndPaths(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
-	r := call(t, n, "PATCH", "/v1/ns/a%2Fb/secrets/K", "", "")
-	mustProblem(t, r, 405, "method_not_allowed")
+	r := apitest.Call(t, n, "PATCH", "/v1/ns/a%2Fb/secrets/K", "", "")
+	apitest.MustProblem(t, r, 405, "method_not_allowed")
 	if got := r.Header.Get("Allow"); got != "GET, HEAD, POST, PUT, DELETE" {
 		t.Errorf("Allow %q", got)
 	}
-	mustProblem(t, call(t, n, "GET", "/v1/ns/a/b/secrets/K", "", ""), 404, "not_found")
-	mustProblem(t, call(t, n, "GET", "/", "", ""), 404, "not_found")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/v1/ns/a/b/secrets/K", "", ""), 404, "not_found")
+	apitest.MustProblem(t, apitest.Call(t, n, "GET", "/", "", ""), 404, "not_found")
 }
 
 func TestMetricsNameNoSecrets(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
-	mustStatus(t, call(t, n, "POST", "/v1/ns/hidden-ns/secrets/HIDDEN_KEY", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), 201)
-	r := call(t, n, "GET", "/metrics", v.Token(auth.Observe, ""), "")
-	mustStatus(t, r, 200)
-	if !strings.Contains(r.body, `dsv_http_request_duration_seconds_count{code="201",method="POST",route="/v1/ns/{ns}/secrets/{key}"} 1`) {
-		t.Errorf("no duration in %s", r.body)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/hidden-ns/secrets/HIDDEN_KEY", v.Token(auth.AllVerbs, ""), `{"text":"x"}`), 201)
+	r := apitest.Call(t, n, "GET", "/metrics", v.Token(auth.Observe, ""), "")
+	apitest.MustStatus(t, r, 200)
+	if !strings.Contains(r.Text, `dsv_http_request_duration_seconds_count{code="201",method="POST",route="/v1/ns/{ns}/secrets/{key}"} 1`) {
+		t.Errorf("no duration in %s", r.Text)
 	}
-	if strings.Contains(r.body, "hidden") || strings.Contains(r.body, "HIDDEN") {
+	if strings.Contains(r.Text, "hidden") || strings.Contains(r.Text, "HIDDEN") {
 		t.Error("a name stands in the metrics")
 	}
-	if strings.Contains(r.body, "bytes_total") {
+	if strings.Contains(r.Text, "bytes_total") {
 		t.Error("a count of the bytes allocated or sent tells how long values are")
 	}
 }
@@ -163,9 +163,9 @@ func TestReadyz(t *testing.T) {
 		{"/readyz", "[+]seal ok\n[-]log failed: silent for 3 s\n[+]store ok\nnot ready\n", false, 503},
 	} {
 		good = tt.good
-		r := call(t, n, "GET", tt.path, "", "")
-		if r.StatusCode != tt.status || r.body != tt.body {
-			t.Errorf("%s: %d %q", tt.path, r.StatusCode, r.body)
+		r := apitest.Call(t, n, "GET", tt.path, "", "")
+		if r.StatusCode != tt.status || r.Text != tt.body {
+			t.Errorf("%s: %d %q", tt.path, r.StatusCode, r.Text)
 		}
 	}
 }

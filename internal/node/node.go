@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/coordinator"
@@ -114,6 +115,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 	n.seal("the node is starting")
 	n.api = api.New(api.Config{State: n.state, Checks: n.checks, Metrics: n.metrics, Log: n.log, MaxValue: int(cfg.API.MaxValueBytes),
 		MaxInFlight: cfg.API.MaxInFlight, RequestTimeout: cfg.API.RequestTimeout,
+		Protocols: []api.Protocol{v1.Protocol{}},
 		Other: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, known func()) {
 				known() // the gate has a limit of its own

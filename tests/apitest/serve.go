@@ -17,6 +17,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	v1 "github.com/dsvault/dsv/internal/api/v1"
 )
 
 // Node is a served API.
@@ -28,6 +29,9 @@ type Node struct {
 	Sealed atomic.Pointer[string] // the reason, nil = not sealed
 }
 
+// Routes returns the table of the native protocol.
+func (*Node) Routes() []api.Route { return v1.Protocol{}.Routes() }
+
 // MaxInFlight is how many requests a Node serves at a time.
 const MaxInFlight = 1024
 
@@ -37,8 +41,9 @@ func Serve(t testing.TB, v api.Coordinator, change func(*api.Config)) *Node {
 	t.Helper()
 	n := &Node{Roots: x509.NewCertPool()}
 	cfg := api.Config{
-		Checks:  func(string) []api.Check { return nil },
-		Metrics: func(api.AddMetric) {},
+		Protocols: []api.Protocol{v1.Protocol{}},
+		Checks:    func(string) []api.Check { return nil },
+		Metrics:   func(api.AddMetric) {},
 		State: func() (api.Coordinator, string) {
 			if reason := n.Sealed.Load(); reason != nil {
 				return nil, *reason

@@ -1,4 +1,4 @@
-package api
+package v1
 
 import (
 	"cmp"
@@ -9,7 +9,7 @@ import (
 )
 
 // batch is POST …/batch.
-func (c *call) batch() error {
+func (c call) batch() error {
 	m, err := c.meta()
 	if err != nil {
 		return err
@@ -19,7 +19,7 @@ func (c *call) batch() error {
 	if err != nil {
 		return err
 	}
-	r, err := c.coord.Batch(c.ctx, c.session, c.path.NS, ops, m)
+	r, err := c.Coord.Batch(c.Context(), c.Session, c.Path.NS, ops, m)
 	if err != nil {
 		return err
 	}
@@ -27,15 +27,16 @@ func (c *call) batch() error {
 	if r.Found == nil {
 		return c.json(http.StatusOK, map[string][]dsv.Written{"results": r.Written})
 	}
-	b := append(dsv.AppendList([]byte(`{"results":`), r.Found, func(f dsv.Found) dsv.Secret { return f.Value }), '}')
+	b := dsv.AppendList([]byte(`{"results":`), r.Found, func(f dsv.Found) dsv.Secret { return f.Value })
+	b = append(b, '}')
 	for _, f := range r.Found {
 		f.Value.Wipe()
 	}
 	defer clear(b)
-	if err := c.hold(len(b)); err != nil {
+	if err := c.Hold(len(b)); err != nil {
 		return err
 	}
-	return c.bytes(http.StatusOK, mediaJSON, b)
+	return c.Send(http.StatusOK, mediaJSON, b)
 }
 
 func wipe(ops []dsv.Op) {
@@ -44,14 +45,14 @@ func wipe(ops []dsv.Op) {
 	}
 }
 
-// readOps reads the body of a batch. With an error it returns what it had read.
-func (c *call) readOps() (ops []dsv.Op, err error) {
+// readOps reads the body of a batch. With an error it returns what it has read, to be wiped.
+func (c call) readOps() (ops []dsv.Op, err error) {
 	err = c.jsonBody(dsv.MaxBatchBytes, func(d *decoder, name string) error {
 		if name != "operations" {
 			return errUnknown
 		}
 		return d.array(name, dsv.MaxBatchOps, func() error {
-			r := opReader{maxValue: c.s.cfg.MaxValue}
+			r := opReader{maxValue: c.MaxValue()}
 			err := cmp.Or(d.object(name, r.batchField), r.check())
 			ops = append(ops, r.Op)
 			if err != nil {
@@ -67,7 +68,7 @@ func (c *call) readOps() (ops []dsv.Op, err error) {
 type opReader struct {
 	dsv.Op
 	maxValue int
-	given    []string
+	given    []string // the names of the fields that were read
 }
 
 // batchField reads a field of an operation in a batch, which also names its
@@ -85,6 +86,7 @@ func (r *opReader) batchField(d *decoder, name string) error {
 	return err
 }
 
+// field reads a field of an operation. check tells afterwards whether the operation takes it.
 func (r *opReader) field(d *decoder, name string) (err error) {
 	r.given = append(r.given, name)
 	switch name {

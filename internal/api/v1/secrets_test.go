@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"context"
@@ -22,9 +22,9 @@ import (
 func TestLifeOfASecret(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
-	c := newClient(t, v.Token(auth.AllVerbs, ""), n)
+	c := apitest.NewClient(t, v.Token(auth.AllVerbs, ""), n)
 	ctx := context.Background()
-	p := mustPath(t, "team-a/app", "DB_PASSWORD")
+	p := apitest.MustPath(t, "team-a/app", "DB_PASSWORD")
 	val := func(s string) dsv.Secret { return dsv.SecretOf([]byte(s)) }
 	at := func(s int) dsv.Time { return dsv.Time{Time: apitest.Epoch.Add(time.Duration(s) * time.Second)} }
 
@@ -142,20 +142,20 @@ func TestLifeOfASecret(t *testing.T) {
 
 func TestListPages(t *testing.T) {
 	v := apitest.New()
-	c := newClient(t, v.Token(auth.AllVerbs, ""), apitest.Serve(t, v, nil))
+	c := apitest.NewClient(t, v.Token(auth.AllVerbs, ""), apitest.Serve(t, v, nil))
 	ctx := context.Background()
 	for _, k := range []string{"B", "A", "C", "AA"} {
-		if _, err := c.Create(ctx, mustPath(t, "ns", k), dsv.SecretOf([]byte(k)), nil); err != nil {
+		if _, err := c.Create(ctx, apitest.MustPath(t, "ns", k), dsv.SecretOf([]byte(k)), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := c.Delete(ctx, mustPath(t, "ns", "C"), nil); err != nil {
+	if _, err := c.Delete(ctx, apitest.MustPath(t, "ns", "C"), nil); err != nil {
 		t.Fatal(err)
 	}
 	var got []string
 	o := &dsv.ListOptions{Limit: 2, Deleted: true}
 	for {
-		page, err := c.List(ctx, mustPath(t, "ns", "x").NS, o)
+		page, err := c.List(ctx, apitest.MustPath(t, "ns", "x").NS, o)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -169,7 +169,7 @@ func TestListPages(t *testing.T) {
 	if diff := cmp.Diff([]string{"A", "AA", "B", "C"}, got); diff != "" {
 		t.Error(diff)
 	}
-	page, err := c.List(ctx, mustPath(t, "ns", "x").NS, &dsv.ListOptions{Prefix: "A"})
+	page, err := c.List(ctx, apitest.MustPath(t, "ns", "x").NS, &dsv.ListOptions{Prefix: "A"})
 	if err != nil || len(page.Names) != 2 || page.Next != "" {
 		t.Errorf("prefix: %+v, %v", page, err)
 	}
@@ -177,10 +177,10 @@ func TestListPages(t *testing.T) {
 
 func TestBatchThroughClient(t *testing.T) {
 	v := apitest.New()
-	c := newClient(t, v.Token(auth.AllVerbs, ""), apitest.Serve(t, v, nil))
+	c := apitest.NewClient(t, v.Token(auth.AllVerbs, ""), apitest.Serve(t, v, nil))
 	ctx := context.Background()
-	ns := mustPath(t, "ns/sub", "x").NS
-	key := func(s string) dsv.Key { return mustPath(t, "x", s).Key }
+	ns := apitest.MustPath(t, "ns/sub", "x").NS
+	key := func(s string) dsv.Key { return apitest.MustPath(t, "x", s).Key }
 	zero := uint64(0)
 	r, err := c.Batch(ctx, ns, []dsv.Op{
 		{Kind: dsv.OpCreate, Key: key("A"), Value: dsv.SecretOf([]byte("a")), IfVersion: &zero},
@@ -207,7 +207,7 @@ func TestBatchThroughClient(t *testing.T) {
 func TestTokensThroughClient(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
-	c := newClient(t, v.Token(auth.AllVerbs, ""), n)
+	c := apitest.NewClient(t, v.Token(auth.AllVerbs, ""), n)
 	ctx := context.Background()
 	admin, err := auth.ParseToken([]byte(v.Token(auth.Admin, "")))
 	if err != nil {
@@ -226,11 +226,11 @@ func TestTokensThroughClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limited := newClient(t, string(made.Text().Reveal()), n)
-	if _, err := limited.Get(ctx, mustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindNotFound {
+	limited := apitest.NewClient(t, string(made.Text().Reveal()), n)
+	if _, err := limited.Get(ctx, apitest.MustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindNotFound {
 		t.Errorf("read inside: %v", err)
 	}
-	if _, err := limited.Get(ctx, mustPath(t, "team-b", "K"), nil); dsv.KindOf(err) != dsv.KindDenied {
+	if _, err := limited.Get(ctx, apitest.MustPath(t, "team-b", "K"), nil); dsv.KindOf(err) != dsv.KindDenied {
 		t.Errorf("read outside: %v", err)
 	}
 	list, err := c.ListTokens(ctx)
@@ -240,7 +240,7 @@ func TestTokensThroughClient(t *testing.T) {
 	if err := put(auth.Revocation(made.ID)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := limited.Get(ctx, mustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
+	if _, err := limited.Get(ctx, apitest.MustPath(t, "team-a/x", "K"), nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
 		t.Errorf("revoked: %v", err)
 	}
 	if err := put(auth.Revocation(made.ID)); dsv.KindOf(err) != dsv.KindNotFound {
@@ -252,8 +252,8 @@ func TestAnswersOnTheWire(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	token := v.Token(auth.AllVerbs, "")
-	r := call(t, n, "POST", "/v1/ns/team-a%2Fapp/secrets/K", token, `{"text":"a\"\u00e9\n"}`, "X-Request-ID: abc-1.2_3")
-	mustStatus(t, r, 201)
+	r := apitest.Call(t, n, "POST", "/v1/ns/team-a%2Fapp/secrets/K", token, `{"text":"a\"\u00e9\n"}`, "X-Request-ID: abc-1.2_3")
+	apitest.MustStatus(t, r, 201)
 	for name, want := range map[string]string{
 		"Content-Type": "application/json", "Etag": `"1"`, "Location": "/v1/ns/team-a%2Fapp/secrets/K", "Cache-Control": "no-store",
 		"X-Request-Id": "abc-1.2_3", "Dsv-Position": "3:1",
@@ -264,35 +264,35 @@ func TestAnswersOnTheWire(t *testing.T) {
 	}
 	op := dsv.TxID{Partition: 3, T0: 1}.String()
 	want := `{"namespace":"team-a/app","key":"K","version":1,"valid_from":"2026-01-31T00:00:00.000000Z","previous_valid_to":null,"operation":"` + op + `"}`
-	if r.body != want {
-		t.Errorf("create\n got %s\nwant %s", r.body, want)
+	if r.Text != want {
+		t.Errorf("create\n got %s\nwant %s", r.Text, want)
 	}
 	// The same secret by Location, by the header, and with a pointless escape.
-	for _, get := range []reply{
-		call(t, n, "GET", r.Header.Get("Location"), token, ""),
-		call(t, n, "GET", "/v1/ns/-/secrets/K", token, "", "X-DSV-Namespace: team-a/app"),
-		call(t, n, "GET", "/v1/ns/team-a%2Fapp/secrets/K", token, "", "X-DSV-Namespace: team-a/app"),
-		call(t, n, "GET", "/v1/ns/team%2Da%2fapp/secrets/%4B", token, ""),
+	for _, get := range []apitest.Reply{
+		apitest.Call(t, n, "GET", r.Header.Get("Location"), token, ""),
+		apitest.Call(t, n, "GET", "/v1/ns/-/secrets/K", token, "", "X-DSV-Namespace: team-a/app"),
+		apitest.Call(t, n, "GET", "/v1/ns/team-a%2Fapp/secrets/K", token, "", "X-DSV-Namespace: team-a/app"),
+		apitest.Call(t, n, "GET", "/v1/ns/team%2Da%2fapp/secrets/%4B", token, ""),
 	} {
-		mustStatus(t, get, 200)
-		if !strings.Contains(get.body, `"value":"YSLDqQo="`) || !strings.Contains(get.body, `"valid_to":null`) {
-			t.Errorf("get: %s", get.body)
+		apitest.MustStatus(t, get, 200)
+		if !strings.Contains(get.Text, `"value":"YSLDqQo="`) || !strings.Contains(get.Text, `"valid_to":null`) {
+			t.Errorf("get: %s", get.Text)
 		}
 	}
-	raw := call(t, n, "GET", "/v1/ns/team-a%2Fapp/secrets/K", token, "", "Accept: application/octet-stream")
-	if raw.body != "a\"é\n" || raw.Header.Get("Content-Type") != "application/octet-stream" || raw.Header.Get("DSV-Version") != "1" {
-		t.Errorf("raw: %q %v", raw.body, raw.Header)
+	raw := apitest.Call(t, n, "GET", "/v1/ns/team-a%2Fapp/secrets/K", token, "", "Accept: application/octet-stream")
+	if raw.Text != "a\"é\n" || raw.Header.Get("Content-Type") != "application/octet-stream" || raw.Header.Get("DSV-Version") != "1" {
+		t.Errorf("raw: %q %v", raw.Text, raw.Header)
 	}
-	del := call(t, n, "DELETE", "/v1/ns/team-a%2Fapp/secrets/K", token, "", `If-Match: "1"`)
-	if del.StatusCode != 204 || del.body != "" || del.Header.Get("DSV-Valid-To") == "" || del.Header.Get("DSV-Position") != "3:2" {
-		t.Errorf("delete: %d %q %v", del.StatusCode, del.body, del.Header)
+	del := apitest.Call(t, n, "DELETE", "/v1/ns/team-a%2Fapp/secrets/K", token, "", `If-Match: "1"`)
+	if del.StatusCode != 204 || del.Text != "" || del.Header.Get("DSV-Valid-To") == "" || del.Header.Get("DSV-Position") != "3:2" {
+		t.Errorf("delete: %d %q %v", del.StatusCode, del.Text, del.Header)
 	}
-	mustStatus(t, call(t, n, "DELETE", "/v1/ns/team-a%2Fapp/secrets/K", token, `{"if_version":1}`), 404)
-	if r := call(t, n, "PUT", "/v1/ns/a/secrets/NEW", token, `{"value":""}`, "If-None-Match: *"); r.StatusCode != 201 || r.Header.Get("Location") == "" {
+	apitest.MustStatus(t, apitest.Call(t, n, "DELETE", "/v1/ns/team-a%2Fapp/secrets/K", token, `{"if_version":1}`), 404)
+	if r := apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/NEW", token, `{"value":""}`, "If-None-Match: *"); r.StatusCode != 201 || r.Header.Get("Location") == "" {
 		t.Errorf("PUT with If-None-Match: %d", r.StatusCode)
 	}
-	mustProblem(t, call(t, n, "PUT", "/v1/ns/a/secrets/NEW", token, `{"value":""}`, "If-None-Match: *"), 409, "exists")
-	odd := call(t, n, "GET", "/livez", "", "", "X-Request-ID: not well formed")
+	apitest.MustProblem(t, apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/NEW", token, `{"value":""}`, "If-None-Match: *"), 409, "exists")
+	odd := apitest.Call(t, n, "GET", "/livez", "", "", "X-Request-ID: not well formed")
 	if id := odd.Header.Get("X-Request-Id"); id == "" || strings.Contains(id, " ") {
 		t.Errorf("request id %q", id)
 	}
@@ -302,7 +302,7 @@ func TestMetaReachesTheVault(t *testing.T) {
 	v := apitest.New()
 	n := apitest.Serve(t, v, nil)
 	token := v.Token(auth.AllVerbs, "")
-	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`,
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`,
 		"Idempotency-Key: order 7", "DSV-Requested-At: 2025-12-24T18:00:00.1234567+01:00", "X-Request-ID: r1"), 201)
 	want := coordinator.Meta{RequestID: "r1", IdempotencyKey: "order 7", RequestedAt: time.Date(2025, 12, 24, 17, 0, 0, 123456000, time.UTC)}
 	if !reflect.DeepEqual(v.LastMeta, want) {
@@ -310,7 +310,7 @@ func TestMetaReachesTheVault(t *testing.T) {
 	}
 	get := func(query string, headers ...string) dsv.ReadOptions {
 		t.Helper()
-		mustStatus(t, call(t, n, "GET", "/v1/ns/a/secrets/K"+query, token, "", headers...), 200)
+		apitest.MustStatus(t, apitest.Call(t, n, "GET", "/v1/ns/a/secrets/K"+query, token, "", headers...), 200)
 		return v.LastRead
 	}
 	if rd := get(""); rd.Consistency != dsv.Strict || rd.MinPosition != nil {

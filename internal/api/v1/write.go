@@ -1,4 +1,4 @@
-package api
+package v1
 
 import (
 	"cmp"
@@ -7,22 +7,21 @@ import (
 	"strconv"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/api"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// change handles a route that changes one secret. success is its status then.
-func change(kind dsv.OpKind, success int) func(*call) error {
-	return func(c *call) error { return c.write(kind, success) }
-}
+// putParams are the query parameters of a PUT.
+var putParams = []string{"upsert"}
 
-// putVerbs is what a PUT needs: create where it may only create, create and
-// update where it may do both.
-func putVerbs(c *call) auth.Verb {
-	if c.header("If-None-Match") == "*" {
+// putVerbs returns the verbs of the operation that put will choose. A malformed query needs those of an
+// update, and is refused later.
+func putVerbs(c *api.Call) auth.Verb {
+	if c.Header("If-None-Match") == "*" {
 		return coordinator.VerbsOf(dsv.OpCreate)
 	}
-	if v, err := c.readQuery(); err == nil && v.Get("upsert") == "true" {
+	if v, err := parseQuery(c.R, putParams); err == nil && v.Get("upsert") == "true" {
 		return coordinator.VerbsOf(dsv.OpPut)
 	}
 	return coordinator.VerbsOf(dsv.OpUpdate)
@@ -30,16 +29,18 @@ func putVerbs(c *call) auth.Verb {
 
 // put is PUT …/secrets/{key}: update, with ?upsert=true put, with
 // If-None-Match: * create.
-func (c *call) put() error {
+func (c call) put() error {
 	upsert, err := c.boolParam("upsert")
-	switch only := c.header("If-None-Match"); {
-	case err != nil:
+	if err != nil {
 		return err
-	case only != "" && only != "*":
+	}
+	noneMatch := c.Header("If-None-Match")
+	switch {
+	case noneMatch != "" && noneMatch != "*":
 		return dsv.Invalid("If-None-Match", "must be *")
-	case only == "*" && upsert:
+	case noneMatch == "*" && upsert:
 		return dsv.Invalid("If-None-Match", "excludes upsert=true")
-	case only == "*":
+	case noneMatch == "*":
 		return c.write(dsv.OpCreate, http.StatusCreated)
 	case upsert:
 		return c.write(dsv.OpPut, http.StatusOK)
@@ -47,15 +48,18 @@ func (c *call) put() error {
 	return c.write(dsv.OpUpdate, http.StatusOK)
 }
 
-func (c *call) write(kind dsv.OpKind, success int) error {
-	m, err1 := c.meta()
-	ifMatch, err2 := c.ifMatch()
-	if err := cmp.Or(err1, err2); err != nil {
+// write does one operation on the secret of the path, and answers with the status success.
+func (c call) write(kind dsv.OpKind, success int) error {
+	m, err := c.meta()
+	if err != nil {
 		return err
 	}
-	r := opReader{maxValue: c.s.cfg.MaxValue}
+	ifMatch, err := c.ifMatch()
+	if err != nil {
+		return err
+	}
+	r := opReader{Op: dsv.Op{Kind: kind, Key: c.Path.Key}, maxValue: c.MaxValue()}
 	defer func() { r.Value.Wipe() }()
-	r.Kind, r.Key = kind, c.path.Key
 	if err := cmp.Or(c.opBody(&r), r.check()); err != nil {
 		return err
 	}
@@ -63,7 +67,7 @@ func (c *call) write(kind dsv.OpKind, success int) error {
 		return dsv.Invalid("if_version", "differs from If-Match")
 	}
 	r.IfVersion = cmp.Or(ifMatch, r.IfVersion)
-	w, err := c.coord.Write(c.ctx, c.session, c.path.NS, r.Op, m)
+	w, err := c.Coord.Write(c.Context(), c.Session, c.Path.NS, r.Op, m)
 	if err != nil {
 		return err
 	}
@@ -71,29 +75,29 @@ func (c *call) write(kind dsv.OpKind, success int) error {
 }
 
 // opBody reads the body of a write: JSON, or the value itself. A delete or undelete needs none.
-func (c *call) opBody(r *opReader) (err error) {
-	switch m, _ := c.mediaType(); { // jsonBody refuses a wrong one
-	case r.HasValue() && m == mediaBytes:
-		r.Value, err = c.readBody(r.maxValue, "value")
+func (c call) opBody(r *opReader) (err error) {
+	switch {
+	case r.HasValue() && c.hasRawBody():
+		r.Value, err = c.ReadBody(r.maxValue, "value")
 	case r.HasValue():
 		err = c.jsonBody(r.maxValue, r.field)
-	case r.Kind == dsv.OpDestroy || c.r.ContentLength != 0:
+	case r.Kind == dsv.OpDestroy || c.R.ContentLength != 0:
 		err = c.jsonBody(0, r.field)
 	}
 	return err
 }
 
 // written answers a write.
-func (c *call) written(status int, w dsv.Written) error {
+func (c call) written(status int, w dsv.Written) error {
 	c.setPosition(w.Position, 0, false)
-	h := c.w.Header()
+	h := c.W.Header()
 	if status == http.StatusNoContent {
 		if w.Version > 0 {
 			h["Dsv-Version"] = []string{strconv.FormatUint(w.Version, 10)}
 		}
 		setHeader(h, "Dsv-Valid-To", w.PreviousValidTo.String())
 		setHeader(h, "Dsv-Operation", w.Operation)
-		return c.empty(status)
+		return c.SendEmpty(status)
 	}
 	if status == http.StatusCreated {
 		h["Location"] = []string{"/v1/ns/" + url.PathEscape(w.Namespace) + "/secrets/" + w.Key}

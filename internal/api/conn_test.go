@@ -2,27 +2,28 @@ package api
 
 import (
 	"crypto/tls"
-	"github.com/dsvault/dsv/internal/limit"
 	"log/slog"
 	"net"
 	"testing"
+
+	"github.com/dsvault/dsv/internal/limit"
 )
 
-// A connection counts among those of strangers while no known caller's request is under way on it.
-func TestGuest(t *testing.T) {
+// A connection counts as unauthenticated while no authenticated request runs on it.
+func TestConnCountsAsUnauthenticated(t *testing.T) {
 	conn, other := net.Pipe()
 	defer other.Close()
-	var strangers limit.Conns
-	g := &guest{Metered: limit.Meter(conn, 0), crowd: &strangers}
+	var set limit.Conns
+	g := &clientConn{Metered: limit.Meter(conn, 0), unauthenticated: &set}
 	counts := func(want bool, when string) {
 		t.Helper()
-		if got := strangers.Leave(conn); got != want {
+		if got := set.Leave(conn); got != want {
 			t.Errorf("%s: %v", when, got)
 		} else if got {
-			strangers.Enter(conn, "", maxGuests)
+			set.Enter(conn, "", maxUnauthenticated)
 		}
 	}
-	strangers.Enter(conn, "", maxGuests)
+	set.Enter(conn, "", maxUnauthenticated)
 	g.enter()
 	g.enter()
 	counts(false, "two requests")
@@ -37,11 +38,11 @@ func TestGuest(t *testing.T) {
 
 	conn, third := net.Pipe()
 	defer third.Close()
-	strangers.Enter(conn, "", maxGuests)
+	set.Enter(conn, "", maxUnauthenticated)
 	s := New(Config{Log: slog.New(slog.DiscardHandler), Other: map[string]func(*tls.Conn, func()){"x": func(_ *tls.Conn, known func()) {
 		counts(true, "another protocol")
 		known()
 		counts(false, "another protocol, and known")
 	}}})
-	s.http.TLSNextProto["x"](nil, tls.Server(&guest{Metered: limit.Meter(conn, 0), crowd: &strangers}, nil), nil)
+	s.http.TLSNextProto["x"](nil, tls.Server(&clientConn{Metered: limit.Meter(conn, 0), unauthenticated: &set}, nil), nil)
 }

@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"bytes"
@@ -212,7 +212,7 @@ func TestBadInput(t *testing.T) {
 	for _, table := range [][]bad{badNames(), badParameters(), badValues(), badOthers()} {
 		for _, tt := range table {
 			what := fmt.Sprintf("%s %.80s %.80q %.80q", tt.method, tt.path, tt.body, tt.headers)
-			r := call(t, n, tt.method, tt.path, token, tt.body, tt.headers...)
+			r := apitest.Call(t, n, tt.method, tt.path, token, tt.body, tt.headers...)
 			if tt.method == "HEAD" {
 				if r.StatusCode != tt.status || r.Header.Get("DSV-Code") != string(tt.code) {
 					t.Errorf("%s: %d %s", what, r.StatusCode, r.Header.Get("DSV-Code"))
@@ -220,10 +220,10 @@ func TestBadInput(t *testing.T) {
 				continue
 			}
 			if r.StatusCode != tt.status {
-				t.Errorf("%s: %d %.200s, want %d", what, r.StatusCode, r.body, tt.status)
+				t.Errorf("%s: %d %.200s, want %d", what, r.StatusCode, r.Text, tt.status)
 				continue
 			}
-			p := mustProblem(t, r, tt.status, tt.code)
+			p := apitest.MustProblem(t, r, tt.status, tt.code)
 			if p.Field != tt.field || p.Index != tt.index || p.Detail == "" {
 				t.Errorf("%s: field %q index %d, want %q %d: %s", what, p.Field, p.Index, tt.field, tt.index, p.Detail)
 			}
@@ -254,10 +254,10 @@ func TestGoodAtTheBounds(t *testing.T) {
 		{`{"text":""}`, nil, 0},
 	} {
 		path := fmt.Sprintf("/v1/ns/%s/secrets/%s%d", ns, long(127), i)
-		mustStatus(t, call(t, n, "POST", path, token, tt.body, tt.headers...), 201)
-		r := call(t, n, "GET", path, token, "", "Accept: application/octet-stream")
-		if len(r.body) != tt.size {
-			t.Errorf("%d: %d bytes back, want %d", i, len(r.body), tt.size)
+		apitest.MustStatus(t, apitest.Call(t, n, "POST", path, token, tt.body, tt.headers...), 201)
+		r := apitest.Call(t, n, "GET", path, token, "", "Accept: application/octet-stream")
+		if len(r.Text) != tt.size {
+			t.Errorf("%d: %d bytes back, want %d", i, len(r.Text), tt.size)
 		}
 	}
 	// Without Content-Length the bound holds as well.
@@ -267,7 +267,7 @@ func TestGoodAtTheBounds(t *testing.T) {
 	}
 	r.Header.Set("Content-Type", "application/octet-stream")
 	r.Header.Set("Authorization", "Bearer "+token)
-	if p := mustProblem(t, do(t, n, r), 413, dsv.CodeTooLarge); p.Field != "value" {
+	if p := apitest.MustProblem(t, apitest.Do(t, n, r), 413, dsv.CodeTooLarge); p.Field != "value" {
 		t.Errorf("%+v", p)
 	}
 }

@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"encoding/json"
@@ -18,7 +18,7 @@ var update = flag.Bool("update", false, "write docs/API.md")
 
 // TestReference holds docs/API.md to the OpenAPI document, from which it is made.
 func TestReference(t *testing.T) {
-	const file = "../../docs/API.md"
+	const file = "../../../docs/API.md"
 	want := fetchDoc(t, apitest.Serve(t, apitest.New(), nil)).markdown()
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {

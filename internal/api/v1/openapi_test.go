@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"encoding/json"
@@ -16,10 +16,10 @@ import (
 // fetchDoc reads the document the way a user does.
 func fetchDoc(t *testing.T, n *apitest.Node) doc {
 	t.Helper()
-	r := call(t, n, "GET", "/v1/openapi.json", "", "")
-	mustStatus(t, r, 200)
+	r := apitest.Call(t, n, "GET", "/v1/openapi.json", "", "")
+	apitest.MustStatus(t, r, 200)
 	var d doc
-	if err := json.Unmarshal([]byte(r.body), &d); err != nil {
+	if err := json.Unmarshal([]byte(r.Text), &d); err != nil {
 		t.Fatal(err)
 	}
 	return d
@@ -47,7 +47,7 @@ func TestDocumentAndRoutesAreTheSame(t *testing.T) {
 			}
 		}
 	})
-	for _, rt := range n.Server.Routes() {
+	for _, rt := range n.Routes() {
 		inTable = append(inTable, rt.Method+" "+rt.Pattern)
 	}
 	for _, s := range inDoc {
@@ -135,9 +135,9 @@ func TestDocumentedRequestsAreTaken(t *testing.T) {
 			d.contents(body, func(mt string, _ any, examples []any) {
 				for _, e := range examples {
 					b, _ := json.Marshal(e)
-					r := call(t, n, method, url, token, string(b), "DSV-Signature: 0123456789abcdef.AAAA")
+					r := apitest.Call(t, n, method, url, token, string(b), "DSV-Signature: 0123456789abcdef.AAAA")
 					if r.StatusCode == 400 || r.StatusCode == 415 || r.StatusCode == 413 {
-						t.Errorf("%s %s %s: %d %s", method, path, b, r.StatusCode, r.body)
+						t.Errorf("%s %s %s: %d %s", method, path, b, r.StatusCode, r.Text)
 					}
 				}
 			})
@@ -147,8 +147,8 @@ func TestDocumentedRequestsAreTaken(t *testing.T) {
 			if q["in"] != "query" {
 				continue
 			}
-			r := call(t, n, method, url+"?"+q["name"].(string)+"=%00", token, "")
-			if strings.Contains(r.body, "is no parameter") {
+			r := apitest.Call(t, n, method, url+"?"+q["name"].(string)+"=%00", token, "")
+			if strings.Contains(r.Text, "is no parameter") {
 				t.Errorf("%s %s: %v is documented and refused", method, path, q["name"])
 			}
 		}
@@ -157,13 +157,13 @@ func TestDocumentedRequestsAreTaken(t *testing.T) {
 
 // checkReply holds a real answer against the document: its status, body and
 // headers.
-func checkReply(t *testing.T, d doc, pattern string, r reply) {
+func checkReply(t *testing.T, d doc, pattern string, r apitest.Reply) {
 	t.Helper()
 	what := r.Request.Method + " " + pattern + " " + http.StatusText(r.StatusCode)
 	code := string([]byte{byte('0' + r.StatusCode/100), byte('0' + r.StatusCode/10%10), byte('0' + r.StatusCode%10)})
 	resp := d.deref(d.at("paths", pattern, strings.ToLower(r.Request.Method), "responses", code))
 	if resp == nil {
-		t.Errorf("%s: %s is not documented: %s", what, code, r.body)
+		t.Errorf("%s: %s is not documented: %s", what, code, r.Text)
 		return
 	}
 	declared, _ := resp["headers"].(map[string]any)
@@ -173,7 +173,7 @@ func checkReply(t *testing.T, d doc, pattern string, r reply) {
 		}
 	}
 	mt, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
-	if r.body == "" {
+	if r.Text == "" {
 		return
 	}
 	content, _ := resp["content"].(map[string]any)
@@ -185,12 +185,12 @@ func checkReply(t *testing.T, d doc, pattern string, r reply) {
 	if mt == "text/plain" || mt == "application/octet-stream" {
 		return
 	}
-	body, err := parse(r.body)
+	body, err := parse(r.Text)
 	if err == nil {
 		err = d.check(c["schema"], body, what)
 	}
 	if err != nil {
-		t.Errorf("%v: %s", err, r.body)
+		t.Errorf("%v: %s", err, r.Text)
 	}
 }
 
@@ -275,12 +275,12 @@ func TestAnswersFitTheDocument(t *testing.T) {
 	} {
 		id := dsv.TxIDOf(1, 0, "n1", nil).String()
 		url := strings.NewReplacer("{ns}", "team-a%2Fapp", "{key}", "K", "{id}", id).Replace(s.pattern) + s.suffix
-		r := call(t, n, s.method, url, token, s.body, s.headers...)
-		mustStatus(t, r, s.status)
+		r := apitest.Call(t, n, s.method, url, token, s.body, s.headers...)
+		apitest.MustStatus(t, r, s.status)
 		checkReply(t, d, s.pattern, r)
 		got[s.method+" "+s.pattern] = true
 	}
-	for _, rt := range n.Server.Routes() {
+	for _, rt := range n.Routes() {
 		if name := rt.Method + " " + rt.Pattern; !got[name] {
 			t.Errorf("no answer of %s was held against the document", name)
 		}
@@ -294,7 +294,7 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{Kind: dsv.KindInternal},
 	} {
 		v.FailWith(func(string) error { return e })
-		checkReply(t, d, secretPattern, call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":"x"}`))
+		checkReply(t, d, secretPattern, apitest.Call(t, n, "PUT", "/v1/ns/a/secrets/K", token, `{"text":"x"}`))
 	}
 }
 

@@ -1,4 +1,4 @@
-package api_test
+package apitest
 
 import (
 	"crypto/tls"
@@ -10,18 +10,17 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
-	"github.com/dsvault/dsv/tests/apitest"
 )
 
-// reply is an answer read whole.
-type reply struct {
+// Reply is an answer that was read whole.
+type Reply struct {
 	*http.Response
-	body string
+	Text string // the body
 }
 
-// call sends a request; the body is JSON unless a header says otherwise, as
-// "Name: value" lines.
-func call(t testing.TB, n *apitest.Node, method, path, token, body string, headers ...string) reply {
+// Call sends a request on a new connection. Each header is a line "Name: value". The body is JSON unless a
+// header says otherwise.
+func Call(t testing.TB, n *Node, method, path, token, body string, headers ...string) Reply {
 	t.Helper()
 	r, err := http.NewRequest(method, n.URL+path, strings.NewReader(body))
 	if err != nil {
@@ -41,10 +40,11 @@ func call(t testing.TB, n *apitest.Node, method, path, token, body string, heade
 			r.Header.Set(name, value)
 		}
 	}
-	return do(t, n, r)
+	return Do(t, n, r)
 }
 
-func do(t testing.TB, n *apitest.Node, r *http.Request) reply {
+// Do sends r on a new connection.
+func Do(t testing.TB, n *Node, r *http.Request) Reply {
 	t.Helper()
 	tr := &http.Transport{TLSClientConfig: &tls.Config{RootCAs: n.Roots}}
 	defer tr.CloseIdleConnections()
@@ -57,27 +57,29 @@ func do(t testing.TB, n *apitest.Node, r *http.Request) reply {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return reply{resp, string(b)}
+	return Reply{resp, string(b)}
 }
 
-func mustStatus(t testing.TB, r reply, status int) {
+// MustStatus ends the test unless the answer has the status.
+func MustStatus(t testing.TB, r Reply, status int) {
 	t.Helper()
 	if r.StatusCode != status {
-		t.Fatalf("%s %s: status %d, want %d: %s", r.Request.Method, r.Request.URL, r.StatusCode, status, r.body)
+		t.Fatalf("%s %s: status %d, want %d: %s", r.Request.Method, r.Request.URL, r.StatusCode, status, r.Text)
 	}
 }
 
-func mustProblem(t testing.TB, r reply, status int, code dsv.Code) dsv.Problem {
+// MustProblem returns the problem document of an answer, which must have the status and the code.
+func MustProblem(t testing.TB, r Reply, status int, code dsv.Code) dsv.Problem {
 	t.Helper()
-	mustStatus(t, r, status)
+	MustStatus(t, r, status)
 	var p dsv.Problem
-	d := json.NewDecoder(strings.NewReader(r.body))
+	d := json.NewDecoder(strings.NewReader(r.Text))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&p); err != nil {
-		t.Fatalf("%v: %s", err, r.body)
+		t.Fatalf("%v: %s", err, r.Text)
 	}
 	if p.Code != code || p.Status != status || r.Header.Get("Content-Type") != "application/problem+json" {
-		t.Fatalf("got %d %s (%s), want %d %s: %s", p.Status, p.Code, r.Header.Get("Content-Type"), status, code, r.body)
+		t.Fatalf("got %d %s (%s), want %d %s: %s", p.Status, p.Code, r.Header.Get("Content-Type"), status, code, r.Text)
 	}
 	if p.RequestID == "" || p.RequestID != r.Header.Get("X-Request-Id") || r.Header.Get("Cache-Control") != "no-store" {
 		t.Fatalf("request id %q, headers %v", p.RequestID, r.Header)
@@ -85,7 +87,8 @@ func mustProblem(t testing.TB, r reply, status int, code dsv.Code) dsv.Problem {
 	return p
 }
 
-func newClient(t testing.TB, token string, nodes ...*apitest.Node) *client.Client {
+// NewClient returns a client of the nodes, which is closed when the test ends.
+func NewClient(t testing.TB, token string, nodes ...*Node) *client.Client {
 	t.Helper()
 	cfg := client.Config{Token: dsv.SecretOf([]byte(token)), RootCAs: nodes[0].Roots}
 	for _, n := range nodes {
@@ -99,7 +102,8 @@ func newClient(t testing.TB, token string, nodes ...*apitest.Node) *client.Clien
 	return c
 }
 
-func mustPath(t testing.TB, ns, key string) dsv.Path {
+// MustPath parses a path.
+func MustPath(t testing.TB, ns, key string) dsv.Path {
 	t.Helper()
 	p, err := dsv.ParsePath(ns, key)
 	if err != nil {

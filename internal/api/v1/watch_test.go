@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"bufio"
@@ -40,8 +40,8 @@ func TestEvents(t *testing.T) {
 	}
 	next := watch("")
 	first := next("id: ")
-	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/OTHER", token, `{"text":"x"}`), 201)
-	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`), 201)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/OTHER", token, `{"text":"x"}`), 201)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K", token, `{"text":"x"}`), 201)
 	for _, next := range []func(string) string{next, watch(first)} {
 		if got := next("data: "); got != `{"key":"K","version":1}` {
 			t.Errorf("the event is %s", got)
@@ -53,7 +53,7 @@ func TestEvents(t *testing.T) {
 	if _, err := v.PutSetting(ctx, auth.ToSend(s)); err != nil {
 		t.Fatal(err)
 	}
-	mustStatus(t, call(t, n, "POST", "/v1/ns/a/secrets/K2", token, `{"text":"x"}`), 201)
+	apitest.MustStatus(t, apitest.Call(t, n, "POST", "/v1/ns/a/secrets/K2", token, `{"text":"x"}`), 201)
 	if got := next("data: "); got != "" || ctx.Err() != nil {
 		t.Errorf("after the revocation: %s, %v", got, ctx.Err())
 	}

@@ -1,4 +1,4 @@
-package api
+package v1
 
 import (
 	"bytes"
@@ -12,6 +12,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/api"
 )
 
 // decoder reads one JSON text strictly and without reflection, directed by
@@ -20,12 +21,12 @@ import (
 type decoder struct{ in *jsontext.Decoder }
 
 // errUnknown is what a field callback returns for a name it does not know.
-var errUnknown = errors.New("api: unknown field")
+var errUnknown = errors.New("v1: unknown field")
 
 // decodeObject reads b as one object and nothing after it. field is called at
 // each member's value and reads it, or returns errUnknown.
 func decodeObject(b []byte, field func(d *decoder, name string) error) error {
-	// jsontext reads a bytes.Buffer in place. From any other reader it would copy the secrets into a buffer of its own.
+	// jsontext reads a bytes.Buffer in place. From any other reader it would copy the secrets.
 	d := &decoder{jsontext.NewDecoder(bytes.NewBuffer(b))}
 	if err := d.object("body", field); err != nil {
 		return err
@@ -99,12 +100,15 @@ func (d *decoder) object(at string, field func(d *decoder, name string) error) e
 		if err != nil {
 			return err
 		}
-		if !bytes.HasPrefix(bytes.TrimLeft(d.in.UnreadBuffer(), " \t\r\n"), []byte{':'}) { // else the value would be blamed
+		rest := bytes.TrimLeft(d.in.UnreadBuffer(), " \t\r\n")
+		if !bytes.HasPrefix(rest, []byte{':'}) { // Otherwise the error would blame the value.
 			return d.fault(at, "is not JSON: a colon is missing")
 		}
-		if err := field(d, name); err == errUnknown {
+		err = field(d, name)
+		if err == errUnknown {
 			return dsv.Invalid(clip(name), "is not known here")
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -121,7 +125,7 @@ func (d *decoder) array(field string, limit int, item func() error) error {
 	}
 	for n := 0; d.in.PeekKind() != ']' && d.in.PeekKind() != jsontext.KindInvalid; n++ {
 		if n == limit {
-			return tooLarge(field, limit, "entries")
+			return api.TooLarge(field, limit, "entries")
 		}
 		if err := item(); err != nil {
 			return err
@@ -145,7 +149,8 @@ func (d *decoder) uint(field string, low uint64) (uint64, error) {
 	rest := d.in.UnreadBuffer()
 	leadingZero := len(rest) > 0 && '0' <= rest[0] && rest[0] <= '9' // of 01 jsontext has read only the 0
 	v, err := strconv.ParseUint(string(text), 10, 64)
-	if err != nil || v < low || v > maxNumber || leadingZero {
+	inRange := low <= v && v <= maxNumber
+	if err != nil || !inRange || leadingZero {
 		return 0, dsv.Invalid(field, fmt.Sprintf("must be a whole number from %d to %d", low, maxNumber))
 	}
 	return v, nil
@@ -189,7 +194,7 @@ func (d *decoder) secretText(field string, limit int) (dsv.Secret, error) {
 	raw, err := d.str(field)
 	if len(raw) > limit {
 		clear(raw)
-		return dsv.Secret{}, tooLarge(field, limit, "bytes")
+		return dsv.Secret{}, api.TooLarge(field, limit, "bytes")
 	}
 	return dsv.SecretOf(raw), err
 }
@@ -202,18 +207,19 @@ func (d *decoder) secretBase64(field string, limit int) (dsv.Secret, error) {
 	case err != nil:
 		return dsv.Secret{}, err
 	case len(raw) > base64.StdEncoding.EncodedLen(limit):
-		return dsv.Secret{}, tooLarge(field, limit, "bytes")
+		return dsv.Secret{}, api.TooLarge(field, limit, "bytes")
 	}
 	out := make([]byte, base64.StdEncoding.DecodedLen(len(raw)))
 	n, err := base64.StdEncoding.Strict().Decode(out, raw)
 	// The decoder skips line ends: the exact length shows them.
 	if err != nil || base64.StdEncoding.EncodedLen(n) != len(raw) {
 		clear(out)
-		return dsv.Secret{}, dsv.Invalid(field, "is not base64: use the standard alphabet with padding and no line ends, or \"text\"")
+		return dsv.Secret{}, dsv.Invalid(field,
+			`is not base64: use the standard alphabet with padding and no line ends, or "text"`)
 	}
 	if n > limit {
 		clear(out)
-		return dsv.Secret{}, tooLarge(field, limit, "bytes")
+		return dsv.Secret{}, api.TooLarge(field, limit, "bytes")
 	}
 	return dsv.SecretOf(out[:n]), nil
 }
@@ -224,8 +230,4 @@ func clip(s string) string {
 		s = s[:64] + "…"
 	}
 	return cmp.Or(s, `""`)
-}
-
-func tooLarge(field string, limit int, unit string) *dsv.Error {
-	return &dsv.Error{Kind: dsv.KindTooLarge, Code: dsv.CodeTooLarge, Field: field, Detail: fmt.Sprintf("is larger than %d %s", limit, unit)}
 }

@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"bufio"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/tests/apitest"
@@ -71,9 +72,10 @@ func FuzzRequest(f *testing.F) {
 		f.Fatal(err)
 	}
 	s := api.New(api.Config{State: func() (api.Coordinator, string) { return impatient{c, token, *session}, "" }, Log: slog.New(slog.DiscardHandler),
-		Checks:   func(string) []api.Check { return nil },
-		Metrics:  func(api.AddMetric) {},
-		MaxValue: 1000, MaxInFlight: 10, RequestTimeout: time.Second})
+		Protocols: []api.Protocol{v1.Protocol{}},
+		Checks:    func(string) []api.Check { return nil },
+		Metrics:   func(api.AddMetric) {},
+		MaxValue:  1000, MaxInFlight: 10, RequestTimeout: time.Second})
 	s.Drain() // so a stream of events ends
 	f.Fuzz(func(t *testing.T, line, headers, body string) {
 		c = apitest.New()

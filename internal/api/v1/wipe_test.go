@@ -1,4 +1,4 @@
-package api_test
+package v1_test
 
 import (
 	"bytes"
@@ -60,8 +60,8 @@ func TestWrittenValuesAreWiped(t *testing.T) {
 		if x.header != "" {
 			header = append(header, x.header)
 		}
-		if r := call(t, n, x.method, x.path, token, x.body, header...); r.StatusCode != x.status {
-			t.Fatalf("%s %s: %d %s", x.method, x.path, r.StatusCode, r.body)
+		if r := apitest.Call(t, n, x.method, x.path, token, x.body, header...); r.StatusCode != x.status {
+			t.Fatalf("%s %s: %d %s", x.method, x.path, r.StatusCode, r.Text)
 		}
 	}
 	n.Server.Shutdown(t.Context()) // a handler ends after its answer

@@ -1,8 +1,6 @@
-package api
+package v1
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"net/http"
 	"net/url"
 	"slices"
@@ -14,15 +12,14 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 )
 
-// readQuery reads the query string strictly: only the parameters of the route,
-// each once.
-func (c *call) readQuery() (url.Values, error) {
-	v, err := url.ParseQuery(c.r.URL.RawQuery)
+// parseQuery parses a request's query strictly: it may have only the allowed parameters, each once.
+func parseQuery(r *http.Request, allowed []string) (url.Values, error) {
+	v, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
 		return nil, dsv.Invalid("query", "is not well-formed")
 	}
 	for name, values := range v {
-		if !slices.Contains(c.route.params, name) {
+		if !slices.Contains(allowed, name) {
 			return nil, dsv.Invalid(clip(strings.ToValidUTF8(name, "?")), "is no parameter of this call")
 		}
 		if len(values) > 1 {
@@ -33,7 +30,7 @@ func (c *call) readQuery() (url.Values, error) {
 }
 
 // boolParam is the parameter name, false where it is absent.
-func (c *call) boolParam(name string) (bool, error) {
+func (c call) boolParam(name string) (bool, error) {
 	v := c.query.Get(name)
 	if c.query.Has(name) && v != "true" && v != "false" {
 		return false, dsv.Invalid(name, "must be true or false")
@@ -42,15 +39,17 @@ func (c *call) boolParam(name string) (bool, error) {
 }
 
 // readOptions reads which version of a secret is asked for.
-func (c *call) readOptions() (o dsv.ReadOptions, err error) {
-	if v := c.query.Get("version"); c.query.Has("version") {
+func (c call) readOptions() (o dsv.ReadOptions, err error) {
+	if c.query.Has("version") {
+		v := c.query.Get("version")
 		o.Version, err = strconv.ParseUint(v, 10, 64)
 		if err != nil || v[0] == '0' {
 			return o, dsv.Invalid("version", "must be a whole number from 1")
 		}
 	}
 	if c.query.Has("at") {
-		if o.At, err = parseTime("at", c.query.Get("at")); err != nil {
+		o.At, err = parseTime("at", c.query.Get("at"))
+		if err != nil {
 			return o, err
 		}
 	}
@@ -58,9 +57,9 @@ func (c *call) readOptions() (o dsv.ReadOptions, err error) {
 	return o, err
 }
 
-// consistency reads ?consistency= and DSV-Min-Position. The position is left
-// out where strict is asked for by name: that is more than it promises.
-func (c *call) consistency() (dsv.Consistency, *dsv.Position, error) {
+// consistency reads ?consistency= and DSV-Min-Position. The position is ignored
+// if the query names strict, which promises more.
+func (c call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	how := dsv.Strict
 	if c.query.Has("consistency") {
 		how = dsv.Consistency(c.query.Get("consistency"))
@@ -68,7 +67,7 @@ func (c *call) consistency() (dsv.Consistency, *dsv.Position, error) {
 	if how != dsv.Strict && how != dsv.Index && how != dsv.Local {
 		return how, nil, dsv.Invalid("consistency", "must be strict, index or local")
 	}
-	text := c.header("Dsv-Min-Position")
+	text := c.Header("Dsv-Min-Position")
 	if text == "" {
 		return how, nil, nil
 	}
@@ -86,7 +85,8 @@ func (c *call) consistency() (dsv.Consistency, *dsv.Position, error) {
 func parseTime(field, s string) (time.Time, error) {
 	t, err := time.Parse(time.RFC3339Nano, s)
 	if err != nil || strings.Contains(s, ",") {
-		return time.Time{}, dsv.Invalid(field, "is not a time: use RFC 3339 like 2026-01-31T00:00:00Z (write + as %2B in a URL)")
+		return time.Time{}, dsv.Invalid(field,
+			"is not a time: use RFC 3339 like 2026-01-31T00:00:00Z (write + as %2B in a URL)")
 	}
 	t = t.UTC().Truncate(time.Microsecond)
 	if t.Year() < 1970 || t.Year() > 9999 {
@@ -95,14 +95,10 @@ func parseTime(field, s string) (time.Time, error) {
 	return t, nil
 }
 
-// header is the header name (canonical), "" where it is absent. One that is given twice is a list, as
-// HTTP has it, which is no well-formed name, version, position or time.
-func (c *call) header(name string) string { return strings.Join(c.r.Header[name], ", ") }
-
 // ifMatch reads If-Match: one strong entity tag that is a version.
-func (c *call) ifMatch() (*uint64, error) {
-	s := c.header("If-Match")
-	if c.r.Header["If-Match"] == nil {
+func (c call) ifMatch() (*uint64, error) {
+	s := c.Header("If-Match")
+	if c.R.Header["If-Match"] == nil {
 		return nil, nil
 	}
 	v, err := strconv.ParseUint(strings.Trim(s, `"`), 10, 64)
@@ -112,30 +108,47 @@ func (c *call) ifMatch() (*uint64, error) {
 	return &v, nil
 }
 
-// meta is what rides with every write.
-func (c *call) meta() (m coordinator.Meta, err error) {
-	m = coordinator.Meta{RequestID: c.id, IdempotencyKey: c.header("Idempotency-Key"), RequestedAt: time.Now().UTC().Truncate(time.Microsecond)}
-	if keys := c.r.Header["Idempotency-Key"]; len(keys) > 1 || slices.Contains(keys, "") {
+// meta reads the headers that go with every write.
+func (c call) meta() (m coordinator.Meta, err error) {
+	m = coordinator.Meta{
+		RequestID:      c.ID,
+		IdempotencyKey: c.Header("Idempotency-Key"),
+		RequestedAt:    time.Now().UTC().Truncate(time.Microsecond),
+	}
+	keys := c.R.Header["Idempotency-Key"]
+	if len(keys) > 1 || slices.Contains(keys, "") {
 		return m, dsv.Invalid("Idempotency-Key", "is empty, or given twice")
 	}
-	if c.path.Key.IsZero() && c.r.Header["If-Match"] != nil {
+	if c.Path.Key.IsZero() && c.R.Header["If-Match"] != nil {
 		return m, dsv.Invalid("If-Match", "is for one secret: in a batch, give if_version to each operation")
 	}
-	if at := c.header("Dsv-Requested-At"); at != "" {
+	at := c.Header("Dsv-Requested-At")
+	if at != "" {
 		m.RequestedAt, err = parseTime("DSV-Requested-At", at)
 	}
 	return m, err
 }
 
-const idCharacters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
-
-// requestID is the caller's X-Request-ID where it is well-formed.
-func requestID(r *http.Request) string {
-	v := r.Header["X-Request-Id"]
-	if len(v) != 1 || v[0] == "" || len(v[0]) > 64 || strings.Trim(v[0], idCharacters) != "" {
-		var b [10]byte
-		_, _ = rand.Read(b[:])
-		return hex.EncodeToString(b[:])
+// listOptions reads the parameters of a list. prefix is the name of the parameter that narrows the list.
+// Its value and that of "after" must be names that parse accepts.
+func listOptions[T any](c call, prefix string, parse func(string) (T, error)) (o dsv.ListOptions, err error) {
+	v := c.query
+	o = dsv.ListOptions{Prefix: v.Get(prefix), After: v.Get("after"), Limit: dsv.DefaultList}
+	for _, name := range []string{prefix, "after"} {
+		if _, err := parse(v.Get(name)); err != nil && v.Get(name) != "" {
+			return o, dsv.Invalid(name, dsv.AsError(err).Detail)
+		}
 	}
-	return v[0]
+	if v.Has("limit") {
+		o.Limit, err = strconv.Atoi(v.Get("limit"))
+		if err != nil || o.Limit < 1 || o.Limit > dsv.MaxList {
+			return o, dsv.Invalid("limit", "must be a whole number from 1 to 1000")
+		}
+	}
+	o.Deleted, err = c.boolParam("deleted")
+	if err != nil {
+		return o, err
+	}
+	o.Consistency, o.MinPosition, err = c.consistency()
+	return o, err
 }

@@ -1,0 +1,142 @@
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/dsvault/dsv/internal/limit"
+)
+
+const (
+	// maxUnauthenticated bounds the connections on which no authenticated request runs. Each takes 30 KB, or
+	// up to 150 KB with what may have arrived of its next request.
+	maxUnauthenticated = 2048
+
+	// maxUnused is how many bytes may arrive before they yield the head of a request or the next piece of its
+	// body. It fits the longest head and a TLS record, or the whole body of the largest signed request.
+	maxUnused = 48 << 10
+
+	// maxUnsent bounds the bytes of answers that wait in the kernel for a client that reads nothing.
+	maxUnsent = 64 << 10
+
+	// freeBytes cover a handshake and an administrator's command. They cost no units: see throttle.
+	freeBytes = 12 << 10
+
+	// unitBytes of the shortest headers take about as long to process as a small request.
+	unitBytes = 256
+)
+
+// connLimiter bounds the number and the rate of unauthenticated connections. The zero value is ready to use.
+type connLimiter struct {
+	unauthenticated limit.Conns
+	paused          atomic.Int64 // connections in throttle
+}
+
+// admit wraps a new connection in a clientConn.
+func (l *connLimiter) admit(raw net.Conn) net.Conn {
+	if tcp, ok := raw.(*net.TCPConn); ok {
+		sys, _ := tcp.SyscallConn() // It fails only for a nil connection.
+		_ = sys.Control(func(fd uintptr) {
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)
+		})
+	}
+	l.unauthenticated.Admit(raw, maxUnauthenticated)
+	return &clientConn{Metered: limit.Meter(raw, maxUnused), unauthenticated: &l.unauthenticated}
+}
+
+// stateChanged allows a connection more bytes whenever a request begins or ends, and throttles it after an
+// unauthenticated request. net/http calls it on the connection's own goroutine when a request has ended.
+func (l *connLimiter) stateChanged(tlsConn net.Conn, state http.ConnState) {
+	conn := connUnder(tlsConn)
+	conn.Allow(maxUnused)
+	if state != http.StateIdle {
+		return
+	}
+	if conn.authenticated.Swap(false) {
+		conn.Moved.Store(0)
+		return
+	}
+	l.throttle(conn)
+}
+
+// throttle limits all unauthenticated connections together to 1,000 units a second. A request costs one unit,
+// and one more for each unitBytes beyond freeBytes. Its connection then pauses for a millisecond per unit and
+// paused connection, so a first request never waits. A connection that would pause too long is closed.
+func (l *connLimiter) throttle(conn *clientConn) {
+	const maxPause = maxUnauthenticated // milliseconds
+	extra := max(0, conn.Moved.Load()-freeBytes) / unitBytes
+	conn.Moved.Add(-extra * unitBytes)
+	paused := min(l.paused.Add(1), maxUnauthenticated)
+	defer l.paused.Add(-1)
+	pause := (1 + extra) * paused
+	if tcp, ok := conn.Conn.(*net.TCPConn); ok && pause > maxPause {
+		// The client can read its answer during the pause. After it, the kernel keeps nothing.
+		_ = tcp.CloseWrite()
+		_ = tcp.SetLinger(0)
+		defer conn.Close()
+	}
+	time.Sleep(time.Duration(min(pause, maxPause)) * time.Millisecond)
+}
+
+// clientConn is a connection below TLS. It counts as unauthenticated, except while an authenticated request
+// runs on it.
+type clientConn struct {
+	*limit.Metered
+	unauthenticated *limit.Conns
+	authenticated   atomic.Bool // the current request has had a valid token
+
+	mu      sync.Mutex
+	running int // authenticated requests
+	closed  bool
+}
+
+// enter records that an authenticated request has begun.
+func (c *clientConn) enter() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.authenticated.Store(true)
+	c.running++
+	if c.running == 1 {
+		c.unauthenticated.Leave(c.Conn)
+	}
+}
+
+// leave records that an authenticated request has ended.
+func (c *clientConn) leave() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.running--
+	if c.running == 0 && !c.closed {
+		c.unauthenticated.Admit(c.Conn, maxUnauthenticated)
+	}
+}
+
+func (c *clientConn) Close() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.closed = true
+	c.unauthenticated.Leave(c.Conn)
+	return c.Conn.Close()
+}
+
+// connUnder returns the clientConn below a TLS connection of Server.Serve.
+func connUnder(tlsConn net.Conn) *clientConn { return tlsConn.(*tls.Conn).NetConn().(*clientConn) }
+
+type connKey struct{}
+
+func withConn(ctx context.Context, tlsConn net.Conn) context.Context {
+	return context.WithValue(ctx, connKey{}, connUnder(tlsConn))
+}
+
+// connOf returns the connection of a request, and false if the request did not come through Server.Serve.
+func connOf(r *http.Request) (*clientConn, bool) {
+	conn, ok := r.Context().Value(connKey{}).(*clientConn)
+	return conn, ok
+}

@@ -1,0 +1,38 @@
+package api
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/envfile"
+)
+
+// Coordinator is what the API needs of a [coordinator.Coordinator]. Each method that takes a session
+// authorizes it again, ends by the context's deadline, and returns a *dsv.Error where the caller can do
+// something about it.
+//
+// The API wipes the values that it passes in, and the values that it gets back.
+type Coordinator interface {
+	Authenticate(ctx context.Context, token dsv.Secret) (*coordinator.Session, error)
+
+	envfile.Secrets
+
+	Get(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
+	Head(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.Found, error)
+	History(ctx context.Context, s *coordinator.Session, p dsv.Path, o dsv.ReadOptions) (dsv.History, error)
+	List(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, o dsv.ListOptions) (dsv.Names, error)
+	Namespaces(ctx context.Context, s *coordinator.Session, o dsv.ListOptions) (dsv.Namespaces, error)
+	Changes(ctx context.Context, s *coordinator.Session, ns dsv.Namespace, prefix string,
+		from *dsv.Position) (dsv.Changes, error)
+	Shards(ctx context.Context, s *coordinator.Session, p dsv.Path) (dsv.Shards, error)
+	Operation(ctx context.Context, s *coordinator.Session, id dsv.TxID) (dsv.Outcome, error)
+	Status(ctx context.Context, s *coordinator.Session) (dsv.Status, error)
+
+	Reshare(ctx context.Context, m coordinator.Command, k dsv.KeeperSet) error
+	Rotate(ctx context.Context, m coordinator.Command) error
+
+	SettingScope() (dsv.SettingScope, error)
+	PutSetting(ctx context.Context, s dsv.Setting) (dsv.SettingApplied, error)
+	ListTokens(ctx context.Context, s *coordinator.Session, after string) (list []dsv.Token, next string, err error)
+}

@@ -1,0 +1,94 @@
+package api
+
+import (
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"github.com/dsvault/dsv"
+)
+
+// AddMetric adds one figure to /metrics: a counter if its name ends in _total, and a gauge otherwise.
+// No label may name a secret or a caller.
+type AddMetric func(name, help string, value float64, labels map[string]string)
+
+func newDurationHistogram() *prometheus.HistogramVec {
+	return prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name:    "dsv_http_request_duration_seconds",
+		Help:    "Time from a request's headers to its answer.",
+		Buckets: []float64{.00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5},
+	}, []string{"route", "method", "code"})
+}
+
+// Metrics is the handler of /metrics, in Prometheus' text format. Its route needs the guard Observe.
+// The figures of the cluster are left out if the coordinator cannot report them in time.
+func Metrics(c *Call) error {
+	s := c.server
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(s.duration, runtimeCollector())
+	add := addTo(registry)
+	if status, err := c.Coord.Status(c.ctx, c.Session); err == nil {
+		addClusterMetrics(add, status)
+	}
+	add("dsv_http_in_flight", "Requests being answered.", float64(s.quotas.inFlight.Used()), nil)
+	s.cfg.Metrics(add)
+	c.begin(http.StatusOK)
+	promhttp.HandlerFor(registry, promhttp.HandlerOpts{}).ServeHTTP(c.W, c.R)
+	return nil
+}
+
+// runtimeCollector reports the Go runtime. Of memory it reports only the total, because a count of allocated
+// bytes would reveal how long values are.
+func runtimeCollector() prometheus.Collector {
+	total := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile("^/memory/classes/total:")}
+	return collectors.NewGoCollector(
+		collectors.WithGoCollectorMemStatsMetricsDisabled(),
+		collectors.WithGoCollectorRuntimeMetrics(total),
+	)
+}
+
+func addTo(registry *prometheus.Registry) AddMetric {
+	return func(name, help string, value float64, labels map[string]string) {
+		opts := prometheus.Opts{Name: name, Help: help, ConstLabels: labels}
+		get := func() float64 { return value }
+		if strings.HasSuffix(name, "_total") {
+			registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts(opts), get))
+		} else {
+			registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts), get))
+		}
+	}
+}
+
+func addClusterMetrics(add AddMetric, st dsv.Status) {
+	for _, state := range []string{dsv.Healthy, dsv.Degraded, dsv.ReadOnly, dsv.KeyAtRisk, dsv.Unavailable} {
+		value := 0.0
+		if state == st.State {
+			value = 1
+		}
+		labels := map[string]string{"state": state}
+		add("dsv_cluster_state", "1 for the state that dsvctl status shows at this node.", value, labels)
+	}
+	add("dsv_cluster_margin", "How many more members may be lost before a secret cannot be read.",
+		float64(st.Margin), nil)
+	add("dsv_cluster_members", "Members of the cluster.",
+		float64(len(st.Members)), nil)
+	add("dsv_cluster_members_reachable", "Members that are open and answer this node, itself included.",
+		float64(st.Reachable), nil)
+	add("dsv_cluster_alarms", "Alarms that dsvctl status shows at this node.",
+		float64(len(st.Alarms)), nil)
+	add("dsv_cluster_warnings", "Warnings that dsvctl status shows at this node.",
+		float64(len(st.Warnings)), nil)
+	add("dsv_log_records", "Records in the ordered log that this node has applied. Old ones are deleted.",
+		float64(st.Log.Records), nil)
+	endUnknown := slices.ContainsFunc(st.Partitions, func(p dsv.PartitionStatus) bool { return p.End < 0 })
+	if len(st.Partitions) > 0 && !endUnknown {
+		add("dsv_log_lag_records",
+			"Records in the log that this node has not applied. It is missing while Kafka does not tell.",
+			float64(st.Members[0].Lag), nil)
+	}
+}

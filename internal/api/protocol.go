@@ -1,0 +1,62 @@
+package api
+
+import (
+	"net/http"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+)
+
+// Protocol is one wire format on the API port. It tells the pipeline how things are spelled, and decides
+// nothing about who may do what. Its methods are called concurrently.
+type Protocol interface {
+	// Routes returns the protocol's table. Protocols may share a prefix, but not a route.
+	Routes() []Route
+
+	// Token returns the token in a request's headers. sent reports whether the request has exactly one
+	// credential. If that credential is malformed, the token is empty.
+	Token(h http.Header) (token string, sent bool)
+
+	// Names returns the namespace and the key that a request names. The guard Namespace needs the first, and
+	// the guard Secret both. Names is called after authentication, and must not read the body.
+	Names(c *Call) (dsv.Path, error)
+
+	// WriteError answers with e, through [Call.Send]. e is fit to be shown to the caller. For a request that
+	// matches no route, c.Route is nil.
+	WriteError(c *Call, e *dsv.Error)
+}
+
+// Route is one row of a protocol's table.
+type Route struct {
+	Method  string
+	Pattern string // with {name} for a path element; also the label "route" of the metrics
+	Guard   Guard
+	Verbs   auth.Verb // what the guards Namespace and Secret ask for
+
+	// VerbsFor, if set, replaces Verbs where they depend on the request. It must not read the body.
+	VerbsFor func(*Call) auth.Verb
+
+	Write    bool // the route may change something, so a timeout leaves the outcome unknown
+	LongPoll bool // its requests are idle most of the time, and have a quota of their own
+
+	// Handle either answers and returns nil, or returns the error to answer with.
+	Handle func(*Call) error
+}
+
+// Guard says who may call a route.
+type Guard uint8
+
+// The guards.
+const (
+	Closed        Guard = iota // nobody
+	Public                     // anybody, also on a sealed node
+	Authenticated              // any valid token; the coordinator authorizes the rest
+	Observe                    // tokens with the verb observe
+	Signed                     // anybody, without a token; the coordinator verifies an administrator's signature
+	Namespace                  // tokens with one of the route's verbs in the named namespace
+	Secret                     // tokens with all of the route's verbs on the named secret
+
+	// Retired marks a route of an earlier release, whose handler only names the replacement. No token is
+	// read, and the route does not count for the header Allow.
+	Retired
+)

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/limit"
+)
+
+const (
+	maxMemory    = 512 << 20 // bytes of bodies, shards and values, of all requests in flight
+	maxLongPolls = 4096
+)
+
+var (
+	errTooManyRequests = overQuota("this token has too many requests in flight on this node")
+	errTooMuchMemory   = overQuota("this token's requests hold too many bytes on this node")
+)
+
+func overQuota(detail string) error {
+	return &dsv.Error{Kind: dsv.KindTooMany, Code: dsv.CodeTooMany, Detail: detail, RetryAfter: time.Second}
+}
+
+// quotas is what the callers of a Server hold, in all protocols together. All unauthenticated clients are
+// the one caller "".
+type quotas struct {
+	inFlight  limit.Quota // requests
+	longPolls limit.Quota // requests that wait for changes
+	memory    limit.Quota // bytes
+	bodies    limit.Quota // that are being read; only counted, see pacePerByte
+
+	maxInFlight int64
+	maxMemory   int64
+}
+
+// requests returns the quota that a route's requests count against, and its total.
+func (q *quotas) requests(route *Route) (*limit.Quota, int64) {
+	if route.LongPoll {
+		return &q.longPolls, maxLongPolls
+	}
+	return &q.inFlight, q.maxInFlight
+}
+
+// account is the memory that one request holds of its caller's quota.
+type account struct {
+	quotas *quotas
+	caller string
+	held   int64
+}
+
+func (a *account) hold(bytes int64) error {
+	if !a.quotas.memory.Take(a.caller, bytes, a.quotas.maxMemory) {
+		return errTooMuchMemory
+	}
+	a.held += bytes
+	return nil
+}
+
+func (a *account) release() {
+	a.quotas.memory.Release(a.caller, a.held)
+	a.held = 0
+}
+
+// Hold charges bytes of memory to the caller until the request or the chunk ends. It fails with KindTooMany
+// if the caller's quota has no room. Public routes have no quota, and must not call it.
+func (c *Call) Hold(bytes int) error { return c.memory.hold(int64(bytes)) }

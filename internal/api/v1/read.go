@@ -1,0 +1,117 @@
+package v1
+
+import (
+	"cmp"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/dsvault/dsv"
+)
+
+// get is GET …/secrets/{key}.
+func (c call) get() error {
+	o, err := c.readOptions()
+	if err != nil {
+		return err
+	}
+	f, err := c.Coord.Get(c.Context(), c.Session, c.Path, o)
+	if err != nil {
+		return err
+	}
+	defer f.Value.Wipe()
+	if err := c.Hold(f.Value.Len()); err != nil {
+		return err
+	}
+	c.setPosition(f.Position, f.Lag, isLocal(o))
+	if wantsBytes(c.Header("Accept")) {
+		setFound(c.W.Header(), f)
+		return c.Send(http.StatusOK, mediaBytes, f.Value.Reveal())
+	}
+	c.W.Header()["Etag"] = etag(f.Version)
+	b := dsv.AppendWithValue(nil, f, f.Value)
+	defer clear(b)
+	return c.Send(http.StatusOK, mediaJSON, b)
+}
+
+// head is HEAD …/secrets/{key}.
+func (c call) head() error {
+	o, err := c.readOptions()
+	if err != nil {
+		return err
+	}
+	f, err := c.Coord.Head(c.Context(), c.Session, c.Path, o)
+	if err != nil {
+		return err
+	}
+	c.setPosition(f.Position, f.Lag, isLocal(o))
+	setFound(c.W.Header(), f)
+	return c.SendEmpty(http.StatusOK)
+}
+
+// history is GET …/secrets/{key}/versions.
+func (c call) history() error {
+	o, err := c.readOptions()
+	if err != nil {
+		return err
+	}
+	h, err := c.Coord.History(c.Context(), c.Session, c.Path, o)
+	return c.replyAt(h, err, h.Position, 0, isLocal(o))
+}
+
+// shards is GET …/secrets/{key}/shards.
+func (c call) shards() error { return c.reply(c.Coord.Shards(c.Context(), c.Session, c.Path)) }
+
+// namespaces is GET /v1/ns.
+func (c call) namespaces() error {
+	o, err := listOptions(c, "below", dsv.ParseNamespace)
+	if err != nil {
+		return err
+	}
+	list, err := c.Coord.Namespaces(c.Context(), c.Session, o)
+	return c.reply(list, cmp.Or(err, c.Authenticate())) // The token may have expired during the wait for the log.
+}
+
+// list is GET …/secrets.
+func (c call) list() error {
+	o, err := listOptions(c, "prefix", dsv.ParseKey)
+	if err != nil {
+		return err
+	}
+	names, err := c.Coord.List(c.Context(), c.Session, c.Path.NS, o)
+	return c.replyAt(names, err, names.Position, names.Lag, o.Consistency == dsv.Local || o.MinPosition != nil)
+}
+
+// isLocal reports whether a read is answered from this node's own state.
+func isLocal(o dsv.ReadOptions) bool { return o.Consistency == dsv.Local || o.MinPosition != nil }
+
+// wantsBytes reports whether Accept names application/octet-stream, and not
+// application/json before it.
+func wantsBytes(accept string) bool {
+	for part := range strings.SplitSeq(accept, ",") {
+		t, _, _ := strings.Cut(part, ";")
+		t = strings.TrimSpace(t)
+		if t == mediaBytes || t == mediaJSON {
+			return t == mediaBytes
+		}
+	}
+	return false
+}
+
+// setFound puts into headers what a JSON body says of a version.
+func setFound(h http.Header, f dsv.Found) {
+	h["Etag"] = etag(f.Version)
+	h["Dsv-Version"] = []string{strconv.FormatUint(f.Version, 10)}
+	setHeader(h, "Dsv-Valid-From", f.ValidFrom.String())
+	setHeader(h, "Dsv-Valid-To", f.ValidTo.String())
+	setHeader(h, "Dsv-Requested-At", f.RequestedAt.String())
+	setHeader(h, "Dsv-Author", f.Author)
+	h["Dsv-Padded-Size"] = []string{strconv.Itoa(f.PaddedSize)}
+	h["Dsv-State"] = []string{f.State}
+	if f.NotFinal {
+		h["Dsv-Not-Final"] = []string{"true"}
+	}
+	if f.FromHint {
+		h["Dsv-From-Hint"] = []string{"true"}
+	}
+}

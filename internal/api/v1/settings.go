@@ -1,0 +1,31 @@
+package v1
+
+import (
+	"github.com/dsvault/dsv"
+)
+
+// listTokens is GET /v1/tokens.
+func (c call) listTokens() error {
+	list, next, err := c.Coord.ListTokens(c.Context(), c.Session, c.query.Get("after"))
+	return c.reply(map[string]any{"tokens": list, "next": next}, err)
+}
+
+// settingScope is GET /v1/settings.
+func (c call) settingScope() error { return c.reply(c.Coord.SettingScope()) }
+
+// putSetting is POST /v1/settings.
+func (c call) putSetting() error {
+	var q dsv.Setting
+	err := c.jsonBody(0, into(map[string]any{
+		"type":      &q.Type,
+		"id":        &q.ID,
+		"revision":  &q.Revision,
+		"value":     &q.Value,
+		"author":    &q.Author,
+		"signature": &q.Signature,
+	}))
+	if err != nil {
+		return err
+	}
+	return c.reply(c.Coord.PutSetting(c.Context(), q))
+}

@@ -1,0 +1,117 @@
+package v1
+
+import (
+	_ "embed"
+	"net/http"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/api"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/coordinator"
+)
+
+// batchVerbs are the verbs that a batch may need. Any of them passes the guard, and each operation is then
+// authorized by itself.
+const batchVerbs = auth.Create | auth.Update | auth.Read | auth.Delete | auth.Undelete | auth.Destroy
+
+// Routes returns every route with its guard. A test keeps openapi.json in step with this table.
+func (Protocol) Routes() []api.Route {
+	const (
+		get  = http.MethodGet
+		head = http.MethodHead
+		post = http.MethodPost
+		put  = http.MethodPut
+		del  = http.MethodDelete
+
+		space  = "/v1/ns/{ns}"
+		secret = space + "/secrets/{key}"
+	)
+	return []api.Route{
+		// The node.
+		{Method: get, Pattern: "/livez", Guard: api.Public, Handle: api.Livez},
+		{Method: head, Pattern: "/livez", Guard: api.Public, Handle: api.Livez},
+		{Method: get, Pattern: "/readyz", Guard: api.Public, Handle: api.Readyz},
+		{Method: head, Pattern: "/readyz", Guard: api.Public, Handle: api.Readyz},
+		{Method: get, Pattern: "/v1/openapi.json", Guard: api.Public, Handle: sendOpenAPI},
+		{Method: get, Pattern: "/metrics", Guard: api.Observe, Handle: handler(call.metrics)},
+
+		// The cluster.
+		{Method: get, Pattern: "/v1/cluster", Guard: api.Observe, Handle: handler(call.cluster)},
+		{Method: get, Pattern: "/v1/operations/{id}", Guard: api.Authenticated, Handle: handler(call.operation)},
+		{Method: put, Pattern: "/v1/keepers", Guard: api.Signed, Write: true, Handle: handler(call.reshare)},
+		{Method: post, Pattern: "/v1/keys/rotate", Guard: api.Signed, Write: true, Handle: handler(call.rotate)},
+
+		// Tokens and other settings.
+		{Method: get, Pattern: "/v1/tokens", Guard: api.Observe, Handle: handler(call.listTokens, "after")},
+		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},
+		{Method: post, Pattern: "/v1/settings", Guard: api.Signed, Write: true, Handle: handler(call.putSetting)},
+
+		// Namespaces.
+		{
+			Method: get, Pattern: "/v1/ns", Guard: api.Authenticated,
+			Handle: handler(call.namespaces, "below", "after", "limit", "deleted", "consistency"),
+		},
+		{
+			Method: post, Pattern: space + "/env", Guard: api.Authenticated, Write: true,
+			Handle: handler(call.env, "update", "dry_run", "answer", "dialect", "at", "consistency"),
+		},
+		{
+			Method: get, Pattern: space + "/watch", Guard: api.Namespace, Verbs: auth.Watch, LongPoll: true,
+			Handle: handler(call.watch, "prefix", "from"),
+		},
+		{
+			Method: get, Pattern: space + "/secrets", Guard: api.Namespace, Verbs: auth.List,
+			Handle: handler(call.list, "prefix", "after", "limit", "deleted", "consistency"),
+		},
+		{
+			Method: post, Pattern: space + "/batch", Guard: api.Namespace, Verbs: batchVerbs, Write: true,
+			Handle: handler(call.batch),
+		},
+
+		// Reads of one secret.
+		{
+			Method: get, Pattern: secret, Guard: api.Secret, Verbs: auth.Read,
+			Handle: handler(call.get, "version", "at", "consistency"),
+		},
+		{
+			Method: head, Pattern: secret, Guard: api.Secret, Verbs: auth.Read,
+			Handle: handler(call.head, "version", "at", "consistency"),
+		},
+		{
+			Method: get, Pattern: secret + "/versions", Guard: api.Secret, Verbs: auth.History,
+			Handle: handler(call.history, "consistency"),
+		},
+		{
+			Method: get, Pattern: secret + "/shards", Guard: api.Secret, Verbs: auth.History,
+			Handle: handler(call.shards),
+		},
+
+		// Writes of one secret.
+		{
+			Method: put, Pattern: secret, Guard: api.Secret, Verbs: auth.Update, VerbsFor: putVerbs, Write: true,
+			Handle: handler(call.put, putParams...),
+		},
+		writeRoute(post, secret, dsv.OpCreate, http.StatusCreated),
+		writeRoute(del, secret, dsv.OpDelete, http.StatusNoContent),
+		writeRoute(post, secret+"/undelete", dsv.OpUndelete, http.StatusOK),
+		writeRoute(post, secret+"/destroy", dsv.OpDestroy, http.StatusNoContent),
+	}
+}
+
+// writeRoute returns the route of one operation on one secret, which answers with the status success.
+func writeRoute(method, pattern string, kind dsv.OpKind, success int) api.Route {
+	return api.Route{
+		Method:  method,
+		Pattern: pattern,
+		Guard:   api.Secret,
+		Verbs:   coordinator.VerbsOf(kind),
+		Write:   true,
+		Handle:  handler(func(c call) error { return c.write(kind, success) }),
+	}
+}
+
+//go:embed openapi.json
+var openAPI []byte
+
+// sendOpenAPI is GET /v1/openapi.json.
+func sendOpenAPI(c *api.Call) error { return c.Send(http.StatusOK, mediaJSON, openAPI) }

@@ -1,0 +1,57 @@
+package v1
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/dsvault/dsv"
+)
+
+// watch is GET …/watch. It streams server-sent events, or sends only the next changes to a caller who
+// accepts JSON.
+func (c call) watch() error {
+	o, err := listOptions(c, "prefix", dsv.ParseKey)
+	if err != nil {
+		return err
+	}
+	from, err := c.watchFrom()
+	if err != nil {
+		return err
+	}
+	for {
+		got, err := c.Coord.Changes(c.Context(), c.Session, c.Path.NS, o.Prefix, from)
+		// During the wait the client may have left, the node been sealed, or the token expired.
+		if err := cmp.Or(err, c.R.Context().Err(), c.CheckSeal(), c.Authenticate()); err != nil {
+			return err
+		}
+		if c.R.Header.Get("Accept") == mediaJSON {
+			c.setPosition(got.Position, 0, false)
+			return c.json(http.StatusOK, got)
+		}
+		c.BeginChunk(mediaEvents)
+		for _, name := range got.Changes {
+			b, _ := json.Marshal(name) // Plain fields always encode.
+			fmt.Fprintf(c.W, "data: %s\n\n", b)
+		}
+		fmt.Fprintf(c.W, "id: %s\n\n", got.Position) // The id comes last: a client that has it has all changes.
+		if !c.EndChunk() {
+			return nil
+		}
+		from = &got.Position
+	}
+}
+
+// watchFrom returns the position after which changes are wanted, or nil for "from now on".
+func (c call) watchFrom() (*dsv.Position, error) {
+	text := cmp.Or(c.R.Header.Get("Last-Event-Id"), c.query.Get("from"))
+	if text == "" {
+		return nil, nil
+	}
+	from, err := dsv.ParsePosition(text)
+	if err != nil {
+		return nil, dsv.Invalid("from", "is not PARTITION:OFFSET")
+	}
+	return &from, nil
+}
