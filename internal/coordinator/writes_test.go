@@ -136,7 +136,7 @@ func TestEqualWritesAtOnce(t *testing.T) {
 	})
 }
 
-// N updates at once make N versions, one create of many wins (I3 of docs/PROTOCOL.md).
+// N updates at once make N versions, one create of many wins (I3 of docs/design/invariants.md).
 func TestConcurrentWrites(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		put(t, c.Nodes[0], "K", "start")

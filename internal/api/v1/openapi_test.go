@@ -252,6 +252,8 @@ func TestAnswersFitTheDocument(t *testing.T) {
 		{"PUT", "/v1/keepers", "", `{"threshold":2,"keepers":[{"keeper":"k1","addr":"a:1"},{"keeper":"k2","addr":"b:1"}]}`, 204, []string{"DSV-Signature: 0123456789abcdef.AAAA"}},
 		{"POST", "/v1/settings", "", `{"type":"token","id":"0123456789abcdef","revision":2,"author":"0123456789abcdef","signature":"AAAA"}`, 403, nil},
 		{"GET", "/v1/tokens", "", "", 200, nil},
+		{"POST", "/v1/tokens", "", `{"name":"ci"}`, 405, nil},
+		{"DELETE", "/v1/tokens/{id}", "", "", 405, nil},
 		{"GET", "/v1/ns", "?below=team-a", "", 200, nil},
 		{"GET", "/v1/ns/{ns}/watch", "?from=3:0", "", 200, []string{"Accept: application/json"}},
 		{"POST", "/v1/ns/{ns}/env", "", `{"text":"A=enc(A)\nK=secret(K)","values":{"A":{"text":"a"}}}`, 200, nil},

@@ -14,11 +14,11 @@ import (
 	"github.com/dsvault/dsv/tests/apitest"
 )
 
-var update = flag.Bool("update", false, "write docs/API.md")
+var update = flag.Bool("update", false, "write docs/reference/api.md")
 
-// TestReference holds docs/API.md to the OpenAPI document, from which it is made.
+// TestReference holds docs/reference/api.md to the OpenAPI document, from which it is made.
 func TestReference(t *testing.T) {
-	const file = "../../../docs/API.md"
+	const file = "../../../docs/reference/api.md"
 	want := fetchDoc(t, apitest.Serve(t, apitest.New(), nil)).markdown()
 	if *update {
 		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
@@ -26,7 +26,7 @@ func TestReference(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(file); err != nil || string(got) != want {
-		t.Errorf("docs/API.md is not what openapi.json says: run make generate (%v)", err)
+		t.Errorf("docs/reference/api.md is not what openapi.json says: run make generate (%v)", err)
 	}
 }
 
@@ -87,7 +87,7 @@ func (d doc) markdown() string {
 		}
 	}
 	say("# HTTP API\n\n`make generate` makes this page from the OpenAPI document, which each node serves at `/v1/openapi.json`.")
-	say("Send a token as `Authorization: Bearer TOKEN`. The [README](../README.md) has examples for curl, Python and Go.\n\n%s", object(d.at("info"))["description"])
+	say("Send a token as `Authorization: Bearer TOKEN`. The [guide](../guide/http.md) has examples.\n\n%s", object(d.at("info"))["description"])
 	for _, p := range sorted(d["paths"]) {
 		for _, method := range sorted(d.at("paths", p)) {
 			op := object(d.at("paths", p, method))

@@ -45,6 +45,8 @@ func (Protocol) Routes() []api.Route {
 		{Method: get, Pattern: "/v1/tokens", Guard: api.Observe, Handle: handler(call.listTokens, "after")},
 		{Method: get, Pattern: "/v1/settings", Guard: api.Signed, Handle: handler(call.settingScope)},
 		{Method: post, Pattern: "/v1/settings", Guard: api.Signed, Write: true, Handle: handler(call.putSetting)},
+		retiredTokenRoute(post, "/v1/tokens", "create", get),
+		retiredTokenRoute(del, "/v1/tokens/{id}", "revoke", ""),
 
 		// Namespaces.
 		{
