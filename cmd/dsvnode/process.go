@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/version"
 )
 
 // hangups are the SIGHUPs that this process gets: from log rotation, a service
@@ -46,10 +44,4 @@ func identityFlags(c *cobra.Command, f *identity.Files) {
 func telemetryFlags(c *cobra.Command, t *config.TelemetryConfig) {
 	c.Flags().StringVar(&t.LogLevel, "log-level", envOr("DSV_LOG_LEVEL", t.LogLevel), "debug, info, warn or error")
 	c.Flags().StringVar(&t.LogFormat, "log-format", envOr("DSV_LOG_FORMAT", t.LogFormat), "json or text")
-}
-
-func versionCommand() *cobra.Command {
-	return &cobra.Command{Use: "version", Short: "Print the build", Args: cobra.NoArgs, Run: func(cmd *cobra.Command, _ []string) {
-		fmt.Fprintln(cmd.OutOrStdout(), version.Software())
-	}}
 }

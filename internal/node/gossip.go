@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/gossip"
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
-	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/version"
@@ -83,32 +80,6 @@ func (n *Node) compareDigests(rep *replica.Replica) {
 	n.alarms.set("digests", strings.Join(found, "; "))
 }
 
-// alarms are the problems that there are now, by their causes. Those are a few fixed words.
-type alarms struct{ of sync.Map }
-
-// set says what is wrong with a cause, "" if nothing is. It reports whether that is a new alarm.
-func (a *alarms) set(cause, alarm string) (raised bool) {
-	if alarm == "" {
-		a.of.Delete(cause)
-		return false
-	}
-	before, _ := a.of.Swap(cause, alarm)
-	return before != alarm
-}
-
-func (a *alarms) has(cause string) bool {
-	_, ok := a.of.Load(cause)
-	return ok
-}
-
-func (a *alarms) all() (list []string) {
-	for _, alarm := range a.of.Range {
-		list = append(list, alarm.(string))
-	}
-	slices.Sort(list)
-	return list
-}
-
 // said returns what another node told last of its copy, or nil.
 func (n *Node) said(id dsv.NodeID) *wire.Info {
 	i, _ := n.heard.Load(id)
@@ -135,57 +106,3 @@ func (n *Node) hint(path dsv.Path) (f dsv.Found, offset int64) {
 	}
 	return dsv.Found{Namespace: x.Namespace, Key: x.Key, Version: x.Version, State: dsv.VersionCurrent, ValidFrom: dsv.TimeOf(x.ValidFromUs), FromHint: true}, x.Offset
 }
-
-// probe gives the coordinator what Status shows of the rest of the node.
-type probe struct{ n *Node }
-
-func (p probe) Alarms() []string {
-	list := append(p.n.alarms.all(), p.n.keepers.Alarms()...)
-	if wait := p.n.others(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(wait) > 0 {
-		list = append(list, replica.EmptyDisk(p.n.cfg.Quorum.K, wait...))
-	}
-	return list
-}
-
-func (p probe) Warnings() (list []string) {
-	list = slices.DeleteFunc(lists.Map(p.n.ends(), identity.End.Warning), func(w string) bool { return w == "" })
-	if w := p.n.refusal(); w != "" {
-		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
-	}
-	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
-		list = append(list, "this node may not delete old records, so the log grows unless another one may: "+o.rep.MayNotTrim())
-	}
-	return list
-}
-
-func (p probe) Self() dsv.MemberStatus {
-	var i wire.Info
-	p.n.describe(&i)
-	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software()}
-	peer.SetStatus(&m, &i)
-	return m
-}
-
-func (p probe) Members() (out []dsv.MemberStatus) {
-	for _, c := range p.n.members() {
-		if c.ID == p.n.cfg.Node.ID {
-			continue
-		}
-		m := p.n.gossip.Member(c.ID)
-		s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
-			RTT: dsv.MillisOf(p.n.pool.RTT(c.ID)), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
-		o, said := p.n.opened.Load(), p.n.said(c.ID)
-		if said != nil {
-			s.Position, s.Lag = said.Position, 0
-		}
-		for _, ps := range said.GetPositions() {
-			if o != nil && int(ps.Partition) < o.rep.Partitions() {
-				s.Lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
-			}
-		}
-		out = append(out, s)
-	}
-	return out
-}
-
-func (p probe) Keepers() []dsv.KeeperStatus { return p.n.keepers.Status() }

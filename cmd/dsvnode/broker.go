@@ -8,26 +8,6 @@ import (
 	"github.com/dsvault/dsv/internal/node"
 )
 
-func keeperCommand(h hangups) *cobra.Command {
-	cfg := config.DefaultKeeperConfig()
-	c := &cobra.Command{
-		Use:   "keeper",
-		Short: "Run a keeper: it holds, in memory only, one share of each node's root key",
-		Long: "Run a keeper: it holds, in memory only, one share of each node's root key. It needs no argument: its identity comes\n" +
-			"from the SPIFFE Workload API if SPIFFE_ENDPOINT_SOCKET is set, or else from ca.crt, tls.crt and tls.key in the folder where\n" +
-			"it is started or in /etc/dsv.",
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return node.RunKeeper(cmd.Context(), cfg, h)
-		},
-	}
-	c.Flags().StringVar(&cfg.Listen, "listen", envOr("DSV_KEEPER_LISTEN", cfg.Listen), "address to listen on")
-	c.Flags().StringVar(&cfg.InsecureShares, "insecure-shares-dir", "", "keep the shares in this folder too, over a restart: whoever copies it from enough keepers has the root keys")
-	identityFlags(c, &cfg.Identity)
-	telemetryFlags(c, &cfg.Telemetry)
-	return c
-}
-
 func brokerCommand(h hangups) *cobra.Command {
 	cfg := config.DefaultBrokerConfig()
 	plain := false

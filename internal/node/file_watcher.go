@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"reflect"
 	"time"
@@ -87,32 +86,4 @@ func (n *Node) sameKey(path string, inUse dsv.Secret) error {
 		return nil
 	}
 	return fmt.Errorf("%s has changed since this node started. If it has the key that dsvctl nodes new-key has made for this node, or mends a wrong one, restart the node. Else put the earlier key back", path)
-}
-
-func reload(ids ...*identity.Identity) error {
-	var errs []error
-	for _, id := range ids {
-		if id != nil {
-			_, err := id.Reload()
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// OnHangup calls reload at each SIGHUP until ctx ends. A process never ends from one: a
-// node or a keeper would lose what it holds in memory only.
-func OnHangup(ctx context.Context, hangups <-chan os.Signal, log *slog.Logger, reload func() error) {
-	for {
-		select {
-		case <-hangups:
-			if err := reload(); err != nil {
-				log.Error("SIGHUP received: what has a fault was not reloaded and stays as it was", "err", err)
-			} else {
-				log.Info("SIGHUP received: the files were read again")
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
 }
