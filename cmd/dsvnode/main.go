@@ -43,8 +43,22 @@ func run() int {
 }
 
 func newRoot(h hangups) *cobra.Command {
-	root := &cobra.Command{Use: "dsvnode", Short: "The processes of a DSV cluster", SilenceUsage: true, SilenceErrors: true}
+	root := &cobra.Command{
+		Use:           "dsvnode",
+		Short:         "The processes of a DSV cluster",
+		Version:       versionText(),
+		SilenceUsage:  true,
+		SilenceErrors: true,
+	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return dsv.Invalid("", err.Error()) })
-	root.AddCommand(serveCommand(h), bootstrapCommand(), keeperCommand(h), brokerCommand(h), devCommand(h), probeCommand(), versionCommand())
+	root.AddCommand(
+		serveCommand(h),
+		bootstrapCommand(),
+		keeperCommand(h),
+		brokerCommand(h),
+		devCommand(h),
+		probeCommand(),
+		versionCommand(),
+	)
 	return root
 }

@@ -19,7 +19,7 @@ func serveCommand(h hangups) *cobra.Command {
 		Short: "Run a node",
 		Long: "Run a node. It answers 503 and says why until it has collected its root key from the keepers,\n" +
 			"opened its store and joined the log. On its first start it makes that key, as `dsvnode bootstrap` does.\n" +
-			"Variables DSV_* override the file (docs/OPERATIONS.md).",
+			"Variables DSV_* override the file (docs/reference/configuration.md).",
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error {
 		if check {
@@ -27,6 +27,7 @@ func serveCommand(h hangups) *cobra.Command {
 			return nil
 		}
 		world.Hangups = h
+		world.UnpatchedBadger = !node.Badger().Patched
 		world.Config = func() (config.Config, error) { return config.Load(file, os.LookupEnv) }
 		return node.Serve(cmd.Context(), cfg, world)
 	})

@@ -5,11 +5,22 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/version"
 )
 
 func versionCommand() *cobra.Command {
-	return &cobra.Command{Use: "version", Short: "Print the build", Args: cobra.NoArgs, Run: func(cmd *cobra.Command, _ []string) {
-		fmt.Fprintln(cmd.OutOrStdout(), version.Software())
-	}}
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version of DSV, and which Badger it has",
+		Args:  cobra.NoArgs,
+		Run: func(cmd *cobra.Command, _ []string) {
+			fmt.Fprintln(cmd.OutOrStdout(), versionText())
+		},
+	}
+}
+
+// versionText has one line about DSV, and one about its storage engine.
+func versionText() string {
+	return version.Software() + "\n" + node.Badger().String()
 }

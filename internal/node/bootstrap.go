@@ -10,69 +10,81 @@ import (
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// keepersLook is how long Bootstrap asks for a root key that exists already.
-const keepersLook = 5 * time.Second
+// existingKeyTimeout is how long Bootstrap asks the keepers for a root key that exists already.
+const existingKeyTimeout = 5 * time.Second
 
-// Bootstrap is the first start of a node: it makes the node's root key, gives every keeper
-// its share and returns. It writes no file. Nothing changes if the node has a root key, so it
-// may run before each start of `dsvnode serve`. It fails with
+// Bootstrap makes the root key of a new node, gives every keeper its share, and returns. It writes no file. It changes
+// nothing if the node has a root key, so it may run before each start of `dsvnode serve`. It fails with
 // dsv.ErrBootstrapKeeperUnreachable if it does not reach every keeper.
 func Bootstrap(ctx context.Context, cfg config.Config, world World) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
 	}
-	defer n.keepers.Close()
-	opt, err := n.obtainOptions()
+	keepers := n.key.keepers
+	defer keepers.Close()
+	opt, err := n.dir.obtainOptions()
 	if err != nil {
 		return err
 	}
 	if opt.New() {
-		root, _, err := n.keepers.Obtain(ctx, opt)
-		if err == nil {
-			root.Wipe()
+		root, _, err := keepers.Obtain(ctx, opt)
+		if err != nil {
+			return err
 		}
-		return err
+		root.Wipe()
+		return nil
 	}
-	look, cancel := context.WithTimeout(ctx, keepersLook)
+
+	attempt, cancel := context.WithTimeout(ctx, existingKeyTimeout)
 	defer cancel()
-	root, _, err := n.keepers.Obtain(look, opt)
+	root, _, err := keepers.Obtain(attempt, opt)
 	switch {
 	case err == nil:
 		root.Wipe()
 		n.log.Info("nothing to do: this node has a root key, and the keepers hold it")
+		return nil
 	case ctx.Err() == nil && dsv.CodeOf(err) == dsv.CodeSealed:
-		// No error: `dsvnode serve` must start, or people cannot unseal it.
-		n.log.Warn("nothing was changed: this node has data under a root key that the keepers do not give back now. " +
-			"`dsvnode serve` waits for them. If they have lost their shares, ask the people to unseal this node: `dsvctl unseal`")
-		err = nil
+		// This is no error: `dsvnode serve` must start, or the custodians could not unseal the node.
+		n.log.Warn("nothing was changed: the keepers do not give back this node's root key now. " +
+			"If they have lost their shares, run `dsvctl unseal`: see docs/runbooks/node-sealed.md")
+		return nil
 	}
 	return err
 }
 
-// BootstrapLimits reads how long a node without a root key tries to reach each keeper. Where
-// a DSV_ variable is not set, the matching variable of SPIKE (github.com/spiffe/spike) is used.
+// The variables of BootstrapLimits. Where DSV's is not set, that of SPIKE (github.com/spiffe/spike) is used.
+var (
+	timeoutVariables  = []string{"DSV_BOOTSTRAP_KEEPER_TIMEOUT", "SPIKE_BOOTSTRAP_KEEPER_TIMEOUT"}
+	attemptsVariables = []string{"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES", "SPIKE_BOOTSTRAP_KEEPER_MAX_RETRIES"}
+)
+
+// BootstrapLimits reads how long a node without a root key tries to reach each keeper. The error lists every fault.
 func BootstrapLimits(env config.Env) (keeper.Limits, error) {
-	f, l := &config.Faults{}, keeper.DefaultLimits
-	read := func(names []string, parse func(string) bool, want string) {
-		for _, name := range names {
-			if v, ok := env(name); ok {
-				if !parse(v) {
-					f.Add(name, "%q must be %s", v, want)
-				}
-				return
-			}
+	limits := keeper.DefaultLimits
+	faults := &config.Faults{}
+	var err error
+	if name, value, ok := lookupFirst(env, timeoutVariables); ok {
+		limits.Timeout, err = time.ParseDuration(value)
+		if err != nil || limits.Timeout < 100*time.Millisecond || limits.Timeout > 24*time.Hour {
+			faults.Add(name, "%q must be a duration of 100ms to 24h, such as 30s", value)
 		}
 	}
-	read([]string{"DSV_BOOTSTRAP_KEEPER_TIMEOUT", "SPIKE_BOOTSTRAP_KEEPER_TIMEOUT"}, func(v string) (ok bool) {
-		var err error
-		l.Timeout, err = time.ParseDuration(v)
-		return err == nil && l.Timeout >= 100*time.Millisecond && l.Timeout <= 24*time.Hour
-	}, "a duration of 100ms to 24h, such as 30s")
-	read([]string{"DSV_BOOTSTRAP_KEEPER_MAX_RETRIES", "SPIKE_BOOTSTRAP_KEEPER_MAX_RETRIES"}, func(v string) bool {
-		var err error
-		l.Attempts, err = strconv.Atoi(v)
-		return err == nil && l.Attempts >= 1 && l.Attempts <= 100
-	}, "a whole number of 1 to 100")
-	return l, f.Err("environment", "")
+	if name, value, ok := lookupFirst(env, attemptsVariables); ok {
+		limits.Attempts, err = strconv.Atoi(value)
+		if err != nil || limits.Attempts < 1 || limits.Attempts > 100 {
+			faults.Add(name, "%q must be a whole number of 1 to 100", value)
+		}
+	}
+	return limits, faults.Err("environment", "")
+}
+
+// lookupFirst returns the first of the named variables that is set.
+func lookupFirst(env config.Env, names []string) (name, value string, ok bool) {
+	for _, name := range names {
+		if value, ok := env(name); ok {
+			return name, value, true
+		}
+	}
+	return "", "", false
 }

@@ -21,7 +21,12 @@ func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.S
 	if err != nil {
 		return err
 	}
-	b, err := StartBroker(id, commitlog.BrokerConfig{Listen: cfg.Listen, Advertise: cfg.Advertise, DataDir: cfg.DataDir, Logger: log})
+	b, err := StartBroker(id, commitlog.BrokerConfig{
+		Listen:    cfg.Listen,
+		Advertise: cfg.Advertise,
+		DataDir:   cfg.DataDir,
+		Logger:    log,
+	})
 	if err != nil {
 		return err
 	}
@@ -29,7 +34,7 @@ func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.S
 		go id.Watch(ctx, log)
 	}
 	log.Info("broker listening", "addrs", b.Addrs())
-	OnHangup(ctx, hangups, log, func() error { return reload(id) })
+	OnHangup(ctx, hangups, log, func() error { return reloadIdentities(id) })
 	return b.Close()
 }
 
@@ -39,7 +44,7 @@ func StartBroker(id *identity.Identity, bc commitlog.BrokerConfig) (*commitlog.B
 		bc.Room = brokerRoom(bc.DataDir, bc.Logger)
 	}
 	if id != nil {
-		bc.TLS = id.ServerTLS(only(identity.RoleNode, identity.RoleOperator))
+		bc.TLS = id.ServerTLS(onlyRoles(identity.RoleNode, identity.RoleOperator))
 		bc.Manages = func(cs *tls.ConnectionState) bool {
 			who, err := identity.PeerID(cs)
 			return err == nil && who.Role == identity.RoleOperator
@@ -57,9 +62,11 @@ func brokerRoom(dir string, log *slog.Logger) func() bool {
 	return func() bool {
 		free, err := disk.Free(dir)
 		now := err == nil && free < brokerFloor
-		switch was := full.Swap(now); {
+		was := full.Swap(now)
+		switch {
 		case now && !was:
-			log.Error("the disk is full: no records are taken until there is room", "dir", dir, "free", free, "floor", brokerFloor)
+			log.Error("the disk is full: no records are taken until there is room",
+				"dir", dir, "free", free, "floor", brokerFloor)
 		case was && !now:
 			log.Info("there is room again: records are taken", "dir", dir)
 		}

@@ -1,94 +1,146 @@
 package node
 
 import (
+	"bytes"
 	"context"
-	"crypto/tls"
 	"errors"
+	"fmt"
+	"log/slog"
 	"os"
-	"path/filepath"
-	"slices"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
-// The people's shares of the root key lie beside the store, and belong into its backups.
-func (n *Node) sharesFile() string { return filepath.Join(n.cfg.Node.DataDir, "people.shares") }
+// custodians keeps the key custodians' shares of the root key up to date. With those shares they unseal a node whose
+// keepers have lost theirs. The shares lie encrypted beside the store, and are part of its backups.
+type custodians struct {
+	cluster   string
+	node      dsv.NodeID
+	groupFile string // keys.people: the custodians' public keys; may be empty
+	dir       *dataDir
+	gate      *people.Gate // takes the shares that custodians hand in
+	log       *slog.Logger
 
-// ownShares reads that file for a backup. It refuses the shares of another key, with which nobody could open the backup.
-func (n *Node) ownShares() ([]byte, error) {
-	shares, err := people.ReadFile(n.sharesFile())
-	if errors.Is(n.sameDisk(), errOtherDisk) {
+	group   atomic.Value // a string, see activeGroup
+	renewal lastError
+}
+
+func newCustodians(cfg config.Config, dir *dataDir, keepers *keeper.Client, log *slog.Logger) *custodians {
+	return &custodians{
+		cluster:   cfg.Cluster.ID,
+		node:      cfg.Node.ID,
+		groupFile: cfg.Keys.People,
+		dir:       dir,
+		gate:      &people.Gate{File: dir.sharesFile(), Cluster: cfg.Cluster.ID, Keepers: keepers, Log: log},
+		log:       log,
+	}
+}
+
+// activeGroup returns which custodians can unseal the node, in the form of dsv.MemberStatus.People. It is empty
+// before the first refresh.
+func (c *custodians) activeGroup() string {
+	group, _ := c.group.Load().(string)
+	return group
+}
+
+// importShares copies the shares out of the backup from which a new node restores, since the store will be under
+// that backup's root key. It makes opt and the gate expect that key. Without such a backup it does nothing.
+func (c *custodians) importShares(opt *keeper.ObtainOptions) error {
+	if c.dir.memory || exists(c.dir.checkFile()) {
+		return nil // The node has a root key, and the shares that it has are the ones that open its store.
+	}
+	backup := c.dir.backupFile()
+	f, err := os.Open(backup)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	header, err := recovery.NewReader(f)
+	if err != nil {
+		return fmt.Errorf("%s: %w", backup, err)
+	}
+	if header.ClusterID != c.cluster || header.Node != c.node {
+		return fmt.Errorf("%s is of node %s of cluster %s, and this is node %s of cluster %s",
+			backup, header.Node, header.ClusterID, c.node, c.cluster)
+	}
+
+	have, _ := os.ReadFile(c.dir.sharesFile())
+	if bytes.Equal(have, header.Shares) {
+		return nil // A second import would make the gate forget what custodians have handed in since the first.
+	}
+	if err := identity.WriteWhole(c.dir.sharesFile(), header.Shares, 0o600); err != nil {
+		return err
+	}
+	opt.Known, err = people.RootCheck(c.dir.sharesFile())
+	c.gate.Wait(opt.Known)
+	return err
+}
+
+// exportShares returns the shares for a backup. It refuses shares with which nobody could open that backup.
+func (c *custodians) exportShares() ([]byte, error) {
+	shares, err := people.ReadFile(c.dir.sharesFile())
+	if errors.Is(c.dir.sameDisk(), errOtherDisk) {
 		return nil, errOtherDisk
-	} else if err == nil && n.people.Load() == dsv.Nobody {
+	}
+	if err == nil && c.activeGroup() == dsv.Nobody {
 		return nil, errors.New("the node has too few of them: dsvctl status says what to do")
 	}
 	return shares, err
 }
 
-// apiTLS returns the TLS configuration of the API port. A client that asks for the people or rescue
-// protocol gets the node's certificate, because the API may use a different one. If both identities
-// name this node, it gets the certificate from the files.
-func (n *Node) apiTLS() *tls.Config {
-	api, own := n.apiID.HTTPServerTLS(), n.id.HTTPServerTLS()
-	if n.cfg.Foreign(n.apiID.ID()) == "" {
-		own = n.apiID.HTTPServerTLS()
-	}
-	own.NextProtos = []string{people.Protocol, recovery.Protocol}
-	api.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		if slices.ContainsFunc(hello.SupportedProtos, func(p string) bool { return slices.Contains(own.NextProtos, p) }) {
-			return own, nil
-		}
-		return nil, nil
-	}
-	return api
-}
-
-// givePeople gives the people their shares of the root key before the node serves. A node that remembers
-// no key yet waits for room on its disk, and does not go on without: nobody else could open it.
-func (n *Node) givePeople(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
+// issueShares writes the shares of root before the node serves. known is the key that the data directory remembers.
+// If it is nil, the shares are required, since nothing else could unseal the node: issueShares then waits for room
+// on the disk, and returns any other failure.
+func (c *custodians) issueShares(ctx context.Context, known *keeper.Check, root *keeper.Root) error {
 	switch {
-	case n.world.Memory:
+	case c.dir.memory:
 		return nil
-	case n.cfg.Keys.People == "":
-		n.log.Warn("keys.people is not set: when no keeper has the root key, only people who got shares earlier can open this node")
+	case c.groupFile == "":
+		c.log.Warn("keys.people is not set: when no keeper has the root key, " +
+			"only people who got shares earlier can open this node")
 	case known == nil:
-		if err := n.withRoom(ctx, func() error { return n.renewPeople(root) }); err != nil {
+		if err := c.dir.withRoom(ctx, func() error { return c.renew(root) }); err != nil {
 			return err
 		}
 	}
-	n.keepPeople(root)
+	c.refresh(root)
 	return nil
 }
 
-// keepPeople renews the people's shares if their file has changed, and notes for status how that went.
-// It logs a fault once.
-func (n *Node) keepPeople(root *keeper.Root) {
-	if err := n.renewPeople(root); err == nil {
-		n.fileFaults.set("people", "")
-	} else if n.fileFaults.set("people", err.Error()) {
-		n.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
+// refresh calls renew, and records the outcome for status. It logs a lasting failure once.
+func (c *custodians) refresh(root *keeper.Root) {
+	err := c.renew(root)
+	if c.renewal.set(err) {
+		c.log.Error("the people's shares of the root key are not renewed; this is tried again", "err", err)
 	}
-	n.people.Store(people.InForce(n.sharesFile(), root))
+	c.group.Store(people.InForce(c.dir.sharesFile(), root))
 }
 
-func (n *Node) renewPeople(root *keeper.Root) error {
-	if n.cfg.Keys.People == "" {
+// renew writes new shares of root, unless the present ones are for the group in groupFile.
+func (c *custodians) renew(root *keeper.Root) error {
+	if c.groupFile == "" {
 		return nil
 	}
-	g, err := config.ReadPeople(n.cfg.Keys.People)
-	if err == nil {
-		err = os.MkdirAll(n.cfg.Node.DataDir, 0o700)
-	}
+	group, err := config.ReadPeople(c.groupFile)
 	if err != nil {
 		return err
 	}
-	written, err := people.Renew(n.sharesFile(), n.cfg.Cluster.ID, n.cfg.Node.ID, root, g, n.sameDisk)
+	if err := c.dir.create(); err != nil {
+		return err
+	}
+	written, err := people.Renew(c.dir.sharesFile(), c.cluster, c.node, root, group, c.dir.sameDisk)
 	if written && err == nil {
-		n.log.Info("people have shares of the root key", "needed", g.Need, "people", len(g.People), "file", n.sharesFile())
+		c.log.Info("people have shares of the root key",
+			"needed", group.Need, "people", len(group.People), "file", c.dir.sharesFile())
 	}
 	return err
 }

@@ -61,25 +61,25 @@ func TestLostCheckFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			opt, err := n.obtainOptions()
+			opt, err := n.dir.obtainOptions()
 			if err != nil {
 				t.Fatal(err)
 			}
 			if opt.NewDirectory { // a dead link stands where the store belongs
-				if err := errors.Join(os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.storeDir())); err != nil {
+				if err := errors.Join(os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.dir.storeDir())); err != nil {
 					t.Fatal(err)
 				}
-				defer os.Remove(n.storeDir())
+				defer os.Remove(n.dir.storeDir())
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			err = n.unseal(ctx, opt)
 			cancel()
 			n.wg.Wait()
-			if n.root != nil { // a node that cannot open its store may go on, and renew the people's shares
-				n.keepPeople(n.root)
-				n.root.Derive("it panics if the key is wiped").Wipe()
+			if n.key.root != nil { // a node that cannot open its store may go on, and renew the people's shares
+				n.custodians.refresh(n.key.root)
+				n.key.root.Derive("it panics if the key is wiped").Wipe()
 			}
-			n.keepers.Close()
+			n.key.keepers.Close()
 			return err
 		}
 		dir := filepath.Join(t.TempDir(), "data")
@@ -149,20 +149,20 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 				}
 				n, e := New(cfg, World{Insecure: true, Dial: network.DialFrom("n1"), LogKey: key, GossipKey: key, MemberKey: key})
 				must(e)
-				opt, e := n.obtainOptions()
-				must(errors.Join(e, os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.storeDir())))
+				opt, e := n.dir.obtainOptions()
+				must(errors.Join(e, os.MkdirAll(dir, 0o700), os.Symlink("nowhere/store", n.dir.storeDir())))
 				before()
 				ctx, cancel := context.WithCancel(t.Context())
 				err = n.unseal(ctx, opt)
 				after()
-				_ = n.renewPeople(n.root) // as if it had looked at the directory just before
-				if shares, _ := n.ownShares(); shares != nil && want != "" {
+				_ = n.custodians.renew(n.key.root) // as if it had looked at the directory just before
+				if shares, _ := n.custodians.exportShares(); shares != nil && want != "" {
 					t.Error("a backup would get the shares of another key")
 				}
 				time.Sleep(time.Minute)
 				cancel()
 				n.wg.Wait()
-				n.keepers.Close()
+				n.key.keepers.Close()
 				alarms = n.alarms.all()
 			})
 			return alarms, err

@@ -1,206 +1,115 @@
 package node
 
 import (
-	"bytes"
-	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
-	"syscall"
-	"time"
 
-	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/sleep"
-	"github.com/dsvault/dsv/internal/state"
-	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/store/badger"
 )
 
-// A node has its store and the check of its root key in its data directory.
-func (n *Node) storeDir() string  { return filepath.Join(n.cfg.Node.DataDir, "store") }
-func (n *Node) checkFile() string { return filepath.Join(n.cfg.Node.DataDir, "root.check") }
+// The entries of a data directory.
+const (
+	storeName   = "store"
+	checkName   = "root.check"    // identifies the root key, and reveals nothing of it
+	sharesName  = "people.shares" // the custodians' encrypted shares of the root key
+	keepersName = "keepers.yaml"  // the keepers of the last `dsvctl keepers reshare`
+	retiredName = "retired"       // the store, check and shares of the previous root key, during a rotation
+	movingName  = "retired.part"  // the same while they are moved there
+)
 
-// backupFile is a backup that a new node begins with: dsvctl backup get puts it there.
-func (n *Node) backupFile() string { return filepath.Join(n.cfg.Node.DataDir, recovery.RestoreFile) }
+// dataDir lays out a node's data directory, and guards the writes to it against a full disk and against another
+// disk that is mounted in its place.
+type dataDir struct {
+	path    string
+	memory  bool  // the node has no directory, see World.Memory
+	floor   int64 // free bytes below which the node takes no new writes
+	ballast int64 // bytes that the store reserves for a full disk
+	seal    *seal // tells callers when the node waits for room
+	log     *slog.Logger
 
-func exists(path string) bool { _, err := os.Stat(path); return err == nil }
-
-// openStore opens the store with a key that is derived from root. If the disk is full, it waits for room.
-func (n *Node) openStore(ctx context.Context, root *keeper.Root) (store.Backend, error) {
-	if n.world.Memory {
-		return badger.OpenMemory(), nil
-	}
-	opt := badger.Options{Dir: n.storeDir(), EncryptionKey: root.Derive("store"), Logger: n.log,
-		FreeFloor: int64(n.cfg.Limits.FreeFloorBytes), Ballast: int64(n.cfg.Limits.BallastBytes)}
-	defer opt.EncryptionKey.Wipe()
-	var st *badger.Store
-	err := n.withRoom(ctx, func() (err error) {
-		st, err = badger.Open(opt)
-		return err
-	})
-	if err != nil {
-		return nil, err
-	}
-	return st, nil
+	key *keeper.Check // of the root key in use; nil before bind
 }
 
-// copies puts the backup into the store if there is one, and lets others ask for copies of it from
-// then on.
-func (n *Node) copies(ctx context.Context, o *opened) (recovery.Source, error) {
-	s := recovery.Source{NextLog: n.tellNextLog, Follows: func() bool { return !n.noLog.Load() }, Store: o.store, ClusterID: n.cfg.Cluster.ID, Partitions: n.cfg.Log.Partitions, Backup: recovery.Backup{Cluster: n.cfg.Cluster.Name, Node: n.cfg.Node.ID, Key: o.backupKey, Member: n.memberKey,
-		Shares: n.ownShares}, Backups: make(chan struct{}, 2)}
-	if !n.world.Memory && exists(n.backupFile()) {
-		n.seal("reading the backup that it begins with")
-		if err := n.withRoom(ctx, func() error { return recovery.Restore(ctx, n.backupFile(), o.store, o.backupKey) }); err != nil {
-			return s, err
-		}
-		if err := os.Remove(n.backupFile()); err != nil {
-			return s, err
-		}
-	}
-	n.source.Store(&s)
-	return s, nil
+func (d *dataDir) storeDir() string    { return filepath.Join(d.path, storeName) }
+func (d *dataDir) checkFile() string   { return filepath.Join(d.path, checkName) }
+func (d *dataDir) sharesFile() string  { return filepath.Join(d.path, sharesName) }
+func (d *dataDir) keepersFile() string { return filepath.Join(d.path, keepersName) }
+func (d *dataDir) retiredDir() string  { return filepath.Join(d.path, retiredName) }
+func (d *dataDir) movingDir() string   { return filepath.Join(d.path, movingName) }
+
+// backupFile is the backup from which a new node restores its store. `dsvctl backup get` puts it there.
+func (d *dataDir) backupFile() string { return filepath.Join(d.path, recovery.RestoreFile) }
+
+// create makes the directory if it does not exist.
+func (d *dataDir) create() error { return os.MkdirAll(d.path, 0o700) }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
-// takeShares takes the people's shares of the root key from the backup that a new node begins with:
-// the store will be under that key.
-func (n *Node) takeShares(opt *keeper.ObtainOptions) error {
-	if n.world.Memory || exists(n.checkFile()) {
-		return nil // it has them, or began without the backup: those that it has open its store
-	}
-	f, err := os.Open(n.backupFile())
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	h, err := recovery.NewReader(f)
-	if err != nil {
-		return fmt.Errorf("%s: %w", n.backupFile(), err)
-	}
-	if h.ClusterID != n.cfg.Cluster.ID || h.Node != n.cfg.Node.ID {
-		return fmt.Errorf("%s is of node %s of cluster %s, and this is node %s of cluster %s", n.backupFile(), h.Node, h.ClusterID, n.cfg.Node.ID, n.cfg.Cluster.ID)
-	}
-	if have, _ := os.ReadFile(n.sharesFile()); bytes.Equal(have, h.Shares) {
-		return nil // the gate keeps what people have given since
-	}
-	if err := identity.WriteWhole(n.sharesFile(), h.Shares, 0o600); err != nil {
-		return err
-	}
-	opt.Known, err = people.RootCheck(n.sharesFile())
-	n.gate.Wait(opt.Known)
-	return err
-}
-
-// obtainOptions returns what the data directory says of the root key.
-func (n *Node) obtainOptions() (opt keeper.ObtainOptions, err error) {
-	if n.world.Memory {
+// obtainOptions reads which root key the directory belongs to, or that it is new and which key it had before.
+func (d *dataDir) obtainOptions() (keeper.ObtainOptions, error) {
+	if d.memory {
 		return keeper.ObtainOptions{NewDirectory: true}, nil
 	}
-	check, err := keeper.ReadCheck(n.checkFile())
+	var opt keeper.ObtainOptions
+	check, err := keeper.ReadCheck(d.checkFile())
 	switch {
 	case err == nil:
 		opt.Known = &check
 	case !errors.Is(err, os.ErrNotExist):
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
-	entries, err := os.ReadDir(n.storeDir())
+
+	entries, err := os.ReadDir(d.storeDir())
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return opt, fmt.Errorf("node.data_dir: %w", err)
 	}
-	opt.NewDirectory = len(entries) == 0 && !exists(n.backupFile())
+	opt.NewDirectory = len(entries) == 0 && !exists(d.backupFile())
 	if opt.Known == nil && !opt.NewDirectory {
-		// Else the keepers could give it another key, and the people would get shares of that
-		// one in place of the only ones that open the store.
-		opt.Known, err = people.RootCheck(n.sharesFile())
+		// The custodians' shares identify the key, too. Without them the node could take another key from the
+		// keepers, and overwrite the only shares that open its store.
+		opt.Known, err = people.RootCheck(d.sharesFile())
 		return opt, err
 	}
 	if !opt.New() {
 		return opt, nil
 	}
-	old, err := keeper.ReadCheck(filepath.Join(n.retiredDir(), filepath.Base(n.checkFile())))
-	if opt.Retired = &old; err != nil {
-		opt.Retired, err = people.RootCheck(filepath.Join(n.retiredDir(), filepath.Base(n.sharesFile())))
-	}
+	opt.Retired, err = d.retiredKey()
 	return opt, err
 }
 
-// remember stores the check of the root key for the next start, unless it is the known one.
-// If the disk is full, it waits for room.
-func (n *Node) remember(ctx context.Context, known *keeper.Check, c keeper.Check) error {
-	if known != nil && *known == c {
-		return nil
+// retiredKey returns the check of the root key that a rotation has retired, or nil if there is none.
+func (d *dataDir) retiredKey() (*keeper.Check, error) {
+	check, err := keeper.ReadCheck(filepath.Join(d.retiredDir(), checkName))
+	if err != nil {
+		return people.RootCheck(filepath.Join(d.retiredDir(), sharesName))
 	}
-	return n.withRoom(ctx, func() error {
-		err := os.MkdirAll(n.cfg.Node.DataDir, 0o700)
-		if err == nil {
-			err = keeper.WriteCheck(n.checkFile(), c, n.sameDisk)
-		}
-		if errors.Is(err, syscall.ENOSPC) && known != nil && known.Value == c.Value {
-			return nil // only the generation is newer, which the next start can store as well
-		}
-		if err != nil {
-			return fmt.Errorf("node.data_dir: %w", err)
-		}
-		return nil
-	})
+	return &check, nil
 }
 
 // errOtherDisk keeps a node from writing its root key over the only files that open a store.
-var errOtherDisk = errors.New("node.data_dir has the files of another root key now, as when a disk is mounted there too late. This node leaves them alone. Before you restart it, see \"A disk was not mounted\" in docs/OPERATIONS.md")
+var errOtherDisk = errors.New("node.data_dir now has the files of another root key, as when a disk is mounted late. " +
+	"Before you restart this node, see docs/runbooks/disk-not-mounted.md")
 
-// sameDisk returns an error unless the data directory is new, or under the root key that this node has.
-func (n *Node) sameDisk() error {
-	if n.root == nil {
+// bind tells sameDisk which root key the node uses. It must be called before other goroutines use the key.
+func (d *dataDir) bind(key keeper.Check) { d.key = &key }
+
+// sameDisk returns errOtherDisk if the directory now belongs to another root key than the one in use, and another
+// error if it cannot tell. Before bind it returns nil.
+func (d *dataDir) sameDisk() error {
+	if d.key == nil {
 		return nil
 	}
-	now, err := n.obtainOptions()
-	if err == nil && now.Known != nil && now.Known.Value != n.root.Check().Value {
+	now, err := d.obtainOptions()
+	if err == nil && now.Known != nil && now.Known.Value != d.key.Value {
 		return errOtherDisk
-	}
-	return err
-}
-
-// roomRetry is the pause between two attempts while the disk is full.
-const roomRetry = 10 * time.Second
-
-// withRoom calls f, which writes to the data directory, and again while it fails because the disk is full.
-func (n *Node) withRoom(ctx context.Context, f func() error) error {
-	for {
-		err := n.sameDisk()
-		if err == nil {
-			err = f()
-		}
-		if errors.Is(err, store.ErrFailed) || !errors.Is(err, store.ErrDiskFull) && !errors.Is(err, syscall.ENOSPC) { // room does not mend a store that has failed
-			return err
-		}
-		n.log.Error("the disk is full; the node starts once there is room", "err", err)
-		n.seal("the disk is full: " + err.Error())
-		if !sleep.For(ctx, roomRetry) {
-			return ctx.Err()
-		}
-	}
-}
-
-// damaged adds to the error of a store that cannot be used what to do about it. All nodes can
-// have the same fault at once, for example after an upgrade. Then no other copy of the data
-// exists.
-func (n *Node) damaged(err error) error {
-	if errors.Is(err, store.ErrVersion) {
-		return fmt.Errorf("%w: nothing was changed; keep the directory, and start this node with the version of DSV that wrote it. If it never ran with another one, see \"A damaged disk\" in docs/OPERATIONS.md", err)
-	}
-	if errors.Is(err, store.ErrCorrupt) || errors.Is(err, store.ErrWrongKey) || errors.Is(err, state.ErrDamaged) {
-		return fmt.Errorf("%w: only if `dsvctl nodes may-stop` says yes to this node, or \"A damaged disk\" in docs/OPERATIONS.md allows it, move %s away and start again: the node then reads the log "+
-			"from its beginning and the others refill it. Do so with one node at a time, and keep what you moved until status shows no holes here", err, n.storeDir())
-	}
-	if errors.Is(err, store.ErrFailed) || errors.Is(err, syscall.EIO) {
-		return fmt.Errorf("%w: look at the log of the kernel, and see \"A damaged disk\" in docs/OPERATIONS.md", err)
 	}
 	return err
 }

@@ -4,86 +4,130 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"reflect"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
 
-// Reload looks at the files that have changed, without waiting for the next look. What has a
-// fault stays as it was, and the error names it. The configuration counts from the next start,
-// but for the addresses of other members; now is the time to learn that it would fail.
-func (n *Node) Reload() error {
-	select {
-	case n.hangup <- struct{}{}:
-	default:
-	}
-	err := reload(n.ids...)
-	file, bad := n.world.Config()
-	if bad != nil {
-		return bad // it has looked at the other files, too
-	}
-	n.fileKeepers.Store(new(file.Keepers))
-	n.setAddresses(file.Members)
-	if file.Keepers = n.cfg.Keepers; !reflect.DeepEqual(file, n.cfg) {
-		n.log.Warn("the configuration file has changed: the addresses of other members count now, and all else from the next start")
-	}
-	return err
+// fileWatcher rereads a running node's files, applies the changes that need no restart, and finds the faults that
+// would make the next start fail.
+type fileWatcher struct {
+	started    config.Config                 // the configuration with which the node started
+	readConfig func() (config.Config, error) // the configuration file as it is now
+	creds      *credentials
+	dir        *dataDir
+	key        *rootKey
+	custodians *custodians
+	members    *membership
+	seal       *seal
+	alarms     *alarms
+	log        *slog.Logger
+	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
+	participates func() bool
+
+	wake      chan struct{} // has an element if run is to check at once
+	nextStart lastError     // the outcome of checkNextStart
 }
 
-// watchFiles renews the people's shares, and looks whether the configuration would do for a start:
-// every few seconds, and at each Reload, until ctx ends.
-func (n *Node) watchFiles(ctx context.Context, root *keeper.Root) {
+// reload implements Node.Reload.
+func (w *fileWatcher) reload() error {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+	certErr := reloadIdentities(w.creds.ids...)
+	file, err := w.readConfig()
+	if err != nil {
+		return err // Reading the configuration checks the certificates too, so err includes certErr.
+	}
+	w.key.setFileKeepers(file.Keepers)
+	w.members.setFile(file.Members)
+	file.Keepers = w.started.Keepers // Status reports a change of the keepers.
+	if !reflect.DeepEqual(file, w.started) {
+		w.log.Warn("the configuration file has changed: the addresses of other members count now, " +
+			"and all else from the next start")
+	}
+	return certErr
+}
+
+// run renews the custodians' shares of root and calls checkNextStart, every few seconds and at each reload, until
+// ctx ends.
+func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.hangup:
+		case <-w.wake:
 		case <-time.After(identity.LookEvery):
 		}
-		switch err := n.sameDisk(); {
+		err := w.dir.sameDisk()
+		switch {
 		case err == nil:
-			n.alarms.set("disk", "")
-			n.keepPeople(root)
-		case errors.Is(err, errOtherDisk) && n.alarms.set("disk", err.Error()):
-			n.log.Error(err.Error())
+			w.alarms.set(alarmOtherDisk, "")
+			w.custodians.refresh(root)
+		case errors.Is(err, errOtherDisk):
+			if w.alarms.set(alarmOtherDisk, err.Error()) {
+				w.log.Error(err.Error())
+			}
 		}
-		_ = n.lookAtFiles()
+		_ = w.checkNextStart() // It logs and records its error.
 	}
 }
 
-// lookAtFiles reads the files that the next start needs before it opens the store. It returns their faults, and logs them when they change.
-func (n *Node) lookAtFiles() error {
-	_, err := n.keepersInForce()
-	if _, bad := keeper.ReadCheck(n.checkFile()); !errors.Is(bad, os.ErrNotExist) {
-		err = errors.Join(err, bad)
+// checkNextStart reads the files that a start needs before it opens the store. It returns their faults, and logs
+// them when they change.
+func (w *fileWatcher) checkNextStart() error {
+	_, err := w.key.readKeepers()
+	_, checkErr := keeper.ReadCheck(w.dir.checkFile())
+	if !errors.Is(checkErr, os.ErrNotExist) {
+		err = errors.Join(err, checkErr)
 	}
-	file, bad := n.world.Config()
-	if bad == nil {
-		n.fileKeepers.Store(&file.Keepers)
-		bad = errors.Join(n.sameKey(file.Keys.Member, n.memberKey), n.sameKey(file.Keys.Log, n.logKey), n.sameKey(file.Keys.Gossip, n.gossipKey))
-		if !n.isSealed() && (file.Cluster != n.cfg.Cluster || file.Quorum != n.cfg.Quorum || file.Log.Partitions != n.cfg.Log.Partitions || file.Node.ID != n.cfg.Node.ID) {
-			bad = errors.Join(bad, errors.New("the configuration file has another cluster, quorum, log.partitions or node.id than this node has started with. These never change: undo that"))
-		}
-	}
-	err = errors.Join(err, bad)
-	if err == nil {
-		n.fileFaults.set("start", "")
-	} else if n.fileFaults.set("start", err.Error()) {
-		n.log.Error("this node might not start again", "err", err)
+	err = errors.Join(err, w.checkConfig())
+	if w.nextStart.set(err) {
+		w.log.Error("this node might not start again", "err", err)
 	}
 	return err
 }
 
-// sameKey refuses a file with another key than the one with which this node takes part. If it takes none, the file may be the mend.
-func (n *Node) sameKey(path string, inUse dsv.Secret) error {
+// checkConfig returns the faults of the configuration file, and the changes in it that the store would not accept.
+func (w *fileWatcher) checkConfig() error {
+	file, err := w.readConfig()
+	if err != nil {
+		return err
+	}
+	w.key.setFileKeepers(file.Keepers)
+	err = errors.Join(
+		w.checkKeyFile(file.Keys.Member, w.creds.memberKey),
+		w.checkKeyFile(file.Keys.Log, w.creds.logKey),
+		w.checkKeyFile(file.Keys.Gossip, w.creds.gossipKey),
+	)
+	if !w.seal.isSet() && !sameFixedSettings(file, w.started) {
+		err = errors.Join(err, errors.New("the configuration file has another cluster, quorum, log.partitions or "+
+			"node.id than this node has started with. These never change: undo that"))
+	}
+	return err
+}
+
+// sameFixedSettings reports whether a and b agree on the settings that never change in the life of a store.
+func sameFixedSettings(a, b config.Config) bool {
+	sameCluster := a.Cluster == b.Cluster && a.Quorum == b.Quorum && a.Log.Partitions == b.Log.Partitions
+	return sameCluster && a.Node.ID == b.Node.ID
+}
+
+// checkKeyFile refuses a file with another key than the one in use. It accepts any key while the node does not
+// participate, since the new key may be the fix. A file that cannot be read is left to readConfig.
+func (w *fileWatcher) checkKeyFile(path string, inUse dsv.Secret) error {
 	key, err := identity.ReadKeyFile(path)
 	defer key.Wipe()
-	if err != nil || key.Equal(inUse) || n.isSealed() || n.Replica().Readable() != nil && n.Replica().CheckPartitions() == nil {
+	if err != nil || key.Equal(inUse) || !w.participates() {
 		return nil
 	}
-	return fmt.Errorf("%s has changed since this node started. If it has the key that dsvctl nodes new-key has made for this node, or mends a wrong one, restart the node. Else put the earlier key back", path)
+	return fmt.Errorf("%s has changed since this node started. If dsvctl nodes new-key has made that key, "+
+		"or it fixes a wrong one, restart the node; else put the earlier key back", path)
 }

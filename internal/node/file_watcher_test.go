@@ -25,12 +25,12 @@ func TestReloadReadsTheConfiguration(t *testing.T) {
 	}
 	file.Keepers.Keepers = slices.Clone(cfg.Keepers.Keepers)
 	file.Keepers.Keepers[0].Addr = "new.example.com:8410"
-	if err := n.Reload(); err != nil || !n.staleKeepers() {
-		t.Errorf("other keepers in the file: %v, stale %v", err, n.staleKeepers())
+	if err := n.Reload(); err != nil || !n.key.fileDiffers() {
+		t.Errorf("other keepers in the file: %v, stale %v", err, n.key.fileDiffers())
 	}
 	file = cfg
-	if err := n.Reload(); err != nil || n.staleKeepers() {
-		t.Errorf("the same keepers again: %v, stale %v", err, n.staleKeepers())
+	if err := n.Reload(); err != nil || n.key.fileDiffers() {
+		t.Errorf("the same keepers again: %v, stale %v", err, n.key.fileDiffers())
 	}
 	fault = errors.New("line 7: no such key")
 	if err := n.Reload(); !errors.Is(err, fault) {

@@ -9,19 +9,8 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-func reload(ids ...*identity.Identity) error {
-	var errs []error
-	for _, id := range ids {
-		if id != nil {
-			_, err := id.Reload()
-			errs = append(errs, err)
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// OnHangup calls reload at each SIGHUP until ctx ends. A process never ends from one: a
-// node or a keeper would lose what it holds in memory only.
+// OnHangup calls reload at each SIGHUP until ctx ends. A SIGHUP never ends a process, since a node or a keeper
+// would lose what it holds only in memory.
 func OnHangup(ctx context.Context, hangups <-chan os.Signal, log *slog.Logger, reload func() error) {
 	for {
 		select {
@@ -35,4 +24,16 @@ func OnHangup(ctx context.Context, hangups <-chan os.Signal, log *slog.Logger, r
 			return
 		}
 	}
+}
+
+// reloadIdentities rereads the certificates of each identity that is not nil, and returns all errors.
+func reloadIdentities(ids ...*identity.Identity) error {
+	var errs []error
+	for _, id := range ids {
+		if id != nil {
+			_, err := id.Reload()
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
 }

@@ -10,11 +10,9 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
-	"github.com/dsvault/dsv/internal/disk"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
@@ -46,7 +44,7 @@ func (n *Node) checks(need string) []api.Check {
 		shards.Reason = "this node has holes: dsvctl status counts them"
 	}
 	cert := api.Check{Name: "certificate", OK: true}
-	if n.id != nil && n.id.Ended() || n.apiID != nil && n.apiID.Ended() {
+	if n.creds.id != nil && n.creds.id.Ended() || n.creds.apiID != nil && n.creds.apiID.Ended() {
 		cert.OK, cert.Reason = false, "it has ended: renew it. Or the clock of this machine is wrong"
 	}
 	if need == "" {
@@ -54,46 +52,15 @@ func (n *Node) checks(need string) []api.Check {
 	}
 	conf, now := o.rep.Config(), api.Check{Name: need, OK: true}
 	up := conf.Fewest(lists.Pick(conf.Members, func(id dsv.NodeID) (dsv.NodeID, bool) { return id, n.peers.Reachable(id) }))
-	if up < conf.Q.K || need == "write" && (up < conf.Q.W || o.rep.Stalled() || !n.hasRoom()) {
+	if up < conf.Q.K || need == "write" && (up < conf.Q.W || o.rep.Stalled() || !n.dir.hasRoom()) {
 		now.OK, now.Reason = false, "too few holders are connected to this node; or, for writes, it lacks the log or room: dsvctl status tells which"
 	}
 	return []api.Check{check, shards, cert, now}
 }
 
-// keyAtRisk reports whether fewer than threshold + 1 keepers hold a share of this node's root
-// key. Then the next restart of a keeper can leave too few for the next restart of this node.
-func (n *Node) keyAtRisk() bool { return n.keptBy() <= n.keepers.Threshold() }
-
-// keptBy is how many keepers hold a share of this node's root key and answer.
-func (n *Node) keptBy() int {
-	return lists.Count(n.keepers.Status(), func(k dsv.KeeperStatus) bool { return k.Holds })
-}
-
-// lacksKeepers is how many more keepers must hold this node's root key before it restarts for a new
-// log: it would come back sealed, and need people.
-func (n *Node) lacksKeepers() int { return max(0, n.keepers.Threshold()-n.keptBy()) }
-
-// disk returns the free space of the data directory and the floor, in bytes; 0 and 0 for a node
-// that writes no file, and a free space of -1 if it cannot be read.
-func (n *Node) disk() (free, floor int64) {
-	if n.world.Memory {
-		return 0, 0
-	}
-	free, err := disk.Free(n.cfg.Node.DataDir)
-	if err != nil {
-		free = -1
-	}
-	return free, int64(n.cfg.Limits.FreeFloorBytes)
-}
-
-func (n *Node) hasRoom() bool {
-	free, floor := n.disk()
-	return free < 0 || free >= floor
-}
-
 // tooFull returns an error if the disk has too little room to apply the log.
 func (n *Node) tooFull() error {
-	if free, floor := n.disk(); free >= 0 && free < floor/2 {
+	if n.dir.isFull() {
 		return fmt.Errorf("the disk of %s is full", n.cfg.Node.ID)
 	}
 	return nil
@@ -101,38 +68,41 @@ func (n *Node) tooFull() error {
 
 // describe tells other nodes what their status shows of this one.
 func (n *Node) describe(i *wire.Info) {
-	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.keyAtRisk(), n.staleKeepers() && n.reshared(), n.refusal()
-	i.DiskFree, i.DiskFloor = n.disk()
-	i.People, _ = n.people.Load().(string)
-	i.Keepers, i.KeeperAlarm = n.keepersText(), len(n.keepers.Alarms()) > 0
+	i.KeyAtRisk, i.StaleKeepers, i.Warning = n.key.atRisk(), n.key.fileDiffers() && n.key.reshared(), n.refusal()
+	i.DiskFree, i.DiskFloor = n.dir.space()
+	i.People = n.custodians.activeGroup()
+	i.Keepers, i.KeeperAlarm = n.key.keepersText(), len(n.key.keepers.Alarms()) > 0
 	o := n.opened.Load()
 	if i.Whole = i.Whole && o != nil && o.rep.Current(); o != nil { // who hears too few others does not know what it lacks
 		i.Unreadable = o.repair.Unreadable()
 	}
-	if n.id != nil {
-		i.Trusts = n.id.Trusts()
+	if n.creds.id != nil {
+		i.Trusts = n.creds.id.Trusts()
 	}
 	i.Whole, i.Stopping, i.Diskless = i.Whole && n.settled(), n.stopping.Load(), n.diskless()
+	if n.hasUnpatchedStore() {
+		addUnpatchedWarning(i)
+	}
 }
 
 // refusal tells why this node might not start again, in words that follow its name; "" if it would. The
 // cause of a fault in a file stays in the log: it may quote the file.
 func (n *Node) refusal() string {
 	var what []string
-	if slices.ContainsFunc(n.ids, (*identity.Identity).Refuses) {
+	if slices.ContainsFunc(n.creds.ids, (*identity.Identity).Refuses) {
 		what = append(what, "its certificate files, or a certificate from SPIFFE")
 	}
-	if n.fileFaults.has("people") {
+	if n.custodians.renewal.failed() {
 		what = append(what, "its file of the people")
 	}
-	switch free, floor := n.disk(); {
+	switch free, floor := n.dir.space(); {
 	case what != nil:
 		return "cannot take " + strings.Join(what, " and ") + ", and goes on with what it had: its log says why. Mend that before it restarts"
-	case n.fileFaults.has("start"):
+	case n.files.nextStart.failed():
 		return "has a fault in its configuration, or in another file that it needs: its log says which. Mend that before it restarts"
-	case n.staleKeepers() && !n.reshared():
+	case n.key.fileDiffers() && !n.key.reshared():
 		return "would ask other keepers at its next start than those that it has now: end dsvctl keepers reshare first, or undo the change of its configuration"
-	case floor > 0 && free >= 0 && !badger.CouldOpen(n.storeDir(), free):
+	case floor > 0 && free >= 0 && !badger.CouldOpen(n.dir.storeDir(), free):
 		return "has no room to open its store again: free bytes or inodes on its disk before it restarts"
 	}
 	return ""
@@ -141,29 +111,29 @@ func (n *Node) refusal() string {
 // settled reports whether this node may call itself whole: it has compared its state with the others, and is
 // not about to stop, or to give up its store.
 func (n *Node) settled() bool {
-	return !n.isSealed() && !n.rotating.Load() && !n.stopping.Load() && !n.diskless()
+	return !n.seal.isSet() && !n.key.rotating.Load() && !n.stopping.Load() && !n.diskless()
 }
 
 // diskless reports whether the store was deleted or moved. Its open files serve on, until the process ends.
 func (n *Node) diskless() bool {
 	o := n.opened.Load()
-	return o != nil && !n.rotating.Load() && o.store.Gone()
+	return o != nil && !n.key.rotating.Load() && o.store.Gone()
 }
 
 // ends tells when certificates end: those of this node, and those that other processes have
 // shown it in the last minutes.
 func (n *Node) ends() []identity.End {
-	return slices.Concat(lists.Map(n.ids, (*identity.Identity).Ends)...)
+	return slices.Concat(lists.Map(n.creds.ids, (*identity.Identity).Ends)...)
 }
 
 // metrics tells /metrics the figures of this node alone. Only an open node is asked.
 func (n *Node) metrics(add api.AddMetric) {
 	o, stats, is := n.opened.Load(), n.Replica().Stats(), map[bool]float64{true: 1}
-	free, floor := n.disk()
+	free, floor := n.dir.space()
 	add("dsv_build_info", "Always 1; the label is the version that this node runs.", 1, map[string]string{"version": version.Software()})
-	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.keyAtRisk()], nil)
-	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.keptBy()), nil)
-	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.keepers.Alarms())), nil)
+	add("dsv_root_key_at_risk", "1 if fewer than threshold + 1 keepers hold a share of this node's root key: one restart from needing people.", is[n.key.atRisk()], nil)
+	add("dsv_keepers_holding", "Keepers that answer, and hold a share of this node's root key.", float64(n.key.keptBy()), nil)
+	add("dsv_keeper_alarms", "Keepers that held a share which this node never gave them: somebody may use its identity.", float64(len(n.key.keepers.Alarms())), nil)
 	add("dsv_log_available", "1 while the ordered log answers this node and takes records.", is[!o.log.Down()], nil)
 	add("dsv_log_damaged", "1 if a part of the log is damaged, and this node refuses what lies there.", is[o.rep.CheckPartitions() != nil], nil)
 	add("dsv_log_misconfigured", "1 if somebody has changed the topics, or this node's rights on them.", is[o.log.Wrong() != ""], nil)
@@ -176,16 +146,4 @@ func (n *Node) metrics(add api.AddMetric) {
 	add("dsv_disk_floor_bytes", "Free space below which the node takes no new writes.", float64(floor), nil)
 	ends := lists.Map(n.ends(), func(e identity.End) float64 { return float64(e.At.Unix()) })
 	add("dsv_certificate_end_timestamp_seconds", "When the first of the certificates ends that this node shows and sees, in Unix time.", slices.Min(append(ends, math.Inf(1))), nil)
-}
-
-// Drain lets load balancers take this node out before its port closes: /readyz says that it
-// is not ready, and for api.drain it goes on serving. A node that serves nothing does not
-// wait.
-func (n *Node) Drain() {
-	if n.isSealed() {
-		return
-	}
-	n.stopping.Store(true)
-	n.api.Drain()
-	sleep.For(n.failed, n.cfg.API.Drain)
 }

@@ -29,7 +29,7 @@ func RunKeeper(ctx context.Context, cfg config.KeeperConfig, hangups <-chan os.S
 		return err
 	}
 	go id.Watch(ctx, log)
-	go OnHangup(ctx, hangups, log, func() error { return reload(id) })
+	go OnHangup(ctx, hangups, log, func() error { return reloadIdentities(id) })
 	log.Info("keeper listening", "addr", cfg.Listen)
 	return k.Run(ctx)
 }
@@ -40,19 +40,26 @@ func NewKeeper(id *identity.Identity, listen, insecureShares string, log *slog.L
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	tc := id.ForRootKeys().ServerTLS(only(identity.RoleNode))
+	tc := id.ForRootKeys().ServerTLS(onlyRoles(identity.RoleNode))
 	caller := func(cs *tls.ConnectionState) (string, error) {
-		if err := tc.VerifyConnection(*cs); err != nil { // its authority may be gone since the handshake
+		if err := tc.VerifyConnection(*cs); err != nil { // The CA may have been dropped since the handshake.
 			return "", err
 		}
 		who, err := identity.PeerID(cs)
-		return who.String(), err // the whole SPIFFE ID: a node's name is used in other clusters too
+		return who.String(), err // This is the whole SPIFFE ID, since other clusters use the same node names.
 	}
-	return keeper.NewServer(keeper.ServerConfig{Listener: l, TLS: tc, Caller: caller, Identity: id, Logger: log, InsecurePersistDir: insecureShares})
+	return keeper.NewServer(keeper.ServerConfig{
+		Listener:           l,
+		TLS:                tc,
+		Caller:             caller,
+		Identity:           id,
+		Logger:             log,
+		InsecurePersistDir: insecureShares,
+	})
 }
 
-// only refuses callers of all other roles.
-func only(roles ...identity.Role) func(identity.ID) error {
+// onlyRoles refuses callers of all other roles.
+func onlyRoles(roles ...identity.Role) func(identity.ID) error {
 	return func(who identity.ID) error {
 		if !slices.Contains(roles, who.Role) {
 			return fmt.Errorf("%s is refused: this port is for the roles %v", who, roles)

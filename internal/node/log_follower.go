@@ -5,325 +5,202 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
+	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/config"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
-	"github.com/dsvault/dsv/internal/wire"
 )
 
 const (
 	// logRetry is the pause between two attempts to reach the log.
 	logRetry = 500 * time.Millisecond
-	// connectFor is how long one attempt takes at most.
-	connectFor = 10 * time.Second
-	// logPatience is how long a node that starts waits for the log before it serves what it
-	// can without.
-	logPatience = 3 * time.Second
+	// connectTimeout bounds one attempt.
+	connectTimeout = 10 * time.Second
+	// inspectEvery is how often the settings of the topics are checked. A retention that somebody sets loses the log
+	// only after a while.
+	inspectEvery = 2 * time.Minute
 )
 
-// logConfig returns how to reach a generation of the log, where it was at the start of this node.
-func (n *Node) logConfig(g state.Generation) commitlog.Config {
-	lc := n.logClient
-	lc.Generation = g.Number
-	return lc
+// logFollower connects a node's replica to the right generation of the log, and notices when a rebuilt log has
+// replaced that generation.
+type logFollower struct {
+	client commitlog.Config // how to reach Kafka, as configured when the node started
+	// readClient returns how to reach Kafka according to the configuration file as it is now.
+	readClient func() (commitlog.Config, error)
+	expectNew  bool // see World.NewLog
+	dir        *dataDir
+	members    *membership
+	seal       *seal
+	alarms     *alarms
+	log        *slog.Logger
+
+	noLog atomic.Bool // the node waits for its topics, or for a rebuilt log
 }
 
-func (n *Node) withKeys(lc commitlog.Config) commitlog.Config {
-	lc.Dial, lc.Key, lc.Incarnation, lc.Logger = n.world.Dial, n.logKey, n.inc, n.log
-	return lc
+// hasLog reports whether the node reads a log, or may do so once Kafka answers.
+func (f *logFollower) hasLog() bool { return !f.noLog.Load() }
+
+// clientFor returns how to reach a generation of the log on the Kafka with which the node started.
+func (f *logFollower) clientFor(g state.Generation) commitlog.Config {
+	client := f.client
+	client.Generation = g.Number
+	return client
 }
 
-// generation returns which log the store follows. A store without a state takes the newest log. If the
-// node stopped while it was changing to another log, the store is unusable until it has that log's
-// state, so the node waits for it.
-func (n *Node) generation(ctx context.Context, st store.Store) (g state.Generation, err error) {
-	has := false
-	err = store.View(ctx, st, func(tx store.Txn) (err error) {
-		if g, err = state.ReadGeneration(tx); err == nil {
-			_, has, err = meta.ReadConfig(tx, commitlog.Control)
-		}
-		return err
-	})
-	if err != nil || has && g.Whole && !n.world.NewLog {
-		if err == nil {
-			_ = state.DropSpool(ctx, st) // a crash can leave one; the next start tries again
-		}
+// chooseGeneration returns the generation of the log that st follows. An empty store adopts the newest log. A store
+// whose change to another log was interrupted is unusable until it has that log's snapshot, so chooseGeneration waits
+// for the log then.
+func (f *logFollower) chooseGeneration(ctx context.Context, st store.Store) (state.Generation, error) {
+	g, hasConfig, err := storedGeneration(ctx, st)
+	if err != nil {
 		return g, err
 	}
-	n.noLog.Store(true)
-	defer n.noLog.Store(false)
-	n.seal("looking where the log begins; after a change of members it can take minutes until they have confirmed a state there")
-	for told := ""; ; {
-		err = n.withRoom(ctx, func() (err error) { g, err = recovery.Follow(ctx, st, n.logClient, n.log); return err })
-		if err == nil || ctx.Err() != nil || errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed) {
+	if hasConfig && g.Whole && !f.expectNew {
+		_ = state.DropSpool(ctx, st) // A crash can leave a spool. If this fails, the next start tries again.
+		return g, nil
+	}
+	return f.adoptNewest(ctx, st, hasConfig)
+}
+
+// storedGeneration returns the generation that st records, and whether st has applied a CONFIG record.
+func storedGeneration(ctx context.Context, st store.Store) (g state.Generation, hasConfig bool, err error) {
+	err = store.View(ctx, st, func(tx store.Txn) (err error) {
+		g, err = state.ReadGeneration(tx)
+		if err != nil {
+			return err
+		}
+		_, hasConfig, err = meta.ReadConfig(tx, commitlog.Control)
+		return err
+	})
+	return g, hasConfig, err
+}
+
+// adoptNewest loads the snapshot at the start of the newest log into st, and retries until that succeeds. If st had
+// a state before and still has all of it, adoptNewest does not wait for a log that is unreachable or has no snapshot:
+// the node serves what it has, and watchGenerations looks again later.
+func (f *logFollower) adoptNewest(ctx context.Context, st store.Store, hadState bool) (g state.Generation, err error) {
+	const waiting = "this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one)"
+	f.noLog.Store(true)
+	defer f.noLog.Store(false)
+	f.seal.set("looking where the log begins; " +
+		"after a change of members it can take minutes until they have confirmed a state there")
+
+	var last lastError
+	for {
+		err = f.dir.withRoom(ctx, func() (err error) {
+			g, err = recovery.Follow(ctx, st, f.client, f.log)
+			return err
+		})
+		permanent := errors.Is(err, meta.ErrTooOld) || errors.Is(err, store.ErrFailed)
+		if err == nil || ctx.Err() != nil || permanent {
 			return g, err
 		}
-		if has && g.Whole && (errors.Is(err, recovery.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)) { // it serves what it has, and looks again later
+		unavailable := errors.Is(err, recovery.ErrNoState) || errors.Is(err, commitlog.ErrUnreachable)
+		if unavailable && hadState && g.Whole {
 			return g, nil
 		}
-		if err.Error() != told {
-			told = err.Error()
-			n.log.Warn("this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one)", "err", err)
+		if last.set(err) {
+			f.log.Warn(waiting, "err", err)
 		}
-		n.waitFor(fmt.Errorf("this node waits for a log that it can follow (if the log is lost, dsvctl log rebuild makes one): %w", err))
+		f.seal.waitFor(fmt.Errorf("%s: %w", waiting, err))
 		sleep.For(ctx, time.Second)
 	}
 }
 
-// errNewLog ends a node that has to start again, since the log was made anew, or has a state in the place
-// of records that this node lacks.
-var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
-
-const (
-	// lookForLog is how often a node that lost the log looks for one that was made anew.
-	lookForLog = 5 * time.Second
-	// lookAnyway is how often other nodes look. A node that was off may find the old log and not know that it is old.
-	lookAnyway = time.Minute
-)
-
-// turn is how long this node waits until it looks again for a new log. The nodes take turns: if all
-// restarted at once, nobody could read meanwhile.
-func (n *Node) turn(now time.Time) time.Duration {
-	i := max(config.IndexOf(n.members(), n.cfg.Node.ID), 0) // a new node may not have read the CONFIG that names it, or any member that it knows
-	at := now.Truncate(lookForLog).Add(lookForLog * time.Duration(i) / time.Duration(max(len(n.members()), 1)))
-	if !at.After(now) {
-		at = at.Add(lookForLog)
-	}
-	return at.Sub(now)
-}
-
-// watchGenerations ends the node with errNewLog if the log was made anew, or trimmed past what the node has.
-func (n *Node) watchGenerations(ctx context.Context, o *opened, now state.Generation) {
-	for looked := (time.Time{}); sleep.For(ctx, n.turn(time.Now())); {
-		gone := logGone(o.log.Gone())
-		n.alarms.set("log gone", gone)
-		if cmp.Or(o.rep.CheckPartitions(), o.rep.LeftBehind()) == nil && gone == "" && !n.alarms.has("log") && o.rep.Config().Epoch > 0 && time.Since(looked) < lookAnyway {
-			continue
-		}
-		looked = time.Now()
-		lc, _ := n.nextLog() // a SIGHUP logs the faults of the file
-		lc.Generation = now.Number
-		newest, err := recovery.Newer(ctx, lc, o.rep.Config())
-		other, blind := newest > now.Number, err != nil
-		if other { // it leaves its log only for one that it can follow
-			lc.Generation = newest
-			_, err = recovery.Behind(ctx, o.store, lc)
-		} else if err == nil && o.rep.CheckPartitions() != nil {
-			other, err = recovery.Behind(ctx, o.store, n.logConfig(now))
-		}
-		alarm := ""
-		switch why := n.keptBack(); {
-		case other && errors.Is(err, recovery.ErrNoState):
-			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() + "): run dsvctl log rebuild again"
-		case ctx.Err() != nil:
-		case err != nil && other, blind && gone != "", n.alarms.has("log") && errors.Is(err, commitlog.ErrRefused):
-			alarm = "this node looks for a log that was made anew, and cannot read it: " + err.Error()
-		case err != nil:
-			continue
-		case other && why != "":
-			alarm = "the log was made anew, or trimmed past what this node has, and this node " + why
-		case other:
-			n.fail(errNewLog)
-		}
-		if n.alarms.set("new log", alarm) { // it answers no status once k others follow the new log
-			n.log.Error(alarm)
-		}
-	}
-}
-
-// keptBack tells why this node does not start again for a new log now, in words that follow its name; "" if it does.
-func (n *Node) keptBack() string {
-	switch {
-	case n.diskless(): // its process may have the last shards of some secrets
-		return `does not start again for it, since it would come back empty: see "A store was deleted" in docs/OPERATIONS.md`
-	case n.lacksKeepers() > 0:
-		return "follows it once enough keepers hold its root key: start the keepers"
-	case n.tooFull() != nil: // it could store nothing of the new log, and would stop to serve reads
-		return "follows it once its disk has room"
-	}
-	return n.refusal()
-}
-
-// inspectEvery is how often a node asks whether somebody has changed the topics: a retention loses
-// the log after a while.
-const inspectEvery = 2 * time.Minute
-
-func (n *Node) watchTopics(ctx context.Context, l *commitlog.Log) {
-	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
-		attempt, cancel := context.WithTimeout(ctx, connectFor)
-		err := l.Inspect(attempt)
-		cancel()
-		if why := l.Wrong(); err != nil && why != "" {
-			n.log.Error("somebody has changed the topics of the log, which can lose it", "err", why)
-		}
-	}
-}
-
-// logGone is the alarm for topics that this node does not go on with, "" for none.
-func logGone(topics string) string {
-	if topics == "" {
-		return ""
-	}
-	return "the log is gone, because these topics were deleted, made anew or closed: " + topics + ". That alone stops no reads (after a crash of all nodes, they need consistency=local), and nothing is written here until this node follows a new log. Unless the others follow one already, `dsvctl log rebuild` makes it, or `dsvctl log move` if the log is about to move. If other topics only had these names for a while, restart this node instead. If log.brokers was changed before a move, and the old Kafka still has the log, start it with the old brokers"
-}
-
-// follow connects to the log and lets the replica read it. It returns when the replica has
-// joined the cluster.
-func (n *Node) follow(ctx context.Context, o *opened) error {
-	from, err := o.rep.Cursors()
+// follow connects to the log and lets rep read it. It returns when rep has joined the cluster.
+func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica.Replica, peers *peer.Peers) error {
+	from, err := rep.Cursors()
 	if err != nil {
 		return err
 	}
-	if err := n.connect(ctx, o, from); err != nil {
+	if err := f.connect(ctx, l, rep, from); err != nil {
 		return err
 	}
-	if err := o.rep.Start(from, n.peers.Info); err != nil {
+	if err := rep.Start(from, peers.Info); err != nil {
 		return err
 	}
-	for err := o.rep.Ready(); err != nil; err = o.rep.Ready() {
-		n.waitFor(err)
-		if o.rep.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
-			return cmp.Or(o.rep.Err(), ctx.Err())
+	for err := rep.Ready(); err != nil; err = rep.Ready() {
+		f.seal.waitFor(err)
+		if rep.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
+			return cmp.Or(rep.Err(), ctx.Err())
 		}
 	}
-	n.log.Info("this node follows the log")
+	f.log.Info("this node follows the log")
 	return nil
 }
 
-// connect tries again until the log answers. Topics with wrong settings are an error, unless
-// this node can serve what it has: then it goes on without the log.
-func (n *Node) connect(ctx context.Context, o *opened, from map[dsv.Partition]commitlog.Cursor) error {
-	defer n.alarms.set("no log", "")
+// connect retries until the log answers. It gives up only if the topics exist with wrong settings and rep has
+// nothing that the node could serve meanwhile.
+func (f *logFollower) connect(
+	ctx context.Context, l *commitlog.Log, rep *replica.Replica, from map[dsv.Partition]commitlog.Cursor,
+) error {
+	defer f.alarms.set(alarmLogUnreached, "")
 	for {
-		attempt, cancel := context.WithTimeout(ctx, connectFor)
-		err := o.log.Connect(attempt, from)
+		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
+		err := l.Connect(attempt, from)
 		cancel()
-		s, wrong := errors.AsType[*commitlog.SettingsError](err)
-		n.noLog.Store(wrong && s.Missing() != "")
-		if err == nil {
-			n.alarms.set("log", "")
+		settings, wrongTopics := errors.AsType[*commitlog.SettingsError](err)
+		missing := wrongTopics && settings.Missing() != ""
+		f.noLog.Store(missing)
+
+		switch {
+		case err == nil:
+			f.alarms.set(alarmTopics, "")
 			return nil
-		}
-		if wrong {
-			err = fmt.Errorf("%w; dsvctl init --dir DIR corrects settings, and makes the topics of a new cluster. After a restore or a move, the node waits for the new log", err)
-			alarm, missing, empty := err.Error(), s.Missing(), n.Replica().Readable() != nil
-			switch {
-			case missing == "" && empty: // else it serves what it has, or waits for a log
+		case wrongTopics:
+			err = fmt.Errorf("%w; dsvctl init --dir DIR corrects settings, and makes the topics of a new cluster. "+
+				"After a restore or a move, the node waits for the new log", err)
+			readable := rep.Readable() == nil
+			if !missing && !readable {
 				return err
-			case missing != "" && !empty:
-				alarm = logGone(missing)
 			}
-			n.alarms.set("log", alarm)
-			n.alarms.set("no log", "")
-		} else if alarm := "this node has not reached the log since its start: " + err.Error(); ctx.Err() == nil && n.alarms.set("no log", alarm) {
-			n.log.Error(alarm) // the cause may be a login, or a certificate of the brokers
+			alarm := err.Error()
+			if missing && readable {
+				alarm = logGoneAlarm(settings.Missing())
+			}
+			f.alarms.set(alarmTopics, alarm)
+			f.alarms.set(alarmLogUnreached, "")
+		case ctx.Err() == nil:
+			alarm := "this node has not reached the log since its start: " + err.Error()
+			if f.alarms.set(alarmLogUnreached, alarm) {
+				f.log.Error(alarm) // The cause may be a login, or a certificate of the brokers.
+			}
 		}
-		n.waitFor(fmt.Errorf("the log does not answer: %w", err))
+
+		f.seal.waitFor(fmt.Errorf("the log does not answer: %w", err))
 		if !sleep.For(ctx, logRetry) {
 			return ctx.Err()
 		}
 	}
 }
 
-// untilServing waits until the replica follows the log, or until this node can serve without:
-// the log does not answer, takes no records or is closed in part, or the disk is too full to apply it. Then reads
-// are answered from what was applied before, as docs/PROTOCOL.md allows.
-func (n *Node) untilServing(ctx context.Context, o *opened, followed <-chan struct{}) error {
-	wait := logPatience
-	for told := ""; ; {
-		select {
-		case <-followed:
-			return nil
-		case <-n.Failed():
-			return n.Err()
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(wait):
-			wait = time.Second
-		}
-		down := o.log.Down() || o.rep.Closed()
-		if o.rep.Stuck() == nil && (!down || o.rep.Reading()) || o.store.Hangs() { // that may be over in a moment
-			continue
-		}
-		err := o.rep.Readable()
-		if err != nil && down {
-			err = fmt.Errorf("the log does not answer or takes no records, and this node needs it: %w", err)
-		}
-		if err == nil {
-			n.hear(ctx, o.rep)
-			err = o.rep.CanAuthenticate()
-		}
-		if err == nil {
-			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
-			return nil
-		}
-		n.waitFor(err)
-		if told != err.Error() {
-			told = err.Error()
-			n.log.Warn("this node cannot serve yet", "err", err)
+// watchTopics checks the settings of the topics now and every inspectEvery, until ctx ends.
+func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
+	for wait := time.Duration(0); sleep.For(ctx, wait); wait = inspectEvery {
+		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
+		err := l.Inspect(attempt)
+		cancel()
+		wrong := l.Wrong()
+		if err != nil && wrong != "" {
+			f.log.Error("somebody has changed the topics of the log, which can lose it", "err", wrong)
 		}
 	}
 }
 
-// hear asks the other nodes once about their copies. Their settings may be newer: a token may have
-// been revoked that counts here. See replica.Judging.
-func (n *Node) hear(ctx context.Context, rep *replica.Replica) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	var mu sync.Mutex
-	said := map[dsv.NodeID]*wire.Info{}
-	lists.AtOnce(n.members(), func(_ int, m config.Member) { // in parallel: a node that hangs must not hide the others
-		if m.ID == n.cfg.Node.ID {
-			return
-		}
-		info, err := n.peers.Info(ctx, m.ID)
-		if err == nil {
-			n.heard.Store(m.ID, info)
-		} else { // it may not let this store in
-			info = &wire.Info{Settings: n.peers.Told(m.ID), SettingsStopped: true}
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		said[m.ID] = info
-	})
-	rep.HeardOf(said)
-	n.compareDigests(rep)
-}
-
-// keepHearing calls hear every second. The log may fall silent for this node alone, and a node that
-// knows more may answer later.
-func (n *Node) keepHearing(ctx context.Context, rep *replica.Replica) {
-	for began := time.Now(); sleep.For(ctx, time.Second-time.Since(began)); {
-		began = time.Now()
-		n.hear(ctx, rep)
+// logGoneAlarm returns the alarm for topics that the node no longer reads, or "" if there are none.
+func logGoneAlarm(topics string) string {
+	if topics == "" {
+		return ""
 	}
-}
-
-// untilConnected gives the other nodes a second to let this one in. They do once they have read
-// its JOIN, and a write right after the start needs them.
-func (n *Node) untilConnected(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	for _, m := range n.members() {
-		for !n.peers.Reachable(m.ID) && ctx.Err() == nil {
-			time.Sleep(10 * time.Millisecond)
-		}
-	}
-}
-
-// waitFor notes what a node that does not serve yet is waiting for.
-func (n *Node) waitFor(err error) {
-	if was := n.sealed.Load(); was != nil {
-		n.sealed.CompareAndSwap(was, new(err.Error()))
-	}
+	return "the log is gone, because these topics were deleted, made anew or closed: " + topics +
+		". Writes need a new log (dsvctl log rebuild): see docs/runbooks/log-lost.md"
 }

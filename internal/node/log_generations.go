@@ -1,52 +1,146 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 )
 
-// nextLog is where a log that is made anew would be: where the configuration file has it now. If the
-// file has a fault, it returns that, and the place of the present log.
-func (n *Node) nextLog() (commitlog.Config, error) {
-	file, err := n.world.Config()
-	if err != nil {
-		return n.logClient, err
+// errNewLog ends a node that has to start again, because the log was rebuilt, or has a snapshot in place of records
+// that the node lacks.
+var errNewLog = errors.New("the log has another beginning than this node knows: it starts again to follow it")
+
+const (
+	// searchEvery is how often a node that has lost the log searches for a rebuilt one.
+	searchEvery = 5 * time.Second
+	// searchAnywayEvery is how often the other nodes search. A node that was off may find the old log intact, and not
+	// know that it was replaced.
+	searchAnywayEvery = time.Minute
+)
+
+// untilTurn returns how long the node waits for its next search. The members take turns, because nobody could read
+// if all of them restarted at once.
+func (f *logFollower) untilTurn(now time.Time) time.Duration {
+	// A new node may not have read the CONFIG that names it, or any CONFIG with a member that it knows.
+	members := f.members.all()
+	rank := max(config.IndexOf(members, f.members.self), 0)
+	count := max(len(members), 1)
+	at := now.Truncate(searchEvery).Add(searchEvery * time.Duration(rank) / time.Duration(count))
+	if !at.After(now) {
+		at = at.Add(searchEvery)
 	}
-	lc, _, err := file.LogClient(n.id)
-	if err != nil {
-		return n.logClient, err
-	}
-	return n.withKeys(lc), nil
+	return at.Sub(now)
 }
 
-// tellNextLog answers rescue.Node.NextLog. This node has to start again for a new log.
-func (n *Node) tellNextLog(generation int) (r recovery.Report, err error) {
-	lc, err := n.nextLog()
-	if err = cmp.Or(err, n.lookAtFiles()); err != nil {
-		return r, err
-	}
-	if n.diskless() {
-		return r, errors.New(`its store is gone: see "A store was deleted" in docs/OPERATIONS.md`)
-	} else if why := n.refusal(); why != "" {
-		return r, errors.New("it " + why)
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), connectFor)
-	defer cancel()
-	if _, err := commitlog.Generations(ctx, lc); err != nil {
-		return r, fmt.Errorf("it does not reach %s: %w", strings.Join(lc.Brokers, ","), err)
-	}
-	if lc.Generation = generation; generation > 0 {
-		l, err := commitlog.Open(ctx, lc)
-		_ = l.Close()                             // it may be nil
-		if errors.Is(err, commitlog.ErrRefused) { // nothing else counts: a broker that hides the topics must not keep the old log open
-			return r, err
+// A restarter restarts the node for another log.
+type restarter interface {
+	// restartObstacle returns why the node must not restart now, in words that follow "this node"; "" if it may.
+	restartObstacle() string
+	// fail ends the node with a cause.
+	fail(error)
+}
+
+// watchGenerations fails the node with errNewLog once the log was rebuilt, or trimmed past what the node has. If the
+// node cannot or must not follow that log, it raises an alarm instead. It runs until ctx ends.
+func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current state.Generation, node restarter) {
+	var searched time.Time
+	for sleep.For(ctx, f.untilTurn(time.Now())) {
+		goneTopics := o.log.Gone()
+		f.alarms.set(alarmLogGone, logGoneAlarm(goneTopics))
+		gone := goneTopics != ""
+		if f.followsWell(o) && !gone && time.Since(searched) < searchAnywayEvery {
+			continue
+		}
+		searched = time.Now()
+		found, listed, err := f.searchOtherLog(ctx, o, current)
+		obstacle := node.restartObstacle()
+		refused := f.alarms.has(alarmTopics) && errors.Is(err, commitlog.ErrRefused)
+
+		alarm := ""
+		switch {
+		case found && errors.Is(err, recovery.ErrNoState):
+			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() +
+				"): run dsvctl log rebuild again"
+		case ctx.Err() != nil:
+		case found && err != nil, gone && !listed, refused:
+			alarm = "this node looks for a log that was made anew, and cannot read it: " + err.Error()
+		case err != nil:
+			continue
+		case found && obstacle != "":
+			alarm = "the log was made anew, or trimmed past what this node has, and this node " + obstacle
+		case found:
+			node.fail(errNewLog)
+		}
+		// The alarm is logged too, since the node answers no status request once k others follow the new log.
+		if f.alarms.set(alarmNewLog, alarm) {
+			f.log.Error(alarm)
 		}
 	}
-	return recovery.Report{Brokers: lc.Brokers, Topics: lc.Cluster}, nil
+}
+
+// followsWell reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
+func (f *logFollower) followsWell(o *opened) bool {
+	if o.rep.CheckPartitions() != nil || o.rep.LeftBehind() != nil {
+		return false
+	}
+	return !f.alarms.has(alarmTopics) && o.rep.Config().Epoch > 0
+}
+
+// searchOtherLog looks for a newer generation of the log, or for a snapshot in the current one that replaces records
+// which the store lacks. listed reports whether Kafka has listed the generations. If found comes with an error, the
+// node could not follow that log, and must not leave its own.
+func (f *logFollower) searchOtherLog(
+	ctx context.Context, o *opened, current state.Generation,
+) (found, listed bool, err error) {
+	client, _ := f.nextClient() // A reload logs the faults of the file.
+	client.Generation = current.Number
+	newest, err := recovery.Newer(ctx, client, o.rep.Config())
+	found = newest > current.Number
+	listed = err == nil
+	switch {
+	case found:
+		client.Generation = newest
+		_, err = recovery.Behind(ctx, o.store, client)
+	case listed && o.rep.CheckPartitions() != nil:
+		found, err = recovery.Behind(ctx, o.store, f.clientFor(current))
+	}
+	return found, listed, err
+}
+
+// nextClient returns how to reach the Kafka on which a rebuilt log would be: the one that the configuration file
+// names now. If the file has a fault, it returns the present Kafka together with the error.
+func (f *logFollower) nextClient() (commitlog.Config, error) {
+	client, err := f.readClient()
+	if err != nil {
+		return f.client, err
+	}
+	return client, nil
+}
+
+// reachLog verifies that client reaches its Kafka and, unless generation is 0, is not refused that generation's
+// topics. The report names the brokers and the prefix of the topics.
+func reachLog(client commitlog.Config, generation int) (recovery.Report, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), connectTimeout)
+	defer cancel()
+	if _, err := commitlog.Generations(ctx, client); err != nil {
+		return recovery.Report{}, fmt.Errorf("it does not reach %s: %w", strings.Join(client.Brokers, ","), err)
+	}
+	if generation > 0 {
+		client.Generation = generation
+		l, err := commitlog.Open(ctx, client)
+		_ = l.Close() // Close accepts nil.
+		// Only a refusal counts. Otherwise a broker that hides the topics could keep the old log open.
+		if errors.Is(err, commitlog.ErrRefused) {
+			return recovery.Report{}, err
+		}
+	}
+	return recovery.Report{Brokers: client.Brokers, Topics: client.Cluster}, nil
 }

@@ -1,10 +1,10 @@
 package node
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
@@ -12,68 +12,96 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 )
 
-// members are those of the newest CONFIG that this node has applied. Before one is known they are
-// those of the configuration file, which has addresses to begin with.
-func (n *Node) members() []config.Member { return *cmp.Or(n.inForce.Load(), &n.cfg.Members) }
+// membership knows the members of the cluster and their addresses. The newest CONFIG record says who is a member.
+// An address in the configuration file overrides the one in that record, since a machine may have moved.
+type membership struct {
+	self    dsv.NodeID
+	initial []config.Member       // in the configuration with which the node started
+	changed func([]config.Member) // is called with each new list, under mu
 
-// roster has the two sources of the members' addresses.
-type roster struct {
+	active atomic.Pointer[[]config.Member] // nil before a CONFIG is known
+
 	mu   sync.Mutex
 	conf meta.Config
-	file []config.Member // as the last SIGHUP has read them
+	file []config.Member // in the configuration file at the last reload
 }
 
-// setAddresses takes the members of a configuration file that was read again.
-func (n *Node) setAddresses(file []config.Member) {
-	n.roster.mu.Lock()
-	defer n.roster.mu.Unlock()
-	if n.roster.file = file; n.roster.conf.Epoch > 0 {
-		n.useRoster()
+// all returns the members, which may include this node. Before a CONFIG is known they are the initial ones. The
+// caller must not change the list.
+func (m *membership) all() []config.Member {
+	active := m.active.Load()
+	if active == nil {
+		return m.initial
+	}
+	return *active
+}
+
+// setFile takes the addresses of a configuration file that was read again.
+func (m *membership) setFile(file []config.Member) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.file = file
+	if m.conf.Epoch > 0 {
+		m.publishLocked()
 	}
 }
 
-// setMembers takes the members of a CONFIG. The addresses in the file go before those in CONFIG: a
-// machine may have moved.
-func (n *Node) setMembers(c meta.Config) {
-	n.roster.mu.Lock()
-	defer n.roster.mu.Unlock()
-	n.roster.conf = c
-	n.useRoster()
+// setConfig takes the members of a CONFIG record that the replica has applied.
+func (m *membership) setConfig(conf meta.Config) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.conf = conf
+	m.publishLocked()
 }
 
-func (n *Node) useRoster() {
-	var now []config.Member
-	c, file := n.roster.conf, slices.Concat(n.roster.file, n.cfg.Members)
-	for _, id := range c.Members {
-		m := config.Member{ID: id}
-		if i := slices.IndexFunc(c.Addresses, func(a meta.Address) bool { return a.Member == id }); i >= 0 {
-			m.Peer, m.Gossip, m.API = c.Addresses[i].Peer, c.Addresses[i].Gossip, c.Addresses[i].API
-		}
-		if i := config.IndexOf(file, id); i >= 0 {
-			m = file[i]
-		}
-		if m.Peer != "" { // else it left long ago, and this node is reading an old CONFIG
-			now = append(now, m)
+func (m *membership) publishLocked() {
+	var active []config.Member
+	for _, id := range m.conf.Members {
+		member := m.resolveLocked(id)
+		if member.Peer != "" { // A member without an address left long ago, and the replica is reading an old CONFIG.
+			active = append(active, member)
 		}
 	}
-	n.inForce.Store(&now)
-	n.pool.SetMembers(addresses(now, func(m config.Member) string { return m.Peer }))
-	n.gossip.SetMembers(addresses(now, func(m config.Member) string { return m.Gossip }))
+	m.active.Store(&active)
+	m.changed(active)
 }
 
-func addresses(members []config.Member, of func(config.Member) string) map[dsv.NodeID]string {
-	out := map[dsv.NodeID]string{}
-	for _, m := range members {
-		out[m.ID] = of(m)
+// resolveLocked returns the addresses of a member from the first source that has it: the reloaded file, the initial
+// configuration, or the CONFIG record.
+func (m *membership) resolveLocked(id dsv.NodeID) config.Member {
+	configured := slices.Concat(m.file, m.initial)
+	i := config.IndexOf(configured, id)
+	if i >= 0 {
+		return configured[i]
 	}
-	return out
+	for _, a := range m.conf.Addresses {
+		if a.Member == id {
+			return config.Member{ID: id, Peer: a.Peer, Gossip: a.Gossip, API: a.API}
+		}
+	}
+	return config.Member{ID: id}
 }
 
-// allowMember refuses all but the members. That the caller is of this cluster is
-// checked before.
-func (n *Node) allowMember(id identity.ID) error {
-	if id.Role == identity.RoleNode && config.IndexOf(n.members(), id.NodeID()) >= 0 {
+// authorize refuses every caller that is not a member. TLS has verified before that the caller is of this cluster.
+func (m *membership) authorize(caller identity.ID) error {
+	if caller.Role == identity.RoleNode && config.IndexOf(m.all(), caller.NodeID()) >= 0 {
 		return nil
 	}
-	return fmt.Errorf("%s is no member of this cluster", id)
+	return fmt.Errorf("%s is no member of this cluster", caller)
+}
+
+func peerAddresses(members []config.Member) map[dsv.NodeID]string {
+	addresses := map[dsv.NodeID]string{}
+	for _, m := range members {
+		addresses[m.ID] = m.Peer
+	}
+	return addresses
+}
+
+func gossipAddresses(members []config.Member) map[dsv.NodeID]string {
+	addresses := map[dsv.NodeID]string{}
+	for _, m := range members {
+		addresses[m.ID] = m.Gossip
+	}
+	return addresses
 }

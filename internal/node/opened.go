@@ -26,7 +26,7 @@ type opened struct {
 	coord  *coordinator.Coordinator
 }
 
-// parts returns what is opened. All its fields are nil before the store is open.
+// parts returns the opened parts. All fields are nil before the store is open.
 func (n *Node) parts() *opened { return cmp.Or(n.opened.Load(), &opened{}) }
 
 // Coordinator returns the part that serves requests, nil before Ready; for tests.
@@ -35,15 +35,16 @@ func (n *Node) Coordinator() *coordinator.Coordinator { return n.parts().coord }
 // Replica returns this node's copy of the data, nil before the store is open.
 func (n *Node) Replica() *replica.Replica { return n.parts().rep }
 
+// close closes the parts that exist, the store last, and wipes the keys. It also logs its error.
 func (o *opened) close(log *slog.Logger) (err error) {
-	if o.repair != nil { // both are made together
+	if o.repair != nil { // The runner is made together with it.
 		o.repair.Close()
 		o.runner.Close()
 	}
 	if o.rep != nil {
 		o.rep.Close()
 	}
-	err = o.log.Close() // it may be nil
+	err = o.log.Close() // Close accepts nil.
 	if o.store != nil {
 		err = errors.Join(err, o.store.Close())
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"errors"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -30,9 +29,9 @@ import (
 // starting on a disk without a free byte; another key may not be used before it is stored.
 func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	dir := disk.Small(t, "size=8k")
-	n := &Node{log: slog.New(slog.DiscardHandler), cfg: config.Config{Node: config.SelfConfig{ID: "n1", DataDir: dir}}}
+	key := &rootKey{dir: testDir(dir)}
 	known := keeper.Check{Generation: 1, Value: [32]byte{1}}
-	if err := n.remember(t.Context(), nil, known); err != nil {
+	if err := key.remember(t.Context(), nil, known); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 8<<10), 0o600); err == nil {
@@ -40,10 +39,10 @@ func TestNewerGenerationOnAFullDisk(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()
-	if err := n.remember(ctx, &known, keeper.Check{Generation: 2, Value: known.Value}); err != nil {
+	if err := key.remember(ctx, &known, keeper.Check{Generation: 2, Value: known.Value}); err != nil {
 		t.Errorf("the same key, a newer generation: %v", err)
 	}
-	if err := n.remember(ctx, &known, keeper.Check{Generation: 2, Value: [32]byte{2}}); err == nil {
+	if err := key.remember(ctx, &known, keeper.Check{Generation: 2, Value: [32]byte{2}}); err == nil {
 		t.Error("a key is used that is not stored")
 	}
 }
@@ -68,8 +67,8 @@ func TestBackupOnAFullDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer n.keepers.Close()
-		opt, err := n.obtainOptions()
+		defer n.key.keepers.Close()
+		opt, err := n.dir.obtainOptions()
 		if err != nil {
 			t.Fatalf("the node ends: %v", err)
 		}
@@ -80,14 +79,14 @@ func TestBackupOnAFullDisk(t *testing.T) {
 			}
 		})
 		time.Sleep(time.Minute)
-		if why := *n.sealed.Load(); !strings.Contains(why, "disk is full") {
+		if why, _ := n.seal.reason(); !strings.Contains(why, "disk is full") {
 			t.Errorf("it is sealed because %q", why)
 		}
 		if err := os.Remove(filler); err != nil {
 			t.Error(err)
 		}
 		time.Sleep(time.Minute)
-		if shares, err := os.ReadFile(n.sharesFile()); string(shares) != "shares" {
+		if shares, err := os.ReadFile(n.dir.sharesFile()); string(shares) != "shares" {
 			t.Errorf("the people have %q, %v", shares, err)
 		}
 		cancel()
@@ -135,7 +134,7 @@ func TestTheSharesOfABackupComeBeforeThePorts(t *testing.T) {
 	}
 	var again keeper.ObtainOptions
 	first, _ := os.Stat(file)
-	if err := n.takeShares(&again); err != nil {
+	if err := n.custodians.importShares(&again); err != nil {
 		t.Fatal(err)
 	}
 	if now, _ := os.Stat(file); !os.SameFile(first, now) {

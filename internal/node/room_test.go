@@ -14,23 +14,32 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
+// testDir returns a data directory at path that has no floor and logs nothing.
+func testDir(path string) *dataDir {
+	return &dataDir{path: path, seal: &seal{}, log: slog.New(slog.DiscardHandler)}
+}
+
 // What a node says of a store that it cannot use is followed on all nodes at once,
 // as after an upgrade. Nobody may be told to throw away stores that are sound, nor
 // more than one.
 func TestAdviceForAStore(t *testing.T) {
-	n := &Node{cfg: config.Config{Node: config.SelfConfig{DataDir: "/data"}}}
-	if s := n.damaged(fmt.Errorf("store: open d: %w", store.ErrVersion)).Error(); strings.Contains(s, "move") || !strings.Contains(s, "keep the directory") {
+	dir := testDir("/data")
+	if s := dir.withAdvice(fmt.Errorf("store: open d: %w", store.ErrVersion)).Error(); strings.Contains(s, "move") || !strings.Contains(s, "keep the directory") {
 		t.Errorf("another version: %s", s)
 	}
+	for _, part := range []string{"nothing was changed", "its programs", "4b0478b", "docs/runbooks/old-data-directory.md"} {
+		if s := dir.withAdvice(store.ErrVersion).Error(); !strings.Contains(s, part) {
+			t.Errorf("another version: it does not say %q: %s", part, s)
+		}
+	}
 	for _, cause := range []error{store.ErrCorrupt, store.ErrWrongKey, state.ErrDamaged} {
-		s := n.damaged(fmt.Errorf("store: open d: %w", cause)).Error()
-		for _, part := range []string{"only if `dsvctl nodes may-stop` says yes to this node", "\"A damaged disk\"", "move /data/store away", "one node at a time", "keep what you moved until"} {
+		s := dir.withAdvice(fmt.Errorf("store: open d: %w", cause)).Error()
+		for _, part := range []string{"only if `dsvctl nodes may-stop` says yes to this node", "docs/runbooks/disk-damaged.md", "move /data/store away", "one node at a time", "keep what you moved until"} {
 			if !strings.Contains(s, part) {
 				t.Errorf("%v: it does not say %q: %s", cause, part, s)
 			}
@@ -42,14 +51,14 @@ func TestAdviceForAStore(t *testing.T) {
 // of its store ends the start.
 func TestStartOnAFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{log: slog.New(slog.DiscardHandler)}
+		dir := testDir("/data")
 		began := time.Now()
 		damaged := fmt.Errorf("store: open d: %w", store.ErrCorrupt)
-		err := n.withRoom(t.Context(), func() error {
+		err := dir.withRoom(t.Context(), func() error {
 			if time.Since(began) < time.Hour {
 				return fmt.Errorf("store: open d: %w: 0 bytes free", store.ErrDiskFull)
 			}
-			if why := *n.sealed.Load(); !strings.Contains(why, "0 bytes free") {
+			if why, _ := dir.seal.reason(); !strings.Contains(why, "0 bytes free") {
 				t.Errorf("sealed because %q", why)
 			}
 			return damaged
@@ -60,7 +69,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		for _, full := range []error{store.ErrDiskFull, &os.PathError{Op: "write", Path: "root.check", Err: syscall.ENOSPC}} {
-			if err := n.withRoom(ctx, func() error { return full }); !errors.Is(err, context.DeadlineExceeded) {
+			if err := dir.withRoom(ctx, func() error { return full }); !errors.Is(err, context.DeadlineExceeded) {
 				t.Errorf("%v, and a node that is told to stop: %v", full, err)
 			}
 		}
@@ -70,25 +79,25 @@ func TestStartOnAFullDisk(t *testing.T) {
 // A start under the root key of the last one writes nothing into the data
 // directory: there may be no room.
 func TestKnownRootKeyIsNotWrittenAgain(t *testing.T) {
-	dir := t.TempDir()
-	n := &Node{log: slog.New(slog.DiscardHandler), cfg: config.Config{Node: config.SelfConfig{ID: "n1", DataDir: filepath.Join(dir, "data")}}}
+	dir := testDir(filepath.Join(t.TempDir(), "data"))
+	key := &rootKey{dir: dir}
 	first, next := keeper.Check{Generation: 1, Value: [32]byte{1}}, keeper.Check{Generation: 2, Value: [32]byte{2}}
 	var known *keeper.Check
 	for _, c := range []keeper.Check{first, next} {
-		if err := n.remember(t.Context(), known, c); err != nil {
+		if err := key.remember(t.Context(), known, c); err != nil {
 			t.Fatal(err)
 		}
-		opt, err := n.obtainOptions()
+		opt, err := dir.obtainOptions()
 		if err != nil || opt.Known == nil || *opt.Known != c {
 			t.Fatalf("%+v, %v, want %+v", opt.Known, err, c)
 		}
 		known = opt.Known
 	}
-	n.cfg.Node.DataDir = filepath.Join(n.checkFile(), "no directory")
-	if err := n.remember(t.Context(), known, next); err != nil {
+	dir.path = filepath.Join(dir.checkFile(), "no directory")
+	if err := key.remember(t.Context(), known, next); err != nil {
 		t.Errorf("the same once more: %v", err)
 	}
-	if err := n.remember(t.Context(), known, first); err == nil {
+	if err := key.remember(t.Context(), known, first); err == nil {
 		t.Error("the test does not see whether anything is written")
 	}
 }
@@ -98,16 +107,17 @@ func TestEditedKeepers(t *testing.T) {
 	at := func(third string) []dsv.KeeperAddress {
 		return []dsv.KeeperAddress{{Keeper: "k1", Addr: "a:1"}, {Keeper: "k2", Addr: "b:1"}, {Keeper: "k3", Addr: third}}
 	}
-	n := &Node{cfg: config.Config{Node: config.SelfConfig{DataDir: t.TempDir()}}}
+	dir := testDir(t.TempDir())
+	n := &Node{dir: dir, key: &rootKey{dir: dir}, creds: &credentials{}, custodians: &custodians{}, files: &fileWatcher{}}
 	var err error
-	if n.keepers, err = keeper.NewClient(keeper.ClientConfig{Cluster: "c", Node: "n1", Threshold: 2, Keepers: at("c:1"), Insecure: true}); err != nil {
+	if n.key.keepers, err = keeper.NewClient(keeper.ClientConfig{Cluster: "c", Node: "n1", Threshold: 2, Keepers: at("c:1"), Insecure: true}); err != nil {
 		t.Fatal(err)
 	}
-	n.fileKeepers.Store(&dsv.KeeperSet{Threshold: 2, Keepers: at("d:1")})
+	n.key.setFileKeepers(dsv.KeeperSet{Threshold: 2, Keepers: at("d:1")})
 	if !strings.Contains(n.refusal(), "other keepers") {
 		t.Errorf("it says %q", n.refusal())
 	}
-	if err := os.WriteFile(n.keepersFile(), nil, 0o600); err != nil || n.refusal() != "" {
+	if err := os.WriteFile(n.dir.keepersFile(), nil, 0o600); err != nil || n.refusal() != "" {
 		t.Errorf("after a reshare it says %q, %v", n.refusal(), err)
 	}
 }

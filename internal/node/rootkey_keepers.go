@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
@@ -19,69 +18,86 @@ import (
 	"github.com/dsvault/dsv/internal/lists"
 )
 
-// keepersFile has the keepers of the last `dsvctl keepers reshare`, in the form of the block
-// keepers of the configuration.
-func (n *Node) keepersFile() string { return filepath.Join(n.cfg.Node.DataDir, "keepers.yaml") }
+// keepersHead begins the keepers file. The rest has the form of the block "keepers" of the configuration.
+const keepersHead = "# Written by `dsvctl keepers reshare`. " +
+	"These keepers have the shares of the root key, whatever the configuration file says.\n"
 
-const keepersHead = "# Written by `dsvctl keepers reshare`. These keepers have the shares of the root key, whatever the configuration file says.\n"
-
-// keepersInForce returns the keepers of the last change, and those of the configuration if
-// there was none.
-func (n *Node) keepersInForce() (dsv.KeeperSet, error) {
-	if n.world.Memory {
-		return n.cfg.Keepers, nil
+// readKeepers returns the keepers of the last reshare, or those with which the node started if there was none.
+func (k *rootKey) readKeepers() (dsv.KeeperSet, error) {
+	if k.dir.memory {
+		return k.startKeepers, nil
 	}
-	b, err := os.ReadFile(n.keepersFile())
+	text, err := os.ReadFile(k.dir.keepersFile())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return n.cfg.Keepers, nil
+		return k.startKeepers, nil
 	case err != nil:
 		return dsv.KeeperSet{}, fmt.Errorf("node.data_dir: %w", err)
 	}
-	var k dsv.KeeperSet
-	f := &config.Faults{}
-	f.DecodeYAML(b, &k)
-	config.CheckKeepers(f, "", k)
-	if err := f.Err("keepers of this node", n.keepersFile()); err != nil {
-		return k, fmt.Errorf("%w\nCopy that file from the data directory of a node that has the same keepers", err)
+	var set dsv.KeeperSet
+	faults := &config.Faults{}
+	faults.DecodeYAML(text, &set)
+	config.CheckKeepers(faults, "", set)
+	if err := faults.Err("keepers of this node", k.dir.keepersFile()); err != nil {
+		return set, fmt.Errorf("%w\nCopy that file from the data directory of a node that has the same keepers", err)
 	}
-	return k, nil
+	return set, nil
 }
 
-// staleKeepers reports whether the configuration file says something else than is in force.
-func (n *Node) staleKeepers() bool {
-	in, file := n.keepers.Set(), n.fileKeepers.Load()
-	return in.Threshold != file.Threshold || len(in.Keepers) != len(file.Keepers) ||
-		slices.ContainsFunc(file.Keepers, func(t dsv.KeeperAddress) bool { return !slices.Contains(in.Keepers, t) })
+// writeKeepers stores set for the next start.
+func (k *rootKey) writeKeepers(set dsv.KeeperSet) error {
+	if k.dir.memory {
+		return nil
+	}
+	text := append([]byte(keepersHead), crypt.Must(yaml.Marshal(set))...)
+	return identity.WriteWhole(k.dir.keepersFile(), text, 0o600)
 }
 
-// reshared reports whether the next start finds its keepers in keepersFile, and not in the configuration.
-func (n *Node) reshared() bool { return n.world.Memory || exists(n.keepersFile()) }
-
-// keepersText is dsv.MemberStatus.Keepers of this node.
-func (n *Node) keepersText() string {
-	in := n.keepers.Set()
-	list := lists.Map(in.Keepers, func(k dsv.KeeperAddress) string { return string(k.Keeper) + "=" + k.Addr })
-	return fmt.Sprintf("%d of %s", in.Threshold, strings.Join(list, ","))
-}
-
-// reshare has the root key split anew for other keepers, and stores them for the next start.
-func (n *Node) reshare(ctx context.Context, k dsv.KeeperSet) error {
-	f := &config.Faults{}
-	config.CheckKeepers(f, "", k)
-	if err := f.Err("", ""); err != nil {
+// reshare splits the key again for another set of keepers, and stores that set for the next start.
+func (k *rootKey) reshare(ctx context.Context, set dsv.KeeperSet) error {
+	faults := &config.Faults{}
+	config.CheckKeepers(faults, "", set)
+	if err := faults.Err("", ""); err != nil {
 		return err
 	}
-	err := n.keepers.Reshare(ctx, k, func() error {
-		if n.world.Memory {
-			return nil
-		}
-		b := crypt.Must(yaml.Marshal(k))
-		return identity.WriteWhole(n.keepersFile(), append([]byte(keepersHead), b...), 0o600)
-	})
+	err := k.keepers.Reshare(ctx, set, func() error { return k.writeKeepers(set) })
 	if err != nil {
-		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: err,
-			Detail: fmt.Sprintf("the keepers of %s stay as they are: %v. If that is an error of its disk, its next start may take the new ones: keep both sets running, and run this again", n.cfg.Node.ID, err)}
+		detail := fmt.Sprintf("the keepers of %s stay as they are: %v. If that is an error of its disk, "+
+			"its next start may take the new ones: keep both sets running, and run this again", k.node, err)
+		return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, Err: err, Detail: detail}
 	}
 	return nil
 }
+
+// reshared reports whether the next start takes its keepers from the keepers file, and not from the configuration.
+func (k *rootKey) reshared() bool { return k.dir.memory || exists(k.dir.keepersFile()) }
+
+// setFileKeepers records which keepers the configuration file names now.
+func (k *rootKey) setFileKeepers(set dsv.KeeperSet) { k.fileKeepers.Store(&set) }
+
+// fileDiffers reports whether the configuration file names other keepers, or another threshold, than the active ones.
+func (k *rootKey) fileDiffers() bool {
+	active, file := k.keepers.Set(), k.fileKeepers.Load()
+	if active.Threshold != file.Threshold || len(active.Keepers) != len(file.Keepers) {
+		return true
+	}
+	return slices.ContainsFunc(file.Keepers, func(a dsv.KeeperAddress) bool { return !slices.Contains(active.Keepers, a) })
+}
+
+// keepersText returns the active keepers in the form of dsv.MemberStatus.Keepers.
+func (k *rootKey) keepersText() string {
+	active := k.keepers.Set()
+	list := lists.Map(active.Keepers, func(a dsv.KeeperAddress) string { return string(a.Keeper) + "=" + a.Addr })
+	return fmt.Sprintf("%d of %s", active.Threshold, strings.Join(list, ","))
+}
+
+// keptBy returns how many keepers answer and hold a share of the key.
+func (k *rootKey) keptBy() int {
+	return lists.Count(k.keepers.Status(), func(s dsv.KeeperStatus) bool { return s.Holds })
+}
+
+// atRisk reports whether no keeper is spare. If one of them restarts, too few may be left for the node's next start.
+func (k *rootKey) atRisk() bool { return k.keptBy() <= k.keepers.Threshold() }
+
+// missingKeepers returns how many more keepers must hold a share before the node can restart without its custodians.
+func (k *rootKey) missingKeepers() int { return max(0, k.keepers.Threshold()-k.keptBy()) }

@@ -1,5 +1,12 @@
 package node
 
+// A node gets a new root key in the way it gets a new disk. After a crash at any step, the next start continues.
+//
+//  1. beginRotation makes the directory retired.part, and the node starts again.
+//  2. retireStore moves the store and the files that open it there, and renames the directory to retired.
+//  3. The node makes a new key, and repairs all its shards into an empty store.
+//  4. dropRetired deletes the old store.
+
 import (
 	"context"
 	"errors"
@@ -18,90 +25,114 @@ import (
 	"github.com/dsvault/dsv/internal/sleep"
 )
 
-// A node gets a new root key as it gets a new disk. It makes the directory movingDir and starts again.
-// The start moves the store there, with the files that open it, and renames that to retiredDir. The
-// node then makes a key and fills an empty store. It deletes the old store when the new one is whole.
-// After a crash at any step, the next start goes on.
-func (n *Node) retiredDir() string { return filepath.Join(n.cfg.Node.DataDir, "retired") }
-func (n *Node) movingDir() string  { return n.retiredDir() + ".part" }
-
 // errNewKey ends a node that has to start again to get a new root key.
 var errNewKey = errors.New("an administrator has asked for a new root key: this node starts again with an empty store")
 
-// rotate begins the change. mustRun tells why the cluster cannot do without this node now.
-func (n *Node) rotate(mustRun func() []string) error {
-	refuse := func(why ...string) error {
-		return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s keeps its root key: %s", n.cfg.Node.ID, strings.Join(why, "; ")))
+// beginRotation durably records that the next start retires the key. The caller must then restart the node. If
+// there is an obstacle, it changes nothing and returns an error that lists all of them.
+//
+// mustRun returns why the cluster cannot do without the node's store now. checkRestart returns why the node could
+// not start again.
+func (k *rootKey) beginRotation(mustRun func() []string, checkRestart func() error) error {
+	// From here on the node tells its peers that it is not in sync. Of two nodes that are asked at once, at least
+	// one therefore sees the other in mustRun.
+	if exists(k.dir.retiredDir()) || k.rotating.Swap(true) {
+		return k.refuseRotation("its last change of the key has not ended; dsvctl status shows how far it is")
 	}
-	if !n.restarts {
-		return refuse("only a node of `dsvnode serve` can change it")
+	begun := false
+	defer func() { // This also runs after a panic, which ends only the request.
+		if !begun {
+			_ = os.Remove(k.dir.movingDir())
+			k.rotating.Store(false)
+		}
+	}()
+
+	obstacles := mustRun()
+	obstacles = append(obstacles, k.rotationObstacles()...)
+	if err := checkRestart(); err != nil {
+		obstacles = append(obstacles, "it could not start again: "+err.Error())
 	}
-	// From here on, others count this node as not whole. If two nodes are asked at once, one sees the other.
-	if exists(n.retiredDir()) || n.rotating.Swap(true) {
-		return refuse("its last change of the key has not ended; dsvctl status shows how far it is")
+	if len(obstacles) > 0 {
+		return k.refuseRotation(obstacles...)
 	}
-	undo := func() { defer n.rotating.Store(false); _ = os.Remove(n.movingDir()) }
-	defer func() { undo() }() // also after a panic, which ends only the request
-	why := mustRun()
-	if !n.Replica().Whole() {
-		why = append(why, "it does not have all its shards yet")
+
+	// The check file may be lost or damaged by now. Without it the next start would take the old key back from the
+	// keepers.
+	checkErr := keeper.WriteCheck(k.dir.checkFile(), k.root.Check(), nil)
+	mkdirErr := os.Mkdir(k.dir.movingDir(), 0o700)
+	syncErr := disk.SyncDir(k.dir.path)
+	if err := errors.Join(checkErr, mkdirErr, syncErr); err != nil {
+		return k.refuseRotation(err.Error())
 	}
-	if n.keptBy() < len(n.keepers.Status()) {
-		why = append(why, "a new key needs all keepers, and not all of them answer")
-	}
-	if free, floor := n.disk(); free < floor+disk.Used(n.storeDir()) {
-		why = append(why, "its disk has no room for a second store")
-	}
-	if err := syscall.Rmdir(n.storeDir()); !errors.Is(err, fs.ErrExist) { // a plain directory answers "not empty", and stays
-		why = append(why, "it could not move its store away: that must be a plain directory, and no link or mount point")
-	}
-	if err := n.sameDisk(); errors.Is(err, errOtherDisk) {
-		why = append(why, err.Error())
-	}
-	if err := n.Reload(); err != nil {
-		why = append(why, "it could not start again: "+err.Error())
-	}
-	if len(why) > 0 {
-		return refuse(why...)
-	}
-	// The check may be lost or damaged by now. Without it the next start would take the old key back from the keepers.
-	if err := errors.Join(keeper.WriteCheck(n.checkFile(), n.root.Check(), nil), os.Mkdir(n.movingDir(), 0o700), disk.SyncDir(n.cfg.Node.DataDir)); err != nil {
-		return refuse(err.Error())
-	}
-	undo = func() {}
-	n.wg.Go(func() {
-		n.Drain()
-		n.fail(errNewKey)
-	})
+	begun = true
 	return nil
 }
 
-// retire moves the old store away if rotate has asked for that.
-func (n *Node) retire() error {
-	if !exists(n.movingDir()) {
+// rotationObstacles returns why the keepers or the disk do not allow a rotation now.
+func (k *rootKey) rotationObstacles() (obstacles []string) {
+	if k.keptBy() < len(k.keepers.Status()) {
+		obstacles = append(obstacles, "a new key needs all keepers, and not all of them answer")
+	}
+	free, floor := k.dir.space()
+	if free < floor+disk.Used(k.dir.storeDir()) {
+		obstacles = append(obstacles, "its disk has no room for a second store")
+	}
+	// A plain directory answers "not empty" and stays. A link or a mount point gives another error.
+	if err := syscall.Rmdir(k.dir.storeDir()); !errors.Is(err, fs.ErrExist) {
+		obstacles = append(obstacles,
+			"it could not move its store away: that must be a plain directory, and no link or mount point")
+	}
+	if err := k.dir.sameDisk(); errors.Is(err, errOtherDisk) {
+		obstacles = append(obstacles, err.Error())
+	}
+	return obstacles
+}
+
+func (k *rootKey) refuseRotation(why ...string) error {
+	detail := fmt.Sprintf("%s keeps its root key: %s", k.node, strings.Join(why, "; "))
+	return dsv.E(dsv.KindConflict, dsv.CodeNotReady, detail)
+}
+
+// retireStore moves the old store away if a rotation has begun. It must be called before the node starts.
+func (k *rootKey) retireStore() error {
+	moving := k.dir.movingDir()
+	if !exists(moving) {
 		return nil
 	}
-	for _, path := range []string{n.storeDir(), n.sharesFile(), n.checkFile()} {
-		if err := os.Rename(path, filepath.Join(n.movingDir(), filepath.Base(path))); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	for _, name := range []string{storeName, sharesName, checkName} {
+		err := os.Rename(filepath.Join(k.dir.path, name), filepath.Join(moving, name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	return errors.Join(disk.SyncDir(n.movingDir()), os.Rename(n.movingDir(), n.retiredDir()), disk.SyncDir(n.cfg.Node.DataDir))
+	syncErr := disk.SyncDir(moving)
+	renameErr := os.Rename(moving, k.dir.retiredDir())
+	return errors.Join(syncErr, renameErr, disk.SyncDir(k.dir.path))
 }
 
-// dropRetired deletes the old store, if there is one, once the new one has all its shards.
-func (n *Node) dropRetired(ctx context.Context, rep *replica.Replica) {
-	if n.world.Memory || !exists(n.retiredDir()) {
-		return
+// dropRetired waits until rep has all its shards, and then deletes the retired store, if there is one. It returns
+// an error only if the deletion fails, and not when ctx ends.
+func (k *rootKey) dropRetired(ctx context.Context, rep *replica.Replica) error {
+	if k.dir.memory || !exists(k.dir.retiredDir()) {
+		return nil
 	}
-	for rep.Filling() || !rep.Whole() || !rep.Current() || !rep.Confirmed() { // the end of filling is written after all shards, and waits for the disk
+	for !isRepaired(rep) {
 		if !sleep.For(ctx, 100*time.Millisecond) {
-			return
+			return nil
 		}
 	}
-	if err := os.RemoveAll(n.retiredDir()); err != nil {
-		n.alarms.set("retired", fmt.Sprintf("the store under the old root key is still there (%v): delete it, and restart this node to end this alarm", err))
-		return
+	if err := os.RemoveAll(k.dir.retiredDir()); err != nil {
+		return err
 	}
-	n.log.Info("the store has all its shards, and the retired one is deleted")
+	k.log.Info("the store has all its shards, and the retired one is deleted")
+	return nil
+}
+
+// isRepaired reports whether rep certainly has all its shards on disk. The end of filling is written after the last
+// shard, and that write waits for the disk.
+func isRepaired(rep *replica.Replica) bool {
+	if rep.Filling() {
+		return false
+	}
+	return rep.Whole() && rep.Current() && rep.Confirmed()
 }

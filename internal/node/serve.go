@@ -11,62 +11,87 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 )
 
-// Serve runs a node until ctx ends or the node cannot go on.
+// closeTimeout is how long Serve waits for a node to close. On a failed disk Badger tries for ever to write its last
+// table, and systemd kills the process after a minute.
+const closeTimeout = 45 * time.Second
+
+// Serve runs a node until ctx ends or the node cannot go on. It restarts the node for a new log or a new root key.
 func Serve(ctx context.Context, cfg config.Config, world World) error {
-	err := serve(ctx, cfg, world)
-	for errors.Is(err, errNewLog) || errors.Is(err, errNewKey) {
-		if world.Config != nil { // the new log may be on another Kafka
-			if file, bad := world.Config(); bad == nil {
-				file.Node = cfg.Node // but the store is where it was
-				cfg = file
-			}
+	for {
+		err := serveOnce(ctx, cfg, world)
+		if !errors.Is(err, errNewLog) && !errors.Is(err, errNewKey) {
+			return err
 		}
+		cfg = configForRestart(cfg, world)
 		world.NewLog = errors.Is(err, errNewLog)
-		err = serve(ctx, cfg, world)
 	}
-	return err
 }
 
-func serve(ctx context.Context, cfg config.Config, world World) error {
+// configForRestart rereads the configuration, since a new log may be on another Kafka. The node keeps its name and its
+// data directory. If the file has a fault, it returns cfg.
+func configForRestart(cfg config.Config, world World) config.Config {
+	if world.Config == nil {
+		return cfg
+	}
+	file, err := world.Config()
+	if err != nil {
+		return cfg
+	}
+	file.Node = cfg.Node
+	return file
+}
+
+// serveOnce runs one Node from its start to its end, and returns why it failed.
+func serveOnce(ctx context.Context, cfg config.Config, world World) error {
 	n, err := newWithIdentity(ctx, cfg, world)
 	if err != nil {
 		return err
 	}
 	n.restarts = true
-	if err := n.retire(); err != nil {
+	if err := n.key.retireStore(); err != nil {
 		return fmt.Errorf("node.data_dir: %w", err)
 	}
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
-	n.log.Info("listening", "api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen, "data_dir", n.cfg.Node.DataDir)
-	pacing, stop := context.WithCancel(ctx)
-	n.wg.Go(func() { n.paceRuntime(pacing) })
+	n.log.Info("listening",
+		"api", n.cfg.API.Listen, "peer", n.cfg.Peer.Listen, "gossip", n.cfg.Gossip.Listen, "data_dir", n.dir.path)
+
+	filling := func() bool {
+		rep := n.Replica()
+		return rep != nil && rep.Filling()
+	}
+	tuning, stopTuning := context.WithCancel(ctx)
+	n.wg.Go(func() { tuneRuntime(tuning, filling) })
 	select {
 	case <-ctx.Done():
 		n.log.Info("stopping", "drain", n.cfg.API.Drain)
 		n.Drain()
 	case <-n.Failed():
 	}
-	stop()
+	stopTuning()
+
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	select {
-	case err = <-closed:
+	case err := <-closed:
 		return cmp.Or(n.Err(), err)
-	case <-time.After(45 * time.Second): // Badger tries for ever to write its last table; systemd waits a minute
-		return fmt.Errorf("the store does not close, so its disk may hang or be read-only: see \"A damaged disk\" in docs/OPERATIONS.md. The node has stopped because of this: %v", cmp.Or(n.Err(), context.Cause(ctx)))
+	case <-time.After(closeTimeout):
+		// The cause is not wrapped: Serve must not start another node while this one has the store open.
+		return fmt.Errorf("the store does not close, so its disk may hang or be read-only: "+
+			"see docs/runbooks/disk-damaged.md. The node has stopped because of this: %v",
+			cmp.Or(n.Err(), context.Cause(ctx)))
 	}
 }
 
-// newWithIdentity is New with an identity of the SPIFFE Workload API, if that is where it comes
-// from.
+// newWithIdentity is New, but first fetches the node's identity if it comes from the SPIFFE Workload API.
 func newWithIdentity(ctx context.Context, cfg config.Config, world World) (*Node, error) {
 	if cfg.Identity == config.WorkloadAPI {
-		var err error
-		if world.Identity, err = identity.FromWorkloadAPI(ctx, identity.RoleNode, world.withDefaults(cfg).Logger); err != nil {
+		id, err := identity.FromWorkloadAPI(ctx, identity.RoleNode, world.withDefaults(cfg).Logger)
+		if err != nil {
 			return nil, err
 		}
+		world.Identity = id
 	}
 	return New(cfg, world)
 }

@@ -17,8 +17,8 @@ import (
 type probe struct{ n *Node }
 
 func (p probe) Alarms() []string {
-	list := append(p.n.alarms.all(), p.n.keepers.Alarms()...)
-	if wait := p.n.others(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(wait) > 0 {
+	list := append(p.n.alarms.all(), p.n.key.keepers.Alarms()...)
+	if wait := p.n.aliveMembers(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(wait) > 0 {
 		list = append(list, replica.EmptyDisk(p.n.cfg.Quorum.K, wait...))
 	}
 	return list
@@ -28,6 +28,9 @@ func (p probe) Warnings() (list []string) {
 	list = slices.DeleteFunc(lists.Map(p.n.ends(), identity.End.Warning), func(w string) bool { return w == "" })
 	if w := p.n.refusal(); w != "" {
 		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
+	}
+	if p.n.hasUnpatchedStore() {
+		list = append(list, string(p.n.cfg.Node.ID)+" "+unpatchedWarning)
 	}
 	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
 		list = append(list, "this node may not delete old records, so the log grows unless another one may: "+o.rep.MayNotTrim())
@@ -44,14 +47,14 @@ func (p probe) Self() dsv.MemberStatus {
 }
 
 func (p probe) Members() (out []dsv.MemberStatus) {
-	for _, c := range p.n.members() {
+	for _, c := range p.n.members.all() {
 		if c.ID == p.n.cfg.Node.ID {
 			continue
 		}
 		m := p.n.gossip.Member(c.ID)
 		s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
 			RTT: dsv.MillisOf(p.n.pool.RTT(c.ID)), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
-		o, said := p.n.opened.Load(), p.n.said(c.ID)
+		o, said := p.n.opened.Load(), p.n.monitor.lastAnswer(c.ID)
 		if said != nil {
 			s.Position, s.Lag = said.Position, 0
 		}
@@ -65,4 +68,4 @@ func (p probe) Members() (out []dsv.MemberStatus) {
 	return out
 }
 
-func (p probe) Keepers() []dsv.KeeperStatus { return p.n.keepers.Status() }
+func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }

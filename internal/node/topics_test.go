@@ -19,9 +19,9 @@ import (
 func TestChangedTopicIsTold(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{})
-		n, cfg := &Node{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
+		f, cfg := &logFollower{log: slog.New(slog.DiscardHandler)}, c.LogConfig("10.0.2.1", dsv.Incarnation{1})
 		l := c.OpenLog("10.0.2.1", dsv.Incarnation{1})
-		go n.watchTopics(t.Context(), l)
+		go f.watchTopics(t.Context(), l)
 		for _, step := range []struct{ retention, alarm string }{{"1000000000", "retention.ms is 1000000000"}, {"-1", ""}} {
 			time.Sleep(time.Second)
 			c.Must(faults.Alter(t.Context(), cfg, "test.log", "retention.ms", step.retention))

@@ -15,13 +15,12 @@ func TestNodesTakeTurns(t *testing.T) {
 		now := time.UnixMilli(1_800_000_000_000 + int64(ms))
 		var at []time.Duration
 		for _, m := range members {
-			n := &Node{cfg: config.Config{Members: members}}
-			n.cfg.Node.ID = m.ID
-			at = append(at, n.turn(now))
+			f := &logFollower{members: &membership{self: m.ID, initial: members}}
+			at = append(at, f.untilTurn(now))
 		}
 		slices.Sort(at)
 		for i, d := range at {
-			if d <= 0 || d > lookForLog || i > 0 && d-at[i-1] < time.Second {
+			if d <= 0 || d > searchEvery || i > 0 && d-at[i-1] < time.Second {
 				t.Fatalf("%d ms: the nodes look after %v", ms, at)
 			}
 		}
@@ -30,10 +29,9 @@ func TestNodesTakeTurns(t *testing.T) {
 
 // A node that is no member yet waits as well.
 func TestANewNodeWaitsForItsTurn(t *testing.T) {
-	n := &Node{cfg: config.Config{Members: []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
-	n.cfg.Node.ID = "n4"
+	f := &logFollower{members: &membership{self: "n4", initial: []config.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}}}
 	for ms := range 5000 {
-		if d := n.turn(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
+		if d := f.untilTurn(time.UnixMilli(1_800_000_000_000 + int64(ms))); d <= 0 {
 			t.Fatalf("%d ms: it looks after %v", ms, d)
 		}
 	}
@@ -42,9 +40,9 @@ func TestANewNodeWaitsForItsTurn(t *testing.T) {
 // A node with an empty disk reads the first CONFIG first. If all of its members have left since, the node knows
 // the address of none.
 func TestATurnWithoutMembers(t *testing.T) {
-	n := &Node{}
-	n.inForce.Store(new([]config.Member))
-	if d := n.turn(time.Now()); d <= 0 || d > lookForLog {
+	f := &logFollower{members: &membership{}}
+	f.members.active.Store(new([]config.Member))
+	if d := f.untilTurn(time.Now()); d <= 0 || d > searchEvery {
 		t.Errorf("it looks after %v", d)
 	}
 }

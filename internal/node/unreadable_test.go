@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,25 +15,24 @@ import (
 // Without root.check only the people's shares tell which key opens the store. If they cannot be read, the node must not
 // take another key from the keepers: it would write shares of that one over them.
 func TestUnreadableSharesStopAStart(t *testing.T) {
-	n := new(Node)
-	n.cfg.Node.DataDir = t.TempDir()
-	if err := os.MkdirAll(filepath.Join(n.storeDir(), "something"), 0o700); err != nil {
+	dir := testDir(t.TempDir())
+	if err := os.MkdirAll(filepath.Join(dir.storeDir(), "something"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.obtainOptions(); err != nil {
+	if _, err := dir.obtainOptions(); err != nil {
 		t.Errorf("without shares: %v", err)
 	}
-	if err := os.Mkdir(n.sharesFile(), 0o700); err != nil {
+	if err := os.Mkdir(dir.sharesFile(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := n.obtainOptions(); !errors.Is(err, syscall.EISDIR) {
+	if _, err := dir.obtainOptions(); !errors.Is(err, syscall.EISDIR) {
 		t.Errorf("with shares that cannot be read: %v", err)
 	}
 }
 
 // A bad sector ends every start, so the node must say where to look.
 func TestAdviceForAnErrorOfTheDisk(t *testing.T) {
-	if s := new(Node).damaged(&os.PathError{Op: "read", Path: "MANIFEST", Err: syscall.EIO}).Error(); !strings.Contains(s, "A damaged disk") || strings.Contains(s, "move") {
+	if s := testDir("/data").withAdvice(&os.PathError{Op: "read", Path: "MANIFEST", Err: syscall.EIO}).Error(); !strings.Contains(s, "docs/runbooks/disk-damaged.md") || strings.Contains(s, "move") {
 		t.Error(s)
 	}
 }
@@ -44,7 +42,7 @@ func TestAFailedStoreWaitsForNoRoom(t *testing.T) {
 	failed := errors.Join(store.ErrFailed, syscall.ENOSPC)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := (&Node{log: slog.New(slog.DiscardHandler)}).withRoom(ctx, func() error { return failed }); err != failed {
+	if err := testDir("/data").withRoom(ctx, func() error { return failed }); err != failed {
 		t.Error(err)
 	}
 }

@@ -39,6 +39,9 @@ type World struct {
 	Identity *identity.Identity
 	// Memory replaces the data directory: the node writes no file, and all it has ends with Close.
 	Memory bool
+	// UnpatchedBadger makes a node with a data directory warn, in its log and in status, that its Badger lacks
+	// DSV's patch. `dsvnode serve` sets it from Badger.
+	UnpatchedBadger bool
 	// NewLog says that the Node before this one may have ended to follow another log. Serve sets it.
 	NewLog bool
 	// PollKeepers is how often keepers are asked; 0 is the keeper's default.
@@ -69,11 +72,4 @@ func NewLogger(t config.TelemetryConfig, out io.Writer) (*slog.Logger, *slog.Lev
 		return slog.New(slog.NewTextHandler(out, opts)), level
 	}
 	return slog.New(slog.NewJSONHandler(out, opts)), level
-}
-
-func (w World) key(given dsv.Secret, path string) (dsv.Secret, error) {
-	if given.Len() > 0 {
-		return given, nil
-	}
-	return identity.ReadKeyFile(path)
 }

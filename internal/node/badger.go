@@ -1,0 +1,53 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/internal/version"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const badgerModule = "github.com/dgraph-io/badger/v4"
+
+// BadgerBuild describes the storage engine in a program.
+type BadgerBuild struct {
+	Version string // of the release; empty if the program has no build information
+	Patched bool   // with third_party/badger.patch, which the Makefile applies and a plain go build does not
+}
+
+// Badger returns the Badger with which this program was built.
+func Badger() BadgerBuild {
+	return BadgerBuild{Version: version.Dependency(badgerModule), Patched: badger.Patched()}
+}
+
+// String returns a line for `dsvnode version`.
+func (b BadgerBuild) String() string {
+	patch := "patched"
+	if !b.Patched {
+		patch = "unpatched: see docs/runbooks/badger-unpatched.md"
+	}
+	return fmt.Sprintf("badger %s, %s", cmp.Or(b.Version, "of an unknown version"), patch)
+}
+
+// unpatchedWarning follows the name of a node.
+const unpatchedWarning = "runs a Badger that is not patched, and can lose data when its disk fails or fills up. " +
+	"Install a patched build: see docs/runbooks/badger-unpatched.md"
+
+// hasUnpatchedStore reports whether the node is to warn about its Badger. The patch concerns only disks.
+func (n *Node) hasUnpatchedStore() bool { return n.world.UnpatchedBadger && !n.world.Memory }
+
+// addUnpatchedWarning makes the status of other nodes, of any version, show unpatchedWarning for the sender of info.
+//
+// It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
+// would block the very upgrade that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
+// the text that would have been shown stays in front.
+func addUnpatchedWarning(info *wire.Info) {
+	shown := cmp.Or(info.Displaced, info.Warning)
+	if shown == "" {
+		info.Displaced = unpatchedWarning
+		return
+	}
+	info.Displaced = shown + ". It also " + unpatchedWarning
+}

@@ -1,0 +1,98 @@
+package node
+
+import (
+	"crypto/tls"
+	"errors"
+	"slices"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/identity"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// credentials are the certificates and keys with which a node proves who it is. The fields never change; an
+// identity renews its certificate itself.
+type credentials struct {
+	id    *identity.Identity   // toward nodes and keepers; nil with World.Insecure
+	apiID *identity.Identity   // toward clients; often the same as id
+	ids   []*identity.Identity // id, apiID and the identity for an external Kafka, without duplicates or nil
+
+	logKey    dsv.Secret
+	gossipKey dsv.Secret
+	memberKey dsv.Secret
+}
+
+// loadCredentials reads the certificates and keys that cfg names, unless world supplies them. It also returns how
+// to reach Kafka with them. The error lists every fault.
+func loadCredentials(cfg config.Config, world World) (*credentials, commitlog.Config, error) {
+	c := &credentials{}
+	var idErr, apiErr error
+	if !world.Insecure {
+		c.id = world.Identity
+		if c.id == nil {
+			c.id, idErr = identity.Load(cfg.Identity)
+		}
+		c.apiID = c.id
+		if cfg.APIIdentity != cfg.Identity {
+			c.apiID, apiErr = identity.LoadPublic(cfg.APIIdentity)
+		}
+	}
+
+	var logErr, gossipErr, memberErr error
+	c.logKey, logErr = keyOrFile(world.LogKey, cfg.Keys.Log)
+	c.gossipKey, gossipErr = keyOrFile(world.GossipKey, cfg.Keys.Gossip)
+	c.memberKey, memberErr = keyOrFile(world.MemberKey, cfg.Keys.Member)
+
+	var foreignErr error
+	if c.id != nil && cfg.Foreign(c.id.ID()) != "" {
+		foreignErr = dsv.Invalid("identity.cert", cfg.Foreign(c.id.ID()))
+	}
+	kafka, kafkaID, kafkaErr := cfg.LogClient(c.id)
+	if err := errors.Join(idErr, apiErr, logErr, gossipErr, foreignErr, kafkaErr, memberErr); err != nil {
+		return nil, commitlog.Config{}, err
+	}
+
+	c.ids = slices.Compact([]*identity.Identity{c.id, c.apiID, kafkaID})
+	c.ids = slices.DeleteFunc(c.ids, func(id *identity.Identity) bool { return id == nil })
+	return c, kafka, nil
+}
+
+// keyOrFile returns given, or the key in the file at path if given is empty.
+func keyOrFile(given dsv.Secret, path string) (dsv.Secret, error) {
+	if given.Len() > 0 {
+		return given, nil
+	}
+	return identity.ReadKeyFile(path)
+}
+
+// apiTLS returns the TLS configuration of the API port. A client of the unseal or recovery protocol must see a
+// certificate that names this node. It gets the API's certificate if that one does, and otherwise the node's own.
+func (c *credentials) apiTLS(cfg config.Config) *tls.Config {
+	forClients := c.apiID.HTTPServerTLS()
+	forOperators := c.id.HTTPServerTLS()
+	if cfg.Foreign(c.apiID.ID()) == "" {
+		forOperators = c.apiID.HTTPServerTLS()
+	}
+	forOperators.NextProtos = []string{people.Protocol, recovery.Protocol}
+	isForOperators := func(protocol string) bool { return slices.Contains(forOperators.NextProtos, protocol) }
+	forClients.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if slices.ContainsFunc(hello.SupportedProtos, isForOperators) {
+			return forOperators, nil
+		}
+		return nil, nil
+	}
+	return forClients
+}
+
+// keeperTLS returns the TLS configuration for a connection to the named keeper.
+func (c *credentials) keeperTLS(keeper dsv.NodeID) *tls.Config {
+	return c.id.ForRootKeys().ClientTLS(c.id.ID().Peer(identity.RoleKeeper, keeper))
+}
+
+// peerTLS returns the TLS configuration for a connection to the named node.
+func (c *credentials) peerTLS(node dsv.NodeID) *tls.Config {
+	return c.id.ClientTLS(c.id.ID().Peer(identity.RoleNode, node))
+}

@@ -1,0 +1,23 @@
+package node
+
+import "sync/atomic"
+
+// lastError remembers the outcome of a check that is repeated, so that a lasting failure is logged only once. It
+// does not give the text back: an error about a file may quote the file, and status must not show that.
+type lastError struct {
+	text atomic.Pointer[string]
+}
+
+// set records an outcome, nil for success. It reports whether err is a failure that differs from the last outcome.
+func (l *lastError) set(err error) (isNew bool) {
+	if err == nil {
+		l.text.Store(nil)
+		return false
+	}
+	text := err.Error()
+	before := l.text.Swap(&text)
+	return before == nil || *before != text
+}
+
+// failed reports whether the last outcome was a failure.
+func (l *lastError) failed() bool { return l.text.Load() != nil }

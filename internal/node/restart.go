@@ -1,0 +1,63 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/dsvault/dsv/internal/recovery"
+)
+
+// A node restarts within its process for a new root key or a new log. This file decides whether it may.
+
+// rotate implements coordinator.Config.Rotate: it restarts the node with a new root key, or returns why not. mustRun
+// returns why the cluster cannot do without this node now.
+func (n *Node) rotate(mustRun func() []string) error {
+	if !n.restarts {
+		return n.key.refuseRotation("only a node of `dsvnode serve` can change it")
+	}
+	needsStore := func() []string {
+		why := mustRun()
+		if !n.Replica().Whole() {
+			why = append(why, "it does not have all its shards yet")
+		}
+		return why
+	}
+	if err := n.key.beginRotation(needsStore, n.Reload); err != nil {
+		return err
+	}
+	n.wg.Go(func() {
+		n.Drain()
+		n.fail(errNewKey)
+	})
+	return nil
+}
+
+// restartObstacle implements restarter.
+func (n *Node) restartObstacle() string {
+	switch {
+	case n.diskless(): // The open files of this process may have the last shards of some secrets.
+		return "does not start again for it, since it would come back empty: see docs/runbooks/store-deleted.md"
+	case n.key.missingKeepers() > 0:
+		return "follows it once enough keepers hold its root key: start the keepers"
+	case n.dir.isFull(): // The node could store nothing of the new log, and would stop serving reads.
+		return "follows it once its disk has room"
+	}
+	return n.refusal()
+}
+
+// nextLog implements recovery.Source.NextLog: it reports where the node would look for a rebuilt log, or returns why
+// it could not restart and follow one.
+func (n *Node) nextLog(generation int) (recovery.Report, error) {
+	client, err := n.follower.nextClient()
+	if err := cmp.Or(err, n.files.checkNextStart()); err != nil {
+		return recovery.Report{}, err
+	}
+	if n.diskless() {
+		return recovery.Report{}, errors.New("its store is gone: see docs/runbooks/store-deleted.md")
+	}
+	refusal := n.refusal()
+	if refusal != "" {
+		return recovery.Report{}, errors.New("it " + refusal)
+	}
+	return reachLog(client, generation)
+}
