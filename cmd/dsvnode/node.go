@@ -23,6 +23,9 @@ func serveCommand(h hangups) *cobra.Command {
 		Args: cobra.NoArgs,
 	}, func(cmd *cobra.Command, file string, cfg config.Config, world node.World) error {
 		if check {
+			for _, warning := range cfg.Warnings {
+				fmt.Fprintln(cmd.ErrOrStderr(), "dsvnode: warning:", warning)
+			}
 			fmt.Fprintln(cmd.OutOrStdout(), "the configuration is good")
 			return nil
 		}

@@ -12,7 +12,7 @@ import (
 func TestVersion(t *testing.T) {
 	patch := "patched"
 	if !node.Badger().Patched {
-		patch = "unpatched: see docs/runbooks/badger-unpatched.md"
+		patch = "unpatched"
 	}
 	want := regexp.MustCompile(`\bdsv \S+\nbadger v4\.\d+\.\d+, ` + patch + `\n$`)
 	for _, arg := range []string{"version", "--version"} {

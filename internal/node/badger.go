@@ -26,7 +26,7 @@ func Badger() BadgerBuild {
 func (b BadgerBuild) String() string {
 	patch := "patched"
 	if !b.Patched {
-		patch = "unpatched: see docs/runbooks/badger-unpatched.md"
+		patch = "unpatched"
 	}
 	return fmt.Sprintf("badger %s, %s", cmp.Or(b.Version, "of an unknown version"), patch)
 }

@@ -96,7 +96,7 @@ func TestUnpatchedWarningHidesNoOther(t *testing.T) {
 func TestBadgerBuildString(t *testing.T) {
 	for build, want := range map[BadgerBuild]string{
 		{Version: "v4.9.0", Patched: true}: "badger v4.9.0, patched",
-		{Version: "v4.9.0"}:                "badger v4.9.0, unpatched: see " + badgerRunbook,
+		{Version: "v4.9.0"}:                "badger v4.9.0, unpatched",
 		{Patched: true}:                    "badger of an unknown version, patched",
 	} {
 		if build.String() != want {

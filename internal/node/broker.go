@@ -17,6 +17,7 @@ import (
 // hangup.
 func RunBroker(ctx context.Context, cfg config.BrokerConfig, hangups <-chan os.Signal) error {
 	log, _ := NewLogger(cfg.Telemetry, os.Stderr)
+	logWarnings(log, cfg.Warnings)
 	id, err := cfg.Load()
 	if err != nil {
 		return err

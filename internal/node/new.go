@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/api"
+	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/keeper"
@@ -36,6 +37,7 @@ func New(cfg config.Config, world World) (*Node, error) {
 		ready: make(chan struct{}),
 	}
 	n.failed, n.setCause = context.WithCancelCause(context.Background())
+	logWarnings(n.log, cfg.Warnings)
 	n.seal.set("the node is starting")
 	n.peers.Describe = n.describe
 	n.dir = &dataDir{
@@ -91,6 +93,7 @@ func (n *Node) newAPI() *api.Server {
 		MaxValue:       int(n.cfg.API.MaxValueBytes),
 		MaxInFlight:    n.cfg.API.MaxInFlight,
 		RequestTimeout: n.cfg.API.RequestTimeout,
+		Protocols:      []api.Protocol{v1.Protocol{}},
 		Other: map[string]func(*tls.Conn, func()){
 			people.Protocol: func(c *tls.Conn, authenticated func()) {
 				authenticated() // The gate has a limit of its own for unauthenticated clients.
