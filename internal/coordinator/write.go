@@ -131,11 +131,22 @@ func (c *Coordinator) run(
 		case err != nil:
 			return nil, pos, err
 		case same > 0 && req.IdempotencyKey == "":
-			w := dsv.Written{Namespace: req.NS.String(), Key: op.Key.String(), Version: same, Unchanged: true, Position: pos}
-			return []dsv.Written{w}, pos, nil
+			return []dsv.Written{{
+				Namespace: req.NS.String(),
+				Key:       op.Key.String(),
+				Version:   same,
+				Unchanged: true,
+				Position:  pos,
+			}}, pos, nil
 		case same > 0:
 			keep := *req
-			keep.Ops = []txn.Op{{Kind: metapb.OpKind_KEEP, Asked: op.Kind, Key: op.Key, IfVersion: op.IfVersion, Version: same}}
+			keep.Ops = []txn.Op{{
+				Kind:      metapb.OpKind_KEEP,
+				Asked:     op.Kind,
+				Key:       op.Key,
+				IfVersion: op.IfVersion,
+				Version:   same,
+			}}
 			todo = &keep
 		}
 	}
@@ -207,7 +218,9 @@ const compareTimeout = 500 * time.Millisecond
 // update that changes nothing. Only a caller who may read the value is told. A value that cannot
 // be read in time, or is not of the version that if_version names, counts as different: the log
 // then decides. So does one with another write pending, which may come much later (see replica.ErrOverdue).
-func (c *Coordinator) unchanged(ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op) (uint64, dsv.Position, error) {
+func (c *Coordinator) unchanged(
+	ctx context.Context, s *Session, ns dsv.Namespace, op txn.Op,
+) (uint64, dsv.Position, error) {
 	path := dsv.Path{NS: ns, Key: op.Key}
 	if !s.Can(OnSecret(auth.Read, path)) {
 		return 0, dsv.Position{}, nil
