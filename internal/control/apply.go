@@ -1,7 +1,6 @@
 package control
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -19,122 +18,166 @@ type Effect struct {
 	Changed  bool         // The digest of the settings has changed.
 	Config   *meta.Config // The new CONFIG, or nil.
 	Revision uint64       // The new revision of the settings, or 0.
-	Granted  []auth.Grant
-	Revoked  []string // Token ids.
+	Granted  []auth.Grant // The tokens that were created.
+	Revoked  []string     // The ids of the tokens that were revoked.
 }
 
-// Apply applies one record of the control topic and describes the result in out. A record that is not a
-// valid setting only moves the position. scope names the log that the record was read from.
-func Apply(tx store.Txn, scope string, rec commitlog.Record, m *metapb.Record, out *Effect) error {
+// Load returns the head of the control topic and the active tokens.
+func Load(tx store.Txn) (meta.Head, *auth.TokenSet, error) {
 	offset, revision, err := ReadPosition(tx)
 	if err != nil {
+		return meta.Head{}, nil, err
+	}
+	var grants []auth.Grant
+	err = EachActiveToken(tx, func(t *metapb.Token) error {
+		g, err := auth.FromProto(t)
+		grants = append(grants, g)
 		return err
+	})
+	if err != nil {
+		return meta.Head{}, nil, err
+	}
+	head, err := readHead(tx, offset)
+	return head, auth.NewTokenSet(revision, grants), err
+}
+
+// Apply applies the next record of the control topic. m is its decoded body, and scope names the log that it was
+// read from. A record that is neither a valid CONFIG nor a valid setting only moves the position. After an error
+// the caller must abort tx.
+func Apply(tx store.Txn, scope string, rec commitlog.Record, m *metapb.Record) (Effect, error) {
+	offset, revision, err := ReadPosition(tx)
+	if err != nil {
+		return Effect{}, err
 	}
 	if !meta.Follows(offset, rec.Offset) {
-		return fmt.Errorf("control topic: offset %d follows %d", rec.Offset, offset)
+		return Effect{}, fmt.Errorf("control topic: offset %d follows %d", rec.Offset, offset)
 	}
-	var sum Digest
-	if c := m.GetConfig(); c != nil { // settings are judged by the keys of the operator in it
-		if err := KeepConfig(tx, rec.Offset, c, &sum, out); err != nil {
-			return err
+	s := step{tx: tx, revision: revision}
+	if c := m.GetConfig(); c != nil {
+		s.effect.Config, err = applyConfig(tx, rec.Offset, c, &s.delta)
+		if err != nil {
+			return Effect{}, err
 		}
 	}
-	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	if err := s.applySetting(scope, rec, m); err != nil {
+		return Effect{}, err
+	}
+	if err := s.finish(rec); err != nil {
+		return Effect{}, err
+	}
+	return s.effect, nil
+}
+
+// step is the application of one record.
+type step struct {
+	tx       store.Txn
+	revision uint64
+	delta    digest // what the record changes in the stored digest
+	effect   Effect
+}
+
+// applySetting applies the setting in a record, if it has a valid one.
+func (s *step) applySetting(scope string, rec commitlog.Record, m *metapb.Record) error {
+	conf, _, err := meta.ReadConfig(s.tx, commitlog.Control)
 	if err != nil {
 		return err
 	}
-	// Before the CONFIG that makes a new log, the operator revokes the tokens of a backup. Nothing else counts there.
-	s, early := m.GetSetting(), rec.Offset/dsv.LogPlaces > int64(conf.Generation)
-	if s != nil && (!early || s.GetAuthor() == auth.Operator && len(s.GetValue()) == 0) && m.GetVersion() <= max(conf.Level, 1) {
-		if early && auth.SignedByAny(conf.Operators, scope, s) { // he signs for this log alone: the restore may be a practice
+	setting := m.GetSetting()
+	if setting == nil || m.GetVersion() > max(conf.Level, 1) {
+		return nil
+	}
+	if rec.Offset/dsv.LogPlaces > int64(conf.Generation) {
+		// Ahead of the CONFIG that begins a new log, the operator revokes the tokens of a backup. Nothing else
+		// counts there.
+		if setting.GetAuthor() != auth.Operator || !IsRevocation(setting) {
+			return nil
+		}
+		// The signature may be for this log alone, because the restore may be a drill.
+		if auth.SignedByAny(conf.Operators, scope, setting) {
 			conf.ClusterID = scope
 		}
-		changed, err := putSetting(tx, conf, s, meta.AppendTime(rec.AppendTime), &sum, out)
-		if err != nil {
-			return err
-		}
-		if changed {
-			sum.mix('r', binary.BigEndian.AppendUint64(nil, revision))
-			revision = uint64(rec.Offset) + 1
-			sum.mix('r', binary.BigEndian.AppendUint64(nil, revision))
-			out.Revision = revision
-		}
 	}
-	if sum != (Digest{}) {
-		out.Changed = true
-		if err := sum.Store(tx); err != nil {
-			return err
-		}
-	}
-	row := binary.BigEndian.AppendUint64(nil, uint64(rec.Offset))
-	row = binary.BigEndian.AppendUint64(row, revision)
-	if err := tx.Put(positionTimeKey, binary.AppendVarint(binary.AppendVarint(nil, rec.Offset), rec.AppendTime)); err != nil {
-		return err
-	}
-	head, err := ReadHead(tx, rec.Offset)
-	head.T = rec.AppendTime
-	out.Head = head
-	return errors.Join(err, tx.Put(PositionKey, row))
-}
 
-// PositionKey holds the newest applied offset of the control topic (8 bytes)
-// and the revision, which is the offset after the newest setting (8 bytes).
-var PositionKey = []byte{'r', 'p'}
-
-// positionTimeKey holds the offset and append time of that record. With them the next start notices if another record
-// has taken its place. It goes with the other rows 'e' of that topic.
-var positionTimeKey = []byte{'r', 'e', 0xff, 0xff, 't'}
-
-// ReadHead returns the head of the control topic. Its digest is the settingsSum.
-func ReadHead(tx store.Txn, offset int64) (meta.Head, error) {
-	head := meta.Head{Partition: commitlog.Control, Offset: offset}
-	sum, err := store.Value(tx, DigestKey)
-	copy(head.Digest[:], sum)
-	at, err2 := store.Value(tx, positionTimeKey)
-	if of, n := binary.Varint(at); n > 0 && of == offset {
-		head.At, _ = binary.Varint(at[n:])
-	}
-	return head, errors.Join(err, err2)
-}
-
-func ReadPosition(tx store.Txn) (offset int64, revision uint64, err error) {
-	row, err := store.Value(tx, PositionKey)
-	if err != nil || row == nil {
-		return -1, 0, err
-	}
-	if len(row) != 16 {
-		return 0, 0, errRow
-	}
-	return int64(binary.BigEndian.Uint64(row)), binary.BigEndian.Uint64(row[8:]), nil
-}
-
-// putSetting makes or removes a token, and returns false if the setting has no effect.
-func putSetting(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64, sum *Digest, out *Effect) (bool, error) {
-	t, err := Validate(tx, conf, s, at)
+	token, err := Validate(s.tx, conf, setting, meta.AppendTime(rec.AppendTime))
 	if _, void := errors.AsType[*dsv.Error](err); void {
-		return false, nil
+		return nil
 	}
 	if err != nil {
-		return false, err
+		return err
 	}
-	if t == nil {
-		old, err := ActiveTokens.Find(tx, s.GetId())
-		was, unread := RemovedTokens.Find(tx, s.GetId()) // only a false backup has both
-		if err = errors.Join(err, unread, sum.mixToken('t', old), sum.mixToken('x', was)); err != nil {
-			return false, err
-		}
-		gone := &metapb.Token{Id: s.GetId(), CreatedUs: old.GetCreatedUs()}
-		if conf.Level >= 2 {
-			gone.Name = old.GetName()
-		}
-		out.Revoked = append(out.Revoked, s.GetId())
-		_, err = tx.Delete(ActiveTokens.Key(s.GetId()))
-		return true, errors.Join(err, sum.mixToken('x', gone), PutMessage(tx, RemovedTokens.Key(s.GetId()), gone))
+	if token == nil {
+		err = s.revoke(setting.GetId(), conf.Level)
+	} else {
+		err = s.create(token)
 	}
-	g, err := auth.FromProto(t)
-	out.Granted = append(out.Granted, g)
-	return true, errors.Join(err, sum.mixToken('t', t), PutMessage(tx, ActiveTokens.Key(t.GetId()), t))
+	if err != nil {
+		return err
+	}
+
+	s.delta.toggleRevision(s.revision)
+	s.revision = uint64(rec.Offset) + 1
+	s.delta.toggleRevision(s.revision)
+	s.effect.Revision = s.revision
+	return nil
 }
 
-// errRow means that a row is not one that this package wrote.
-var errRow = errors.New("control: damaged row")
+func (s *step) create(t *metapb.Token) error {
+	g, err := auth.FromProto(t)
+	if err != nil {
+		return err
+	}
+	s.effect.Granted = append(s.effect.Granted, g)
+	if err := s.delta.toggleToken(activePart, t); err != nil {
+		return err
+	}
+	return putMessage(s.tx, activeTokens.key(t.GetId()), t)
+}
+
+// revoke replaces a token, which need not exist, by a tombstone. level is that of the CONFIG in force.
+func (s *step) revoke(id string, level uint32) error {
+	active, err := activeTokens.find(s.tx, id)
+	if err != nil {
+		return err
+	}
+	earlier, err := revokedTokens.find(s.tx, id) // Only a forged backup has both rows.
+	if err != nil {
+		return err
+	}
+	tombstone := &metapb.Token{Id: id, CreatedUs: active.GetCreatedUs()}
+	if level >= 2 {
+		tombstone.Name = active.GetName()
+	}
+	err = errors.Join(
+		s.delta.toggleToken(activePart, active),
+		s.delta.toggleToken(revokedPart, earlier),
+		s.delta.toggleToken(revokedPart, tombstone),
+	)
+	if err != nil {
+		return err
+	}
+	s.effect.Revoked = append(s.effect.Revoked, id)
+	if _, err := s.tx.Delete(activeTokens.key(id)); err != nil {
+		return err
+	}
+	return putMessage(s.tx, revokedTokens.key(id), tombstone)
+}
+
+// finish stores the digest and the position after rec.
+func (s *step) finish(rec commitlog.Record) error {
+	if s.delta != (digest{}) {
+		s.effect.Changed = true
+		if err := s.delta.addToStored(s.tx); err != nil {
+			return err
+		}
+	}
+	if err := putAppendTime(s.tx, rec); err != nil {
+		return err
+	}
+	head, err := readHead(s.tx, rec.Offset)
+	if err != nil {
+		return err
+	}
+	head.T = rec.AppendTime
+	s.effect.Head = head
+	return putPosition(s.tx, rec.Offset, s.revision)
+}

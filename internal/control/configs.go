@@ -2,7 +2,6 @@ package control
 
 import (
 	"encoding/binary"
-	"errors"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,63 +11,87 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// ConfigsPrefix is the key prefix of the CONFIGs that have counted, by epoch (8 bytes): with them
-// a node without a state can check the newest one.
-var ConfigsPrefix = []byte{'r', 'c'}
-
-// SeenConfigsPrefix has the same for the other partitions, since the control topic can lose a CONFIG that
-// counts there. These rows belong to no state, but to a backup.
-var SeenConfigsPrefix = []byte{'r', 'n'}
-
-func ConfigKey(prefix []byte, epoch uint64) []byte {
-	return binary.BigEndian.AppendUint64(prefix, epoch)
+func configKey(prefix string, epoch uint64) []byte {
+	return binary.BigEndian.AppendUint64([]byte(prefix), epoch)
 }
 
-// KeepConfig stores a CONFIG of the control topic if it counts, and notes that in sum and out.
-func KeepConfig(tx store.Txn, offset int64, c *metapb.Config, sum *Digest, out *Effect) error {
+// applyConfig stores a CONFIG of the control topic and adds the change to delta. It returns nil if the CONFIG is void.
+func applyConfig(tx store.Txn, offset int64, c *metapb.Config, delta *digest) (*meta.Config, error) {
 	eff, err := meta.KeepConfig(tx, commitlog.Control, offset, c)
 	if err != nil || eff.Config == nil {
-		return err
+		return nil, err
 	}
-	out.Config = eff.Config
-	sum.mix('c', eff.Before.Sum[:])
-	sum.mix('c', eff.Config.Sum[:])
-	return PutMessage(tx, ConfigKey(ConfigsPrefix, eff.Config.Epoch), c)
+	delta.toggle(configPart, eff.Before.Sum[:])
+	delta.toggle(configPart, eff.Config.Sum[:])
+	return eff.Config, putMessage(tx, configKey(configsPrefix, eff.Config.Epoch), c)
 }
 
-func PutMessage(tx store.Txn, key []byte, m proto.Message) error {
-	row, err := deterministic.Marshal(m)
-	if err != nil {
-		return err
-	}
-	return tx.Put(key, row)
+// ConfigRun applies CONFIGs that do not come from the log, and leaves the position as it is. Call Flush before
+// the transaction is committed.
+type ConfigRun struct {
+	tx    store.Txn
+	delta digest
 }
 
-// Configs returns all CONFIGs that have counted, the first one first: those of the control topic, and
-// later ones that only other partitions have. The last log counts as closed only if its control topic is.
+// NewConfigRun begins a run in tx.
+func NewConfigRun(tx store.Txn) *ConfigRun { return &ConfigRun{tx: tx} }
+
+// Apply applies a CONFIG as if it were at offset. A void CONFIG changes nothing.
+func (r *ConfigRun) Apply(offset int64, c *metapb.Config) error {
+	_, err := applyConfig(r.tx, offset, c, &r.delta)
+	return err
+}
+
+// Flush brings the digest up to date, and ends the run.
+func (r *ConfigRun) Flush() error { return r.delta.addToStored(r.tx) }
+
+// NoteConfig stores a CONFIG that has taken effect in a partition other than the control topic.
+func NoteConfig(tx store.Txn, epoch uint64, c *metapb.Config) error {
+	return putMessage(tx, configKey(seenConfigsPrefix, epoch), c)
+}
+
+// Configs returns all CONFIGs that have taken effect, oldest first: those of the control topic, and then later ones
+// that only other partitions have. The last log counts as closed only if its control topic is closed.
 func Configs(tx store.Txn) ([]*metapb.Config, error) {
-	out, err1 := readConfigs(tx, ConfigsPrefix)
-	seen, err2 := readConfigs(tx, SeenConfigsPrefix)
-	now, has, err3 := meta.ReadConfig(tx, commitlog.Control)
-	count := len(out)
+	all, err := readConfigs(tx, configsPrefix)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := readConfigs(tx, seenConfigsPrefix)
+	if err != nil {
+		return nil, err
+	}
+	current, configured, err := meta.ReadConfig(tx, commitlog.Control)
+	if err != nil || !configured {
+		return all, err
+	}
+	count := len(all)
 	for _, c := range seen {
-		if next, void := meta.Accept(now, c); has && void == "" {
-			if out, now = append(out, c), next; !next.Closed {
-				count = len(out)
-			}
+		next, void := meta.Accept(current, c)
+		if void != "" {
+			continue
+		}
+		all = append(all, c)
+		current = next
+		if !next.Closed {
+			count = len(all)
 		}
 	}
-	return out[:count], errors.Join(err1, err2, err3)
+	return all[:count], nil
 }
 
-func readConfigs(tx store.Txn, prefix []byte) (out []*metapb.Config, err error) {
-	rows, _, err := tx.Scan(prefix, store.Page{})
-	for _, r := range rows {
+func readConfigs(tx store.Txn, prefix string) ([]*metapb.Config, error) {
+	rows, _, err := tx.Scan([]byte(prefix), store.Page{})
+	if err != nil {
+		return nil, err
+	}
+	var configs []*metapb.Config
+	for _, row := range rows {
 		c := new(metapb.Config)
-		if err := proto.Unmarshal(r.Value, c); err != nil {
+		if err := proto.Unmarshal(row.Value, c); err != nil {
 			return nil, errRow
 		}
-		out = append(out, c)
+		configs = append(configs, c)
 	}
-	return out, err
+	return configs, nil
 }

@@ -1,6 +1,7 @@
 package control
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/binary"
@@ -12,57 +13,94 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// DigestKey holds the settingsSum of all settings.
-var DigestKey = []byte{'r', 'q'}
+// digest is the XOR of the SHA-256 of each part of the settings, so a change needs no look at the other parts. It
+// reveals a damaged disk, and records that Kafka has altered. Whoever may sign settings could forge it.
+type digest [sha256.Size]byte
 
-// Digest is the XOR of the SHA-256 of each setting, so a change needs no look at the others:
-// CONFIG, the revision, the tokens and the ids of removed ones. It finds damage and records that Kafka has
-// spoiled. Whoever may sign settings could forge it.
-type Digest [sha256.Size]byte
+// The kinds of parts in a digest.
+const (
+	configPart   = 'c'
+	revisionPart = 'r'
+	activePart   = 't'
+	revokedPart  = 'x'
+)
 
-// mix adds a part, or takes it out if it is in.
-func (s *Digest) mix(kind byte, part []byte) {
+// toggle adds a part, or takes it out if it is in.
+func (d *digest) toggle(kind byte, part []byte) {
 	h := sha256.Sum256(append([]byte{kind}, part...))
-	subtle.XORBytes(s[:], s[:], h[:])
+	subtle.XORBytes(d[:], d[:], h[:])
 }
 
-// mixToken is mix for a token, in force or removed. nil changes nothing.
-func (s *Digest) mixToken(kind byte, t *metapb.Token) error {
-	b, err := deterministic.Marshal(t)
-	if t != nil {
-		s.mix(kind, b)
+func (d *digest) toggleRevision(revision uint64) {
+	d.toggle(revisionPart, binary.BigEndian.AppendUint64(nil, revision))
+}
+
+// toggleToken is toggle for a token. A nil token changes nothing.
+func (d *digest) toggleToken(kind byte, t *metapb.Token) error {
+	if t == nil {
+		return nil
 	}
+	b, err := deterministic.Marshal(t)
+	d.toggle(kind, b)
 	return err
 }
 
-// Store changes the sum in the store by this one.
-func (s *Digest) Store(tx store.Txn) error {
-	old, err := store.Value(tx, DigestKey)
+// addToStored toggles all parts of d in the stored digest.
+func (d *digest) addToStored(tx store.Txn) error {
+	stored, err := store.Value(tx, []byte(digestKey))
 	if err != nil {
 		return err
 	}
-	if old == nil {
-		first := Digest{} // nothing is there yet
-		first.mix('c', make([]byte, sha256.Size))
-		first.mix('r', make([]byte, 8))
-		old = first[:]
+	if stored == nil {
+		var empty digest
+		empty.toggle(configPart, make([]byte, sha256.Size))
+		empty.toggleRevision(0)
+		stored = empty[:]
 	}
-	sum := make([]byte, len(s))
-	subtle.XORBytes(sum, old, s[:])
-	return tx.Put(DigestKey, sum)
+	sum := make([]byte, len(d))
+	subtle.XORBytes(sum, stored, d[:])
+	return tx.Put([]byte(digestKey), sum)
 }
 
-// ComputeDigest is what must be stored.
-func ComputeDigest(tx store.Txn) (s Digest, err error) {
+// ErrDigest means that the rows of the settings are unreadable, or differ from what was applied.
+var ErrDigest = errors.New("the settings do not match their digest")
+
+// VerifyDigest reads all settings, and returns ErrDigest unless they match the stored digest. A store without a
+// digest does not match.
+func VerifyDigest(tx store.Txn) error {
+	stored, err := store.Value(tx, []byte(digestKey))
+	if err != nil {
+		return err
+	}
+	computed, err := computeDigest(tx)
+	if err != nil || !bytes.Equal(computed[:], stored) {
+		return ErrDigest
+	}
+	return nil
+}
+
+// Unconfigured reports whether the store certainly has no digest. It gets one with the first CONFIG.
+func Unconfigured(tx store.Txn) bool {
+	_, err := tx.Get([]byte(digestKey))
+	return errors.Is(err, store.ErrNotFound)
+}
+
+func computeDigest(tx store.Txn) (digest, error) {
+	var d digest
 	_, revision, err := ReadPosition(tx)
 	if err != nil {
-		return s, err
+		return d, err
 	}
 	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
-	s.mix('c', conf.Sum[:])
-	s.mix('r', binary.BigEndian.AppendUint64(nil, revision))
-	for kind, known := range map[byte]tokenRows{'t': ActiveTokens, 'x': RemovedTokens} {
-		err = errors.Join(err, known.Each(tx, func(t *metapb.Token) error { return s.mixToken(kind, t) }))
+	if err != nil {
+		return d, err
 	}
-	return s, err
+	d.toggle(configPart, conf.Sum[:])
+	d.toggleRevision(revision)
+	err = activeTokens.each(tx, func(t *metapb.Token) error { return d.toggleToken(activePart, t) })
+	if err != nil {
+		return d, err
+	}
+	err = revokedTokens.each(tx, func(t *metapb.Token) error { return d.toggleToken(revokedPart, t) })
+	return d, err
 }

@@ -12,81 +12,105 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// MaxSetting is the most bytes of one setting's value.
-const MaxSetting = 64 << 10
+const (
+	// MaxSetting is the largest size of a setting's value, in bytes.
+	MaxSetting = 64 << 10
+	// maxLife is the longest life of a token that expires, in microseconds: 10,000 years.
+	maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
 
-// Validate returns the token that a setting makes at a time of the log, or nil if it removes
-// one. A setting that has no effect is a *dsv.Error. All nodes judge alike, by what stands before
-// the setting in the log: it counts if the operator or an administrator signed it with a key in
-// force, and if its revision follows the last one of its id. So copies of old records do nothing.
-// A token can be revoked before it is made: a node may have kept its record back.
+	// An id has at most two settings in its life, and each carries its number.
+	createRevision = 1
+	revokeRevision = 2
+)
+
+// IsRevocation reports whether a setting revokes a token. Every other setting creates one.
+func IsRevocation(s *metapb.Setting) bool { return len(s.GetValue()) == 0 }
+
+// Validate returns the token that a setting creates at the log time at, or nil if the setting revokes one. It
+// returns a *dsv.Error for a setting that has no effect; any other error is the store's.
+//
+// A setting has an effect if an active key of the operator or of an administrator has signed it, and if its revision
+// follows the last one of its id. So a copy of an old record does nothing. A token can be revoked before it is
+// created, because a node may have withheld the record that creates it.
 func Validate(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) (*metapb.Token, error) {
-	if err := checkSetting(s); err != nil {
+	if err := checkForm(s); err != nil {
 		return nil, err
 	}
-	if err := verifySigner(tx, conf, s, at); err != nil { // before the rest, whose errors can be long, and reveal which tokens exist
+	// The signature comes first, because the later errors can be long, and reveal which tokens exist.
+	if err := verifySigner(tx, conf, s, at); err != nil {
 		return nil, err
 	}
-	made, err := readSetting(s, at)
+	created, err := tokenOf(s, at)
 	if err != nil {
 		return nil, err
 	}
-	if conf.Level >= 2 && s.GetAuthor() != auth.Operator && slices.Contains(made.GetVerbs(), auth.Admin.String()) { // or he could outrun each revocation
-		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration, "only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
+	// An administrator who could create administrators could outrun each revocation.
+	createsAdmin := slices.Contains(created.GetVerbs(), auth.Admin.String())
+	if conf.Level >= 2 && createsAdmin && s.GetAuthor() != auth.Operator {
+		return nil, dsv.E(dsv.KindDenied, dsv.CodeAdministration,
+			"only a key of the operator makes an administrator's token: give --admin-token-file operator-1.key")
 	}
-	old, err := ActiveTokens.Find(tx, s.GetId())
+	active, err := activeTokens.find(tx, s.GetId())
 	if err != nil {
 		return nil, err
 	}
-	gone, err := RemovedTokens.Find(tx, s.GetId())
-	switch {
-	case err != nil:
+	revoked, err := revokedTokens.find(tx, s.GetId())
+	if err != nil {
 		return nil, err
-	case gone != nil && (made != nil || old == nil): // an existing token can be revoked, whatever a state from a backup says
+	}
+	// An active token can always be revoked, even if a state from a backup has a tombstone for it too.
+	revokesActive := created == nil && active != nil
+	if revoked != nil && !revokesActive {
 		return nil, dsv.E(dsv.KindNotFound, dsv.CodeNotFound, "no token has this id")
-	case old != nil && made != nil:
+	}
+	if created != nil && active != nil {
 		return nil, dsv.E(dsv.KindConflict, dsv.CodeExists, "there is a token with this id already")
 	}
-	return made, nil
+	return created, nil
 }
 
-// checkSetting refuses a setting that neither makes nor removes a token.
-func checkSetting(s *metapb.Setting) error {
+// checkForm refuses a setting that neither creates nor revokes a token.
+func checkForm(s *metapb.Setting) error {
 	if !auth.IsID(s.GetId()) || s.GetType() != auth.TokenType || len(s.GetValue()) > MaxSetting {
 		return dsv.Invalid("setting", "is not a token")
 	}
-	if removes := len(s.GetValue()) == 0; removes && s.GetRevision() != 2 || !removes && s.GetRevision() != 1 {
+	inOrder := s.GetRevision() == createRevision
+	if IsRevocation(s) {
+		inOrder = s.GetRevision() == revokeRevision
+	}
+	if !inOrder {
 		return dsv.Invalid("revision", "must be 1 with a value, to make a token, or 2 without one, to remove it")
 	}
 	return nil
 }
 
-// readSetting returns the token that a setting would make, nil if it is to remove one.
-func readSetting(s *metapb.Setting, at int64) (*metapb.Token, error) {
-	if len(s.GetValue()) == 0 {
+// tokenOf returns the token that a setting would create at the log time at, or nil for a revocation.
+func tokenOf(s *metapb.Setting, at int64) (*metapb.Token, error) {
+	if IsRevocation(s) {
 		return nil, nil
 	}
-	made := new(metapb.Token)
-	if proto.Unmarshal(s.GetValue(), made) != nil || made.GetId() != s.GetId() || made.GetLifeUs() < 0 || made.GetLifeUs() > maxLife {
+	t := new(metapb.Token)
+	err := proto.Unmarshal(s.GetValue(), t)
+	validLife := 0 <= t.GetLifeUs() && t.GetLifeUs() <= maxLife
+	if err != nil || t.GetId() != s.GetId() || !validLife {
 		return nil, dsv.Invalid("value", "is not a token")
 	}
-	if _, err := auth.FromProto(made); err != nil {
+	if _, err := auth.FromProto(t); err != nil {
 		return nil, err
 	}
-	made.CreatedUs, made.CreatedBy, made.ExpiresUs = at, s.GetAuthor(), 0
+	t.CreatedUs = at
+	t.CreatedBy = s.GetAuthor()
 	if s.GetAuthor() != auth.Operator {
-		made.CreatedBy = "token:" + s.GetAuthor()
+		t.CreatedBy = "token:" + s.GetAuthor()
 	}
-	if made.GetLifeUs() > 0 {
-		made.ExpiresUs = at + made.GetLifeUs()
+	t.ExpiresUs = 0
+	if t.GetLifeUs() > 0 {
+		t.ExpiresUs = at + t.GetLifeUs()
 	}
-	return made, nil
+	return t, nil
 }
 
-// maxLife is the longest life of a token that ends, in microseconds: 10,000 years.
-const maxLife = 10_000 * 365 * 24 * 3600 * dsv.MicrosPerSecond
-
-// verifySigner returns nil if the author of a setting has signed it, and may do so.
+// verifySigner returns nil if the author of a setting has signed it, and is the operator or an administrator.
 func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) error {
 	scope := auth.Scope(s, conf.Scope())
 	if s.GetAuthor() == auth.Operator {
@@ -98,13 +122,14 @@ func verifySigner(tx store.Txn, conf meta.Config, s *metapb.Setting, at int64) e
 	if !auth.IsID(s.GetAuthor()) {
 		return dsv.Invalid("author", "is not a token id")
 	}
-	author, err := ActiveTokens.Find(tx, s.GetAuthor())
+	author, err := activeTokens.find(tx, s.GetAuthor())
 	if err != nil {
 		return err
 	}
-	var grants []auth.Grant
-	if g, err := auth.FromProto(author); err == nil { // else it is revoked, or never was
+	var grants []auth.Grant // It stays empty if the author is revoked or unknown.
+	if g, err := auth.FromProto(author); err == nil {
 		grants = append(grants, g)
 	}
-	return auth.NewTokenSet(0, grants).VerifyAdmin(s.GetAuthor(), at, func(key []byte) bool { return auth.Signed(key, scope, s) })
+	signed := func(key []byte) bool { return auth.Signed(key, scope, s) }
+	return auth.NewTokenSet(0, grants).VerifyAdmin(s.GetAuthor(), at, signed)
 }

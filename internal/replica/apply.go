@@ -288,7 +288,7 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		}
 		if j.Node == r.cfg.Node && j.Replaces == r.keys.ID {
 			r.part(rec.Partition).replaced.Store(true) // joinLoop may still run
-			if err := tx.Put(state.StoreSeedKey, nil); err != nil {
+			if err := tx.Put(state.SeedsKey(), nil); err != nil {
 				return err
 			}
 			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s, or has run with another data directory. If that was you, and it is off, start this node again", r.keys.ID, j.StoreID, j.Node)

@@ -74,7 +74,7 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 	if row.GetWhole() <= 0 {
 		return true, nil
 	}
-	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, state.SeenKey(p)) })
+	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, state.CheckpointSeenKey(p)) })
 	if err != nil {
 		return false, err
 	}
@@ -85,7 +85,7 @@ func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.Checkpoi
 		}
 	}
 	return false, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-		return tx.Put(state.SeenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
+		return tx.Put(state.CheckpointSeenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
 	})
 }
 

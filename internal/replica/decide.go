@@ -160,15 +160,11 @@ func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) er
 // clearSome removes the shards of the versions above after, up to to. Where it stops, a row tells
 // how to go on.
 func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after, to uint64, left *int, out *applied) error {
-	key := state.AppendPath(state.GonePrefix(p), path)
-	switch row, err := store.Value(tx, key); {
-	case err != nil:
+	d, err := state.Destroyed{Partition: p, Path: path, After: after}.Resume(tx)
+	if err != nil {
 		return err
-	case len(row) == 16: // of an earlier DESTROY
-		after = binary.BigEndian.Uint64(row)
-	case row != nil:
-		return state.ErrRow
 	}
+	key, after := d.Key(), d.After
 	if n := int(min(uint64(*left), to-after)); n > 0 {
 		sets, err := meta.ShareSets(tx, p, path, after, n)
 		if err == nil && len(sets) < n {
@@ -197,18 +193,13 @@ func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after,
 func (r *Replica) clearDestroyed(ctx context.Context) error {
 	for r.clearing.Swap(false) {
 		err := r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
-			rows, more, err := tx.Scan([]byte("rd"), store.Page{Limit: 1})
-			if err != nil || len(rows) == 0 {
+			d, more, err := state.FirstDestroyed(tx)
+			if d == nil {
 				return err
-			}
-			key, row := rows[0].Key, rows[0].Value
-			path, err := state.ReadPath(key[min(4, len(key)):])
-			if err != nil || len(row) != 16 {
-				return state.ErrRow
 			}
 			left := clearAtOnce
 			out.clearing = more
-			return r.clearSome(tx, dsv.Partition(binary.BigEndian.Uint16(key[2:])), path, 0, binary.BigEndian.Uint64(row[8:]), &left, out)
+			return r.clearSome(tx, d.Partition, d.Path, 0, d.Through, &left, out)
 		})
 		if err != nil {
 			r.clearing.Store(true)

@@ -27,6 +27,6 @@ func (r *Replica) AwaitAudit() {
 
 // Tokens returns the tokens in force.
 func Tokens(tx store.Txn) (list []*metapb.Token, err error) {
-	err = control.ActiveTokens.Each(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
+	err = control.EachActiveToken(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
 	return list, err
 }

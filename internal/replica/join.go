@@ -27,10 +27,10 @@ import (
 // that have not read its JOIN.
 func (r *Replica) openStoreKeys() error {
 	return r.change(context.Background(), store.ReadWriteReserve, func(tx store.Txn) error {
-		seeds, err1 := store.Value(tx, state.StoreSeedKey)
-		home, err2 := store.Value(tx, state.HomeKey)
-		elsewhere, err3 := store.Value(tx, state.ElsewhereKey)
-		unchecked, err4 := store.Value(tx, state.UncheckedKey)
+		seeds, err1 := store.Value(tx, state.SeedsKey())
+		home, err2 := store.Value(tx, state.HomeKey())
+		elsewhere, err3 := store.Value(tx, state.CopiedSeedsKey())
+		unchecked, err4 := store.Value(tx, state.UncheckedKey())
 		if err := errors.Join(err1, err2, err3, err4, r.compareKeys(tx)); err != nil {
 			return err
 		}
@@ -39,14 +39,14 @@ func (r *Replica) openStoreKeys() error {
 			if !r.cfg.Clean {
 				elsewhere = seeds
 			}
-			if err := errors.Join(tx.Put(state.HomeKey, []byte(r.cfg.Home)), tx.Put(state.ElsewhereKey, elsewhere)); err != nil {
+			if err := errors.Join(tx.Put(state.HomeKey(), []byte(r.cfg.Home)), tx.Put(state.CopiedSeedsKey(), elsewhere)); err != nil {
 				return err
 			}
 		}
 		if len(seeds) == 0 || !r.cfg.Clean {
 			var err error
 			if seeds, err = r.renewSeeds(tx, seeds); err == nil && !r.cfg.Clean {
-				r.tookState, err = len(unchecked) > 0, tx.Put(state.UncheckedKey, unchecked)
+				r.tookState, err = len(unchecked) > 0, tx.Put(state.UncheckedKey(), unchecked)
 			}
 			if err != nil {
 				return err
@@ -89,7 +89,7 @@ func (r *Replica) renewSeeds(tx store.Txn, old []byte) ([]byte, error) {
 	}
 	seeds := slices.Concat(fresh, inForce, others)
 	seeds = seeds[:min(len(seeds), maxSeeds*proof.SeedSize)]
-	return seeds, tx.Put(state.StoreSeedKey, seeds)
+	return seeds, tx.Put(state.SeedsKey(), seeds)
 }
 
 // joined reports whether this store is the current one of this node in a partition.

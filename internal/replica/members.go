@@ -89,9 +89,9 @@ func (r *Replica) configured(tx store.Txn, rec entry, eff meta.Effects, out *app
 	out.joins = append(out.joins, rec.Partition)
 	// With a new rank this node has to look which shards it lacks. A partition without CONFIG has no versions.
 	if p := rec.Partition; eff.Before.Epoch > 0 && eff.Before.Rank(p, r.cfg.Node) < 0 && eff.Config.Rank(p, r.cfg.Node) >= 0 {
-		out.walks, err = append(out.walks, p), tx.Put(state.WalkKey(p), nil)
+		out.walks, err = append(out.walks, p), tx.Put(state.NewRankKey(p), nil)
 	}
-	return errors.Join(err, control.PutMessage(tx, control.ConfigKey(control.SeenConfigsPrefix, eff.Config.Epoch), rec.m.GetConfig()))
+	return errors.Join(err, control.NoteConfig(tx, eff.Config.Epoch, rec.m.GetConfig()))
 }
 
 // settled reports whether each partition has the newest CONFIG, and this node knows which shards it
@@ -132,7 +132,7 @@ func (r *Replica) walkNew(ctx context.Context, p *part) error {
 	}
 	err := r.auditPartition(ctx, p.id, 0)
 	if err == nil {
-		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.WalkKey(p.id)); return err })
+		err = r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.NewRankKey(p.id)); return err })
 	}
 	if err == nil {
 		p.walk.Store(false)

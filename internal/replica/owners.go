@@ -154,7 +154,7 @@ func (r *Replica) judgeOwners(ctx context.Context, about []asked) error {
 	}
 	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
 		for p, at := range news {
-			if err := tx.Put(state.KnownKey(p.id), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
+			if err := tx.Put(state.OwnersConfirmedKey(p.id), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
 				return err
 			}
 		}

@@ -170,7 +170,7 @@ func (r *Replica) load(tx store.Txn) error {
 	if !state.Absent(tx, state.LeftKey(r.cfg.Log.Generation())) {
 		r.cfg.Log.Leave()
 	}
-	filled, err1 := store.Value(tx, state.FilledKey)
+	filled, err1 := store.Value(tx, state.FilledKey())
 	shards, err2 := tx.Count([]byte("rs"))
 	holes, err3 := state.CountMissing(tx)
 	r.filled.Store(filled != nil)
@@ -182,8 +182,8 @@ func (r *Replica) load(tx store.Txn) error {
 // loadPart reads the head and the stores of a partition, and this node's notes on it.
 func (r *Replica) loadPart(tx store.Txn, p *part) error {
 	head, err1 := meta.ReadHead(tx, p.id)
-	walk, err2 := store.Value(tx, state.WalkKey(p.id))
-	known, err3 := store.Value(tx, state.KnownKey(p.id))
+	walk, err2 := store.Value(tx, state.NewRankKey(p.id))
+	known, err3 := store.Value(tx, state.OwnersConfirmedKey(p.id))
 	p.setHead(head)
 	p.walk.Store(walk != nil)
 	if len(known) == 8 {

@@ -38,7 +38,7 @@ func (r *Replica) auditLoop(ctx context.Context) {
 
 // noteChecked notes that this store knows which shards it lacks, and reports whether that is stored.
 func (r *Replica) noteChecked(ctx context.Context) bool {
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.UncheckedKey); return err })
+	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.UncheckedKey()); return err })
 	if err == nil && r.cfg.Checked != nil {
 		r.cfg.Checked()
 	}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
@@ -17,8 +16,8 @@ import (
 
 // applySetting applies one record of the control topic, and notes in out what to publish after the commit.
 func (r *Replica) applySetting(tx store.Txn, rec commitlog.Record, m *metapb.Record, out *applied) error {
-	var eff control.Effect
-	if err := control.Apply(tx, r.cfg.Log.Scope, rec, m, &eff); err != nil {
+	eff, err := control.Apply(tx, r.cfg.Log.Scope, rec, m)
+	if err != nil {
 		return err
 	}
 	if eff.Config != nil {
@@ -49,21 +48,8 @@ func (r *Replica) VerifyAdmin(id string, signed func(key []byte) bool) error {
 
 // loadSettings reads the tokens into memory.
 func (r *Replica) loadSettings(tx store.Txn) error {
-	offset, revision, err := control.ReadPosition(tx)
-	if err != nil {
-		return err
-	}
-	var grants []auth.Grant
-	err = control.ActiveTokens.Each(tx, func(t *metapb.Token) error {
-		g, err := auth.FromProto(t)
-		grants = append(grants, g)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	r.book.Store(auth.NewTokenSet(revision, grants))
-	head, err := control.ReadHead(tx, offset)
+	head, tokens, err := control.Load(tx)
+	r.book.Store(tokens)
 	r.control.setHead(head)
 	return err
 }
@@ -84,8 +70,8 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 		if err == nil {
 			_, err = control.Validate(tx, conf, s, time.Now().UnixMicro())
 		}
-		itself := dsv.KindOf(err) == dsv.KindDenied && s.GetAuthor() == s.GetId() && !state.Absent(tx, control.RemovedTokens.Key(s.GetId())) // no key is left to judge it by
-		if (dsv.KindOf(err) == dsv.KindNotFound || itself) && len(s.GetValue()) == 0 {                                                       // revoked already, but the book may not know it yet
+		itself := dsv.KindOf(err) == dsv.KindDenied && s.GetAuthor() == s.GetId() && !state.Absent(tx, control.RevokedTokenKey(s.GetId())) // no key is left to judge it by
+		if (dsv.KindOf(err) == dsv.KindNotFound || itself) && len(s.GetValue()) == 0 {                                                     // revoked already, but the book may not know it yet
 			offset, _, err = control.ReadPosition(tx)
 		}
 		return err
@@ -115,6 +101,6 @@ func (r *Replica) PutSetting(ctx context.Context, s *metapb.Setting) (revision u
 
 // revoked reports whether an id was revoked, and whether a token had it then.
 func (r *Replica) revoked(id string) (revoked, made bool, err error) {
-	gone, err := Read(r, func(tx store.Txn) (*metapb.Token, error) { return control.RemovedTokens.Find(tx, id) })
+	gone, err := Read(r, func(tx store.Txn) (*metapb.Token, error) { return control.RevokedToken(tx, id) })
 	return gone != nil && !r.Tokens().Has(id), gone.GetCreatedUs() != 0, err
 }

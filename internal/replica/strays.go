@@ -35,7 +35,7 @@ func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Dur
 		var found, old, again []dsv.ShareSet
 		err := r.View(func(tx store.Txn) (err error) {
 			var rows []store.Row
-			if rows, more, err = tx.Scan(state.PartKey('s', p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
+			if rows, more, err = tx.Scan(state.ShardPrefix(p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
 				return err
 			}
 			for _, row := range rows {

@@ -5,9 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dsvault/dsv/internal/commitlog"
-	"github.com/dsvault/dsv/internal/control"
-	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
@@ -33,7 +30,7 @@ func (r *Replica) verify() error {
 	}
 	g, err := Read(r, state.ReadGeneration)
 	if err == nil { // the digest goes first, so that a crash in between is noticed
-		err = state.Drop(context.Background(), r.cfg.Store, [][]byte{control.DigestKey, control.PositionKey, meta.Prefix(commitlog.Control), []byte(control.ActiveTokens), []byte(control.RemovedTokens)})
+		err = state.ResetSettings(context.Background(), r.cfg.Store)
 	}
 	if err == nil && g.Number > 0 {
 		err = ErrSettings

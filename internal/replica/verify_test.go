@@ -209,7 +209,7 @@ func TestDamagedSettingsOfManyTokens(t *testing.T) {
 		for i := range 45 {
 			change(c, n, func(tx store.Txn) (err error) {
 				for j := 0; j < 1000 && err == nil; j++ {
-					err = tx.Put(fmt.Appendf(nil, "%s%08d%08d", control.RemovedTokens, i, j), fmt.Appendf(nil, "\x0a\x10%08d%08d", i, j))
+					err = tx.Put(control.RevokedTokenKey(fmt.Sprintf("%08d%08d", i, j)), fmt.Appendf(nil, "\x0a\x10%08d%08d", i, j))
 				}
 				return err
 			})

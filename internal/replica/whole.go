@@ -36,7 +36,7 @@ func (r *Replica) EndFilling() error {
 	if !r.Filling() || !r.audited() {
 		return nil
 	}
-	if err := r.change(r.tasks.Ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(state.FilledKey, nil) }); err != nil {
+	if err := r.change(r.tasks.Ctx, store.ReadWriteReserve, func(tx store.Txn) error { return tx.Put(state.FilledKey(), nil) }); err != nil {
 		return err
 	}
 	r.filled.Store(true)
@@ -72,13 +72,13 @@ func (r *Replica) mayFollow(before meta.Store) bool {
 // filling remembers that over any number of starts: see mayFollow.
 func (r *Replica) compareKeys(tx store.Txn) error {
 	own := r.member.Public().(ed25519.PublicKey)
-	last, err1 := store.Value(tx, state.MemberKey)
-	filled, err2 := store.Value(tx, state.FilledKey)
+	last, err1 := store.Value(tx, state.MemberKey())
+	filled, err2 := store.Value(tx, state.FilledKey())
 	r.rekeyed = last != nil && !bytes.Equal(last, own)
 	if err := errors.Join(err1, err2); err != nil || last != nil && (!r.rekeyed || filled == nil) {
 		return err
 	}
-	return tx.Put(state.MemberKey, own)
+	return tx.Put(state.MemberKey(), own)
 }
 
 // due is when a shard that did not come with its COMMIT is made again. While this node reads what

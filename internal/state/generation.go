@@ -10,16 +10,22 @@ import (
 
 // Generation is the log that a store follows.
 type Generation struct {
-	Number   int  // 0 is the first
-	Whole    bool // false while a node changes to it: its state is good for nothing
-	Restored bool // the store has what a backup had, and waits for a log made anew
+	Number   int  // The first log is 0.
+	Whole    bool // It is false while the node installs the log's snapshots, and the store is unusable then.
+	Restored bool // The store has the rows of a backup, and waits for a rebuilt log.
 }
 
-var generationKey = []byte{'r', 'g'}
+const (
+	generationKey = "rg"
 
-// ReadGeneration returns what SetGeneration has stored.
+	// The last byte of the row is one of these flags, or 0.
+	wholeFlag    = 'w'
+	restoredFlag = 'r'
+)
+
+// ReadGeneration returns what SetGeneration has stored. A new store follows the first log.
 func ReadGeneration(tx store.Txn) (Generation, error) {
-	row, err := store.Value(tx, generationKey)
+	row, err := store.Value(tx, []byte(generationKey))
 	switch {
 	case err != nil:
 		return Generation{}, err
@@ -28,27 +34,39 @@ func ReadGeneration(tx store.Txn) (Generation, error) {
 	case len(row) != 5:
 		return Generation{}, ErrRow
 	}
-	return Generation{Number: int(binary.BigEndian.Uint32(row)), Whole: row[4] == 'w', Restored: row[4] == 'r'}, nil
+	return Generation{
+		Number:   int(binary.BigEndian.Uint32(row)),
+		Whole:    row[4] == wholeFlag,
+		Restored: row[4] == restoredFlag,
+	}, nil
 }
 
-// SetGeneration stores which log the store follows. What belonged to another log goes. With
-// recheck the store counts as one that was not closed cleanly: it gets new keys, and all its rows
-// are checked at the next start.
-func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
-	row := append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), 0)
-	if g.Whole {
-		row[4] = 'w'
-	} else if g.Restored {
-		row[4] = 'r'
+func (g Generation) encode() []byte {
+	var flag byte
+	switch {
+	case g.Whole:
+		flag = wholeFlag
+	case g.Restored:
+		flag = restoredFlag
 	}
+	return append(binary.BigEndian.AppendUint32(nil, uint32(g.Number)), flag)
+}
+
+// SetGeneration durably stores which log the store follows. With recheck the store counts as one that was not closed
+// cleanly: at the next start it gets new keys, and all its rows are checked.
+func SetGeneration(ctx context.Context, st store.Store, g Generation, recheck bool) error {
 	return store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.Commit, func(tx store.Txn) error {
+		// Within one log the leader epochs stay, because they may prove that Kafka has lost records.
 		was, err := ReadGeneration(tx)
-		if err != nil || was.Number != g.Number { // else these rows may prove that Kafka has lost records
-			err = store.Scan(tx, []byte{'r', 'e'}, func(row store.Row) error { _, err := tx.Delete(row.Key); return err })
+		if err != nil || was.Number != g.Number {
+			err = store.Scan(tx, []byte(epochRows), func(row store.Row) error {
+				_, err := tx.Delete(row.Key)
+				return err
+			})
 		}
 		if err == nil && recheck {
-			err = tx.Put(UncheckedKey, []byte{1})
+			err = tx.Put(UncheckedKey(), []byte{1})
 		}
-		return errors.Join(err, tx.Put(generationKey, row))
+		return errors.Join(err, tx.Put([]byte(generationKey), g.encode()))
 	})
 }

@@ -7,50 +7,66 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// A node drops no state before it has all of the new one on its disk, in the spool. All nodes may take a state at
-// once. If they crashed then and the log were lost, none would have a state to make the next log from.
+// A node drops no snapshot before it has all of the new one on its disk, in the spool. All nodes may install a
+// snapshot at once. If they crashed then and the log were lost, none would have a state to rebuild the log from.
 
-var spoolPrefix = []byte{'r', 'z'}
-
-// Spool stores piece number n of a state. Number 0 is nil, and stands for dropping the state before it.
-func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, piece *metapb.State) error {
-	return store.Transact(ctx, st, store.ReadWriteReserve, store.Txn.CommitNoSync, func(tx store.Txn) error {
-		return control.PutMessage(tx, binary.BigEndian.AppendUint32(PartKey('z', p), n), piece)
-	})
+// Spool stores chunk number n of a partition's new snapshot. Chunk 0 is nil, and stands for dropping the old snapshot.
+func Spool(ctx context.Context, st store.Store, p dsv.Partition, n uint32, chunk *metapb.State) error {
+	row, err := proto.MarshalOptions{Deterministic: true}.Marshal(chunk)
+	if err != nil {
+		return err
+	}
+	key := binary.BigEndian.AppendUint32(partitionKey(spoolRows, p), n)
+	return updateNoSync(ctx, st, func(tx store.Txn) error { return tx.Put(key, row) })
 }
 
 // DropSpool removes all that Spool has stored.
 func DropSpool(ctx context.Context, st store.Store) error {
-	return Drop(ctx, st, [][]byte{spoolPrefix})
+	return dropRows(ctx, st, []byte(spoolRows))
 }
 
-// Unspool puts the states of the spool in the place of those in a store, which then follows a log. After a crash it
-// can be called again. It does nothing and returns false if the spool is empty.
-func Unspool(ctx context.Context, st store.Store, log int) (done bool, err error) {
-	var rows []store.Row
-	for page, more := (store.Page{Limit: 1}), true; more; page.After = rows[0].Key {
-		if err = store.View(ctx, st, func(tx store.Txn) (err error) { rows, more, err = tx.Scan(spoolPrefix, page); return err }); err != nil || len(rows) == 0 {
+// Unspool installs the spooled snapshots, after which the store follows the log of the given generation. After a
+// crash it can be called again. It does nothing and returns false if the spool is empty.
+func Unspool(ctx context.Context, st store.Store, generation int) (done bool, err error) {
+	page := store.Page{Limit: 1}
+	for more := true; more; {
+		var rows []store.Row
+		err := store.View(ctx, st, func(tx store.Txn) (err error) {
+			rows, more, err = tx.Scan([]byte(spoolRows), page)
+			return err
+		})
+		if err != nil || len(rows) == 0 {
 			return false, err
 		}
-		p, piece := dsv.Partition(binary.BigEndian.Uint16(rows[0].Key[2:])), new(metapb.State)
-		if binary.BigEndian.Uint32(rows[0].Key[4:]) == 0 {
-			if err = SetGeneration(ctx, st, Generation{Number: log}, true); err == nil { // this syncs the spool, too
-				err = DropSnapshot(ctx, st, p)
-			}
-		} else if err = proto.Unmarshal(rows[0].Value, piece); err == nil {
-			err = AddChunk(ctx, st, p, piece)
-		}
-		if err != nil {
+		if err := install(ctx, st, generation, rows[0]); err != nil {
 			return false, err
 		}
+		page.After = rows[0].Key
 	}
-	if err := SetGeneration(ctx, st, Generation{Number: log, Whole: true}, true); err != nil {
+	if err := SetGeneration(ctx, st, Generation{Number: generation, Whole: true}, true); err != nil {
 		return false, err
 	}
 	return true, DropSpool(ctx, st)
+}
+
+// install carries out one row of the spool.
+func install(ctx context.Context, st store.Store, generation int, row store.Row) error {
+	p := dsv.Partition(binary.BigEndian.Uint16(row.Key[prefixLen:]))
+	number := binary.BigEndian.Uint32(row.Key[prefixLen+2:])
+	if number == 0 {
+		// SetGeneration waits for the disk, so the spool is durable before anything is dropped.
+		if err := SetGeneration(ctx, st, Generation{Number: generation}, true); err != nil {
+			return err
+		}
+		return DropSnapshot(ctx, st, p)
+	}
+	chunk := new(metapb.State)
+	if err := proto.Unmarshal(row.Value, chunk); err != nil {
+		return err
+	}
+	return AddChunk(ctx, st, p, chunk)
 }

@@ -1,0 +1,19 @@
+// Package control is the state machine of the control topic, which holds the cluster's CONFIGs and its settings.
+// A setting creates or revokes a token.
+//
+// The machine is deterministic, like package meta: [Apply] depends only on the rows of a store transaction and on
+// the record, so all nodes that apply the same records have the same rows. It reads no clock, draws nothing at
+// random, and starts no goroutine.
+//
+// # Rows
+//
+// Integers are big endian. The CONFIG in force lies under meta.Prefix(commitlog.Control).
+//
+//	"dtoken:" id               an active token
+//	"dremoved-token:" id       a revoked token
+//	'r' 'c' epoch(8)           a signed CONFIG that took effect in the control topic
+//	'r' 'n' epoch(8)           a signed CONFIG that took effect in another partition
+//	'r' 'p'                    the newest applied offset(8), and the revision(8)
+//	'r' 'q'                    the digest of the settings
+//	'r' 'e' 0xffff 't'         the offset and append time of the newest applied record, as varints
+package control

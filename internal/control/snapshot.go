@@ -1,0 +1,41 @@
+package control
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// ValidateRow returns an error for a row of an untrusted snapshot with which its author could gain lasting power.
+// configs are the CONFIGs that have taken effect, and newLog is the generation of the log that is to begin with the
+// snapshot. Rows of other packages pass.
+func ValidateRow(row *metapb.Row, configs []*metapb.Config, newLog int) error {
+	key, value := string(row.GetKey()), row.GetValue()
+	if strings.HasPrefix(key, configsPrefix) {
+		c := new(metapb.Config)
+		if proto.Unmarshal(value, c) != nil || !meta.HasConfig(configs, c.GetDocument()) {
+			return errors.New("it has a CONFIG that never counted")
+		}
+	}
+	if key == positionKey {
+		if len(value) != positionSize || binary.BigEndian.Uint64(value)/dsv.LogPlaces >= uint64(newLog) {
+			return errors.New("it names a place in a later log, so nodes would skip records there")
+		}
+	}
+	if id, ok := ActiveTokenID(row.GetKey()); ok {
+		// Nobody could revoke a token that lies under a malformed id, or under that of another token.
+		t, err := decodeToken(value)
+		if err != nil || !auth.IsID(id) || t.GetId() != id {
+			return fmt.Errorf("it has a token under the id %q, which is another's", id)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+// Package state defines the rows of a node's store, and copies them in and out. It needs no running node.
+//
+// A snapshot of a partition is every row that follows from its records alone, so all nodes that have applied the
+// same records have the same snapshot. A backup is the snapshots of all partitions, with the node's shards and tails.
+// Both travel in chunks. [Verify] checks a store against its digests.
+//
+// # Rows
+//
+// Package meta owns the keys that begin with 'm'. Package control owns those that begin with 'd', and the kinds
+// 'c', 'n', 'p' and 'q' below 'r'. All other rows are the node's own. Integers are big endian, and times are in
+// microseconds.
+//
+//	'r' 's' share-set(28)                  a shard, encrypted
+//	'r' 'x' txid(26)                       a staged transaction: what it will change here
+//	'r' 'h' share-set(28)                  a shard that this node should have and lacks
+//	'r' 'a' share-set(28)                  when the shard was first found to belong to no version(8)
+//	'r' 'd' partition(2) ns 0x00 key 0x00  destroyed versions whose shards have to go: above this(8), up to this(8)
+//	'r' 'i'                                the seeds of this store's keys, and of its earlier keys
+//	'r' 'l'                                where this store lies
+//	'r' 'o'                                the seeds that it had where it lay before
+//	'r' 'f'                                this store had all its shards once
+//	'r' 'm'                                the public key of this member
+//	'r' 'u'                                this store has not looked for all its shards yet
+//	'r' 'g'                                the generation(4) of the log that it follows, and a flag(1)
+//	'r' 'v' generation(8)                  it has left that log for good
+//	'r' 'e' partition(2)                   the leader epoch(4) and topic id(16) of the newest applied record
+//	'r' 'k' partition(2)                   the offset up to which all changes of owners are confirmed(8)
+//	'r' 'w' partition(2)                   this node got a rank there, and has not looked yet which shards it lacks
+//	'r' 't' partition(2)                   the offset of the newest complete checkpoint(8), and when it was first seen(8)
+//	'r' 'y' partition(2) ring(1) slot(2)   one of the newest records: offset(8), append time(8), body
+//	'r' 'z' partition(2) number(4)         a chunk of a snapshot that is about to be installed
+//
+// A row 'x' exists as long as its transaction is undecided here. Its shards have rows of their own, which stay if it
+// commits. A txid begins with the partition and the start time, so these rows are sorted by age.
+package state
