@@ -1,0 +1,17 @@
+// Package health describes what is wrong with a node or a cluster, and decides which requests a node refuses for it.
+//
+// A [Kind] is one thing that can be wrong. It has a stable id, a [Severity], a runbook and its [Effect]s. All kinds
+// are declared in catalog.go. A [Finding] is one occurrence of a kind, with its cause. Code tells findings apart by
+// their kinds, and never by their texts.
+//
+// A [Monitor] runs the detectors of one node. It has three gates, which findings close:
+//
+//	CanAuthenticate   the node may verify tokens
+//	CanRead           the node may answer from its copy of a partition
+//	CanWrite          the node may begin a write to a partition
+//
+// # Adding a finding
+//
+// Declare its kind in catalog.go, and give a detector to [Monitor.Register]. The effects of the kind then close
+// the gates and fail /readyz, with no change to any caller.
+package health
