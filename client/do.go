@@ -134,6 +134,9 @@ func refused(q *call, endpoint string, resp *http.Response, body []byte) *dsv.Er
 	e := dsv.E(dsv.KindOfStatus(resp.StatusCode), code, http.StatusText(resp.StatusCode))
 	if code == "" {
 		e = dsv.E(dsv.KindInternal, dsv.CodeInternal, endpoint+" does not answer as a DSV node does: check the address, and what stands in front of it")
+		if h.Get("DSV-Position") != "" {
+			e.Detail = endpoint + " runs an earlier release of DSV, or a proxy drops the header DSV-Code. Use that release's dsvctl or client"
+		}
 		if !q.read && resp.StatusCode >= 500 { // a proxy does not know what the node did
 			e.Kind, e.Code = dsv.KindUnknownOutcome, dsv.CodeOutcomeUnknown
 		}

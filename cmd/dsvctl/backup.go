@@ -18,12 +18,17 @@ func backupCommand(a *app) *cobra.Command {
 	var warned error
 	o := backup.Options{Note: a.note, Warn: func(format string, v ...any) { a.note(format, v...); warned = exitError(exitDegraded) }}
 	c := &cobra.Command{
-		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Copy what one node has into a file", Args: args(1, 1),
-		Long: "Copy the store of a node into a new file. It is encrypted under the node's root key, which the people can open;\n" +
-			"as many backups as it takes nodes to read a secret, and their keys, are every secret. So keep them in different\n" +
-			"places. dsvctl restore makes the cluster again from them.\n\n" +
-			"It needs an administrator's token, and people/cluster.yaml of dsvctl init, in which nothing is secret.\n" +
-			"For S3 set AWS_ENDPOINT_URL, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Exit code 6: the file is written, but may lack something.",
+		Use: "backup NODE --out (DIR | s3://BUCKET/PREFIX)", Short: "Back up one node to a directory or to S3", Args: args(1, 1),
+		Long: `Copy a node's store into a new file, encrypted under the node's root key. The
+key custodians can open that key. Backups of k nodes and enough custodian keys
+together reveal every secret, so keep the backups in different places. dsvctl
+restore rebuilds the cluster from them.
+
+The command needs an administrator's token, and the file people/cluster.yaml
+from dsvctl init, which is not secret. For S3, set AWS_ENDPOINT_URL,
+AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+
+Exit code 6: the file is written, but may be incomplete.`,
 		Example: "  dsvctl backup n1 --out /mnt/site-a --cluster cluster.yaml --admin-token-file admin.token",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if o.Out == "" || cluster == "" {
@@ -46,8 +51,8 @@ func backupCommand(a *app) *cobra.Command {
 	}
 	a.adminFlag(c)
 	c.Flags().StringVar(&o.Out, "out", "", "directory for the backup, or s3://BUCKET/PREFIX")
-	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of so many nodes in one directory or bucket that they open every secret")
-	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only what differs from the node's newest whole backup there, which must then be kept. If that is older than a week, store a whole one")
+	c.Flags().BoolVar(&o.Together, "together", false, "allow backups of k or more nodes in one directory or bucket")
+	c.Flags().BoolVar(&o.Incremental, "incremental", false, "store only the changes since the newest full backup there, which must be kept; make a full one if that is over a week old")
 	get := &cobra.Command{
 		Use: "get BACKUP --sha256 HEX --out DATA_DIR", Short: "Put a backup into the data directory of a new node, after dsvctl restore", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
@@ -58,9 +63,9 @@ func backupCommand(a *app) *cobra.Command {
 		},
 	}
 	get.Flags().StringVar(&o.Out, "out", "", "data directory of the node")
-	get.Flags().StringVar(&sum, "sha256", "", "what dsvctl restore has printed for this backup: no other file is taken")
+	get.Flags().StringVar(&sum, "sha256", "", "checksum that dsvctl restore printed for this backup")
 	verify := &cobra.Command{
-		Use: "verify BACKUP --cluster cluster.yaml", Short: "Read all of a backup, also the one that it builds on, and find any damage or forgery; exit code 6 if it may lack something", Args: args(1, 1),
+		Use: "verify BACKUP --cluster cluster.yaml", Short: "Check a backup and its base for damage or forgery; exit code 6 if incomplete", Args: args(1, 1),
 		RunE: func(cmd *cobra.Command, list []string) error {
 			if cluster == "" {
 				return usage("--cluster is missing: without the file people/cluster.yaml of dsvctl init, nobody can tell whose backup this is")
@@ -81,7 +86,7 @@ func backupCommand(a *app) *cobra.Command {
 			return nil
 		},
 	}
-	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "an earlier one than that of --cluster, for a backup from before a key of the operator was replaced")
+	verify.Flags().StringVar(&fingerprint, "fingerprint", "", "earlier fingerprint, for a backup from before an operator key was replaced")
 	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init")
 	verify.Flags().AddFlag(c.Flags().Lookup("cluster"))
 	c.AddCommand(get, verify)
@@ -91,12 +96,18 @@ func backupCommand(a *app) *cobra.Command {
 func restoreCommand(a *app) *cobra.Command {
 	var f initFlags
 	c := f.command(a, &cobra.Command{
-		Use: "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml", Short: "Make a cluster again from backups, on new machines", Args: args(1, math.MaxInt),
-		Long: "Check the backups of at least k nodes, and make the directory of their cluster again, as dsvctl init would: with new\n" +
-			"certificates and keys, for new machines and another Kafka. It then lists the steps that bring the secrets back.\n" +
-			"They need the old keys of enough people, and one of the operator.",
+		Use: "restore BACKUP… --fingerprint HEX --dir DIR --file TOPOLOGY.yaml", Short: "Rebuild a cluster from backups, on new machines", Args: args(1, math.MaxInt),
+		Long: `Verify the backups of at least k nodes, and create the cluster's directory again
+as dsvctl init would: with new certificates and keys, for new machines and
+another Kafka. The command then prints the steps that bring the secrets back.
+These steps need the old keys of enough key custodians, and an old operator key.
+
+--fingerprint proves that the backups are yours. Use the fingerprint that dsvctl
+operator replace printed last. If you never ran that, use the field fingerprint
+of people/cluster.yaml or of a custodian's key file, or the field id if there is
+none.`,
 		Example: "  dsvctl restore --fingerprint 5e1f… --dir new --file topology.yaml /mnt/a/A.dsvbackup /mnt/b/B.dsvbackup s3://site-c/C.dsvbackup",
 	})
-	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "tells your backups from forged ones: the one that dsvctl operator replace has printed last, else the cluster's id in a person's key file")
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "", "fingerprint of the cluster, which tells your backups from forged ones")
 	return c
 }

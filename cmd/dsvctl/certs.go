@@ -42,8 +42,8 @@ func certsCommand(a *app) *cobra.Command {
 		return a.local(&cobra.Command{Use: use, Short: short, Long: long, Args: args(0, 0)},
 			func(r *setup.Runner, _ []string) error { return run(r) })
 	}
-	certs := local("certs", "Show when certificates end; renew them, change their authority",
-		"Show when each certificate ends that dsvctl init made. docs/OPERATIONS.md tells how to renew them and how to\nchange the authority that signs them.", func(r *setup.Runner) error {
+	certs := local("certs", "Show when certificates expire; renew them or change their CA",
+		"Show when each certificate from dsvctl init expires. To renew them or to change\ntheir CA, see docs/operate/certificates.md.", func(r *setup.Runner) error {
 			list, err := r.Certificates()
 			if err != nil {
 				return err
@@ -56,17 +56,17 @@ func certsCommand(a *app) *cobra.Command {
 			})
 		})
 	renew := local("renew", "Give every process a new key and certificate",
-		"Give every process and the operator a new key and certificate. Carry the folders to their machines: processes\nthat run notice by themselves.",
+		"Give every process and the operator a new key and certificate. Copy the folders\nto their machines. Running processes load the new files without a restart.",
 		func(r *setup.Runner) error { return r.Renew(life) })
 	lifeFlag(renew.Flags(), &life)
-	certs.AddCommand(renew, group("authority", "Change the authority that signs certificates",
-		local("add", "Make a second authority: everybody trusts both, and renew signs with the new one", "", func(r *setup.Runner) error {
+	certs.AddCommand(renew, group("authority", "Change the certificate authority (CA)",
+		local("add", "Add a second CA: both are trusted, and renew signs with the new one", "", func(r *setup.Runner) error {
 			if err := r.AddAuthority(); err != nil {
 				return err
 			}
 			a.note("Carry ca.crt to every machine and client, and people/cluster.yaml to the people who can unseal. 20 seconds later run dsvctl certs renew.")
 			return nil
 		}),
-		local("drop", "Take the older authority out, when no certificate needs it any more", "", (*setup.Runner).DropAuthority)))
+		local("drop", "Remove the older CA, once no certificate needs it", "", (*setup.Runner).DropAuthority)))
 	return certs
 }

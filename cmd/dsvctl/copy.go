@@ -175,7 +175,9 @@ func secretCopy(a *app) *cobra.Command {
 	var below, dry bool
 	cmd := a.remote(&cobra.Command{
 		Use: "copy FROM TO", Short: "Copy a secret, or all of a namespace", Args: args(2, 2), ValidArgsFunction: a.completeKeys,
-		Long:    "Copy the value of a secret, [NS:]KEY, or of each secret of a namespace, NS: with its colon. The history stays behind.\nA run that was cut off can be repeated.",
+		Long: `Copy the current value of a secret ([NS:]KEY), or of every secret of a namespace
+(NS: with the colon). The history is not copied. An interrupted run can be
+repeated.`,
 		Example: "  dsvctl secret copy team-a/app:DB_PASSWORD team-a/jobs:\n  dsvctl secret copy --recursive team-a/staging: team-a/test:",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()
@@ -219,10 +221,14 @@ func secretCopy(a *app) *cobra.Command {
 func secretExport(a *app) *cobra.Command {
 	var below bool
 	cmd := a.remote(&cobra.Command{
-		Use: "export FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace, readable, to a new file or folder", Args: args(1, 1),
-		Long: `Write the values of a namespace in the form that secret import reads: an object of JSON or YAML, in which a secret
-of a namespace below is named sub/namespace:KEY, or a folder with a file for each. - is standard output, as JSON or with
--o yaml. JSON holds only text. For a .env file there is dsvctl env render. This is no backup: it has no history, and is not encrypted.`,
+		Use: "export FILE.json|FILE.yaml|FOLDER/|-", Short: "Write the values of a namespace in plaintext to a new file or folder", Args: args(1, 1),
+		Long: `Write the values of a namespace in a form that dsvctl secret import reads: a
+JSON or YAML object, or a folder with a file for each secret. In an object, a
+secret of a sub-namespace is named sub/namespace:KEY. - writes JSON to standard
+output, or YAML with -o yaml. JSON can hold only text.
+
+An export is no backup: it has no history and is not encrypted. For a .env file,
+use dsvctl env render.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to, ext := list[0], filepath.Ext(list[0])
 		asYAML := ext == ".yaml" || ext == ".yml" || to == "-" && a.set.Output == "yaml"

@@ -68,6 +68,8 @@ type storing struct {
 	values  []string // NAME=@FILE or NAME=-
 	fromEnv bool
 	literal bool // a value is meant as it is written
+	typed   bool // the values come from the user's editor, so ciphertext among them is meant
+	plain   bool // the command can store the file's plain values
 
 	overwrite   bool
 	inPlace     bool
@@ -76,15 +78,21 @@ type storing struct {
 
 func (s *storing) register(a *app, cmd *cobra.Command) {
 	a.allowEmptyFlag(cmd)
+	a.allowEncryptedFlag(cmd)
 	a.exactFlag(cmd)
 	a.updateFlag(cmd)
 	cmd.Flags().StringArrayVar(&s.values, "value", nil, "plaintext of enc(NAME): NAME=@FILE, or NAME=- for standard input; repeat for more")
-	cmd.Flags().BoolVar(&s.literal, "literal", false, "where programs read a value in two ways, take the first way that the error names, if the error offers this flag")
-	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take plaintexts that are found nowhere else from the environment")
+	cmd.Flags().BoolVar(&s.literal, "literal", false, "store ambiguous values as they are written, without expanding $VARIABLES or cutting at #")
+	cmd.Flags().BoolVar(&s.fromEnv, "values-from-env", false, "take missing values of enc() from the environment")
 	cmd.Flags().BoolVar(&s.inPlace, "in-place", false, "replace FILE by its template, in which enc() has become secret()")
 	cmd.Flags().StringVar(&s.templateOut, "template-out", "", "write the template to this file")
-	cmd.Flags().BoolVar(&s.overwrite, "overwrite", false, "replace an output file also if it has values that the new one lacks; only .env files are compared")
+	cmd.Flags().BoolVar(&s.overwrite, "overwrite", false, "replace an output .env file even if it has values that the new one lacks")
 	cmd.MarkFlagsMutuallyExclusive("in-place", "template-out")
+}
+
+// deliberate reports whether the user has handed in the value of name by itself.
+func (s *storing) deliberate(name string) bool {
+	return s.typed || slices.ContainsFunc(s.values, func(v string) bool { return strings.HasPrefix(v, name+"=") })
 }
 
 func (s *storing) keepsTemplate() bool { return s.inPlace || s.templateOut != "" }

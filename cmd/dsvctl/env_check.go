@@ -16,7 +16,12 @@ import (
 func envCheck(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "check FILE|-", Short: "Tell whether every reference of a .env file would resolve", Args: args(1, 1),
-		Long: "Look up every reference without reading a value: secret() must exist, enc() must\nbe new. Exit codes: 0 all resolve; 1 the file has a fault; 3 something is missing;\n4 something is denied; 5 something exists already.",
+		Long: `Look up every reference without reading a value: each secret() must exist, and
+each enc() must be new. To check the values too, run dsvctl run --env-file FILE
+-- true.
+
+Exit codes: 0 all resolve; 1 the file has an error; 3 a secret is missing; 4
+access is denied; 5 a secret exists already.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		e, err := a.readEnv(cmd.Context(), list[0])
 		if err != nil {
@@ -44,7 +49,7 @@ func (a *app) tellBeside(f *dotenv.File) {
 	full := f.WithVariables(func(dotenv.Ref) (dsv.Secret, bool) { return dsv.SecretOf([]byte("a+b/c=")), true }, func(string) (string, bool) { return "x", true })
 	_, faults := full.Variables()
 	for _, fault := range faults {
-		a.note("WARNING: not checked, since no value is read: line %d: %s works only while its secrets have nothing but letters, digits and . _ -. "+
-			"For a password in a URL write urlencode(NAME). dsvctl run --env-file FILE -- true checks the values", fault.Line, fault.Name)
+		a.note("WARNING: not checked, since no value is read: line %d: %s needs secret values of only letters, digits and . _ -. "+
+			"For a password in a URL write urlencode(NAME)", fault.Line, fault.Name)
 	}
 }

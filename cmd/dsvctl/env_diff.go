@@ -20,10 +20,12 @@ import (
 func envDiff(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "diff [OLD] FILE", Short: "Name the variables that differ; no value is shown", Args: args(1, 2),
-		Long: `Name the variables that FILE adds to OLD, changes or lacks. In both, secret() is filled in first.
-Without OLD, FILE is compared with the secrets of the namespace, or with itself at the time of --at.
-"removed" only says that FILE lacks it: env encrypt deletes no secret.
-Exit codes: 0 nothing differs; 5 something does.`,
+		Long: `List the variables that FILE adds, changes or lacks, compared with OLD. Each
+secret() is resolved first. Without OLD, FILE is compared with the secrets of
+the namespace, or with itself at the time of --at. "removed" only means that
+FILE lacks the variable: env encrypt deletes no secret.
+
+Exit codes: 0 no difference; 5 some difference.`,
 		Example: "  dsvctl env diff -n team-a/app .env.dsv .env\n  dsvctl env diff -n team-a/app .env.dsv --at yesterday",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()

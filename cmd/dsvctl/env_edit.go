@@ -25,12 +25,16 @@ func envEdit(a *app) *cobra.Command {
 	var literal bool
 	cmd := a.remote(&cobra.Command{
 		Use: "edit [FILE]", Short: "Change the secrets of a template, or of the namespace, in $EDITOR", Args: args(0, 1),
-		Long: `Open a template in $VISUAL or $EDITOR, with the value in each line NAME=secret(NAME). When the editor ends,
-changed values get new versions and new lines become secrets, all or none, and FILE is a template again.
-Comments and values that were readable stay so. A line that you remove leaves its secret as it is. If somebody else has changed
-one of the same secrets meanwhile, nothing is stored. Without FILE it opens all secrets of the namespace.
-The values lie in a folder in memory, which is removed at the end. An editor may keep copies elsewhere: for vim,
-set EDITOR='vim -i NONE'.`,
+		Long: `Open a template in $VISUAL or $EDITOR, with each NAME=secret(NAME) showing its
+value. Without FILE, open all secrets of the namespace.
+
+When the editor exits, changed values get new versions and new lines become
+secrets, all or none. FILE is then a template again. Comments and plain values
+stay readable. Removing a line does not delete its secret. If someone else has
+changed one of the same secrets meanwhile, nothing is stored.
+
+The values are kept in a folder in memory, which is removed at the end. An
+editor may keep copies elsewhere: for vim, set EDITOR='vim -i NONE'.`,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		ctx := cmd.Context()
 		e, err := a.runFile(ctx, c, cmp.Or(list...), nil)
@@ -79,7 +83,7 @@ set EDITOR='vim -i NONE'.`,
 		}
 	})
 	cmd.Flags().StringVar(&dir, "temp-dir", "", "folder for the values, which should be in memory (default $XDG_RUNTIME_DIR or /dev/shm)")
-	cmd.Flags().BoolVar(&literal, "literal", false, "as in env encrypt; single quotes around the value do it too")
+	cmd.Flags().BoolVar(&literal, "literal", false, "store ambiguous values as they are written; single quotes do that too")
 	return cmd
 }
 
@@ -130,7 +134,7 @@ func (ed *edit) plan(ctx context.Context, text []byte) (e *envFile, plan dotenv.
 		return nil, plan, dotenv.Refusal(e.name, faults)
 	}
 	if e, err = ed.a.parseEnv(e.name, m.Text); err == nil {
-		plan, err = ed.a.plan(ctx, e, &storing{literal: ed.literal}, m.Values)
+		plan, err = ed.a.plan(ctx, e, &storing{literal: ed.literal, typed: true}, m.Values)
 	}
 	if err != nil {
 		return nil, plan, err

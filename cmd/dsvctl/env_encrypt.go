@@ -19,21 +19,28 @@ import (
 )
 
 func envEncrypt(a *app) *cobra.Command {
-	var s storing
+	s := storing{plain: true}
 	var names, except []string
 	var all bool
 	cmd := a.remote(&cobra.Command{
 		Use: "encrypt FILE|-", Short: "Store the secrets of a .env file, and leave their names in it", Args: args(1, 1),
-		Long: `Store the plaintext of every enc(NAME) as a new secret, all or none, and turn the
-file into its template: enc(NAME) becomes secret(NAME). The template goes where --in-place
-or --template-out say, else to standard output, if that is no terminal.
-One that is there with the same value is done: a run that was cut off can be repeated.
-One with another value is a fault, or gets a new version with --update. dsvctl env diff shows that first.
-With --all or --names, plain values NAME=value are taken for NAME=enc(NAME) first.
-Nothing is stored or changed if a name or pattern of --names finds no value, if programs
-read one of the values in two ways, or if a secret cannot stand where it is used. Each value that
-stays and has text of its own, beside secret() and variables like ${NAME}, is named in a
-warning, and so are comments: check that none of it is secret.`,
+		Long: `Store the value of every enc(NAME) as a secret, all or none, and turn the file
+into a template: enc(NAME) becomes secret(NAME). With --all or --names, plain
+lines NAME=value are stored too. The template goes where --in-place or
+--template-out say, or else to standard output if that is no terminal.
+
+A secret that exists with the same value is skipped, so an interrupted run can
+be repeated. A secret that exists with another value is an error, unless
+--update is given. dsvctl env diff shows the differences first.
+
+Nothing is stored or changed if:
+  - a name or pattern of --names matches no value;
+  - .env parsers disagree about a value, as for p@ss$word#1 (see --literal);
+  - a secret's value is not safe beside the text around it;
+  - sops or a similar tool has encrypted the file or a value.
+
+A warning lists the comments and values that stay readable. Check that none of
+them is secret. To store only a part of a value, write enc(NAME) in its place.`,
 		Example: "  dsvctl env encrypt -n team-a/app .env.dsv --all --in-place",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		names, err1 := trimNames("--names", names)
@@ -67,7 +74,11 @@ func (a *app) marked(ctx context.Context, name string, s *storing, all bool, nam
 	if err != nil {
 		return nil, nil, err
 	}
-	e, err := a.readEnv(ctx, name)
+	read := a.readEnv
+	if s.plain {
+		read = a.readEnvToStore
+	}
+	e, err := read(ctx, name)
 	if err != nil || !all && len(names) == 0 {
 		return e, values, err
 	}
@@ -88,7 +99,7 @@ func (a *app) marked(ctx context.Context, name string, s *storing, all bool, nam
 		faults = e.notStored(names, found, m.Left)
 	}
 	if len(faults) > 0 {
-		return nil, nil, dotenv.Refusal(name, faults)
+		return nil, nil, dotenv.Refusal(name, a.blameCiphertext(e, faults))
 	}
 	a.tellLines("left as it is", m.Left)
 	a.tellRequoted(m.Requoted)
@@ -178,10 +189,13 @@ func (e *envFile) unfit(template []byte, every bool) []dsv.Fault {
 		n := slices.IndexFunc(file.Assignments(), func(x dotenv.Assignment) bool { return x.Line == f.Line })
 		faults[i].Line = was.Assignments()[n].Line // a key above may have had many lines
 		if f.Code == dsv.CodeInvalid {
-			if used := was.Needs([]string{f.Name})[1:]; len(used) > 0 && every {
-				faults[i].Detail = fmt.Sprintf("is made of %s: if none of that is secret, give --except %[1]s. Else it %s", strings.Join(used, ","), f.Detail)
+			create := "dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name
+			faults[i].Detail += " (" + create + ")"
+			used := was.Needs([]string{f.Name})[1:]
+			if len(used) > 0 && every {
+				faults[i].Detail = fmt.Sprintf("is made of %s: if none of that is secret, give --except %[1]s. "+
+					"Else run %s, and write %s=secret(%[3]s)", strings.Join(used, ","), create, f.Name)
 			}
-			faults[i].Detail += ". dsvctl secret create -n " + cmp.Or(e.ns.String(), "NAMESPACE") + " " + f.Name + " asks for that value"
 		}
 	}
 	return faults
@@ -205,7 +219,7 @@ func (a *app) tellRest(name string, template []byte, stored []dotenv.Store) {
 		a.note("WARNING: a program that reads %s by itself takes the text secret(NAME) for the value. Give the file a name that no program reads: mv %[1]s %[1]s.dsv", name)
 	}
 	if plain := file.Plain(); len(plain) > 0 {
-		a.note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store a whole value with --names NAME, and a part of one with enc(NAME) in its place; remove secrets from comments", name, strings.Join(plain, ", "))
+		a.note("WARNING: check that none of this is secret, which stays readable in %s: %s. Store values with --names NAME, and remove secrets from comments", name, strings.Join(plain, ", "))
 	}
 }
 

@@ -35,6 +35,15 @@ func (a *app) plan(ctx context.Context, e *envFile, s *storing, values map[strin
 	if len(plan.Missing) > 0 && len(faults) == 0 {
 		plan, faults = e.file.Template(values, s.literal)
 	}
+	for _, st := range plan.Stores {
+		name := st.Key.String()
+		if s.deliberate(name) {
+			continue
+		}
+		if detail := a.ciphertextFault(name, st.Value.Reveal()); detail != "" {
+			faults = append(faults, dsv.Fault{Line: st.Line, Name: name, Code: dsv.CodeInvalid, Detail: detail})
+		}
+	}
 	if len(faults) > 0 {
 		return dotenv.Plan{}, dotenv.Refusal(e.name, faults)
 	}

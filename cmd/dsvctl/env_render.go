@@ -26,24 +26,36 @@ func envRender(a *app) *cobra.Command {
 	var dialect string
 	cmd := a.remote(&cobra.Command{
 		Use: "render FILE|-", Short: "Fill the values of secret()s into a .env file", Args: args(1, 1),
-		Long: `Fill the values of all secret()s into a .env file and write it for a dialect: to
-standard output, or whole to --out FILE. What a dialect cannot
-hold is refused, and so is a file with any fault: then nothing is written. A file
-with enc() left is rendered only with --in-place or --template-out.
+		Long: `Replace each secret() of a .env file by its value, and write the result to
+standard output or to --out FILE. Nothing is written if the file has an error,
+or if the dialect cannot represent a value. A file that still has enc() needs
+--in-place or --template-out.
 
-Dialects: smart, for most programs; node (--env-file), dotenv and dotenvx (npm), next
-(Next.js), python (python-dotenv), docker (--env-file), compose, systemd
-(EnvironmentFile=), sh, fish, powershell, json, yaml, k8s (a Secret; k8s:NAME names it),
-github (for $GITHUB_ENV).
-sh exports nothing by itself: read it with set -a; . FILE. Never in a locale like zh_CN.GB18030, where a value can end its quotes.
-For programs that fill in no variables, "${APP_NAME}" becomes its value.
-Beside other text a secret has only letters, digits and . _ - and begins with no . or -.
-In a URL, urlencode(NAME) takes any other, with %40 for @ and the like. That is the same as
-secret(NAME | urlencode). More filters: | b64, | json (a string with its quotes), and
-| default "text" for a secret that does not exist.
-A .env file is read again by the rules of that program and compared. PowerShell and
-GitHub are known by their documentation only. In a step of GitHub Actions the values are
-hidden in its log: dsvctl env render FILE --dialect github >>"$GITHUB_ENV".`,
+Dialects:
+  smart                  most programs (the default)
+  node, dotenv, dotenvx  node --env-file, and the npm packages
+  next, python           Next.js, python-dotenv
+  docker, compose        docker --env-file, Docker Compose
+  systemd                EnvironmentFile=
+  sh, fish, powershell   shells; load sh with: set -a; . FILE
+  json, yaml             one object
+  k8s, k8s:NAME          a Kubernetes Secret
+  github                 $GITHUB_ENV; the values are masked in the job's log
+
+Do not load sh output in a multibyte locale other than UTF-8, such as
+zh_CN.GB18030. There the shell can misread a closing quote, and run a part of a
+value as a command.
+
+If a line has other text beside a secret(), the secret's value may contain only
+letters, digits and . _ -, and may not begin with . or -. In a URL, write
+urlencode(NAME): it allows any value, and percent-encodes it.
+
+Filters: secret(NAME | urlencode), | b64, | json (a quoted string), and |
+default "text" for a secret that does not exist.
+
+For programs that do not expand variables, "${APP_NAME}" is expanded here. The
+output is parsed again by the program's rules and compared. For PowerShell and
+GitHub, those rules come from their documentation only.`,
 		Example: "  dsvctl env render -n team-a/app .env.dsv --out .env",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		to, err := dotenv.ParseDialect(dialect)

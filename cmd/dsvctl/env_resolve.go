@@ -36,7 +36,7 @@ func (a *app) resolve(ctx context.Context, c *client.Client, e *envFile, plan do
 	}
 	for i, f := range got.Faults {
 		if f.Code == dsv.CodeExists {
-			got.Faults[i].Detail += ": to keep its value, write secret() in place of enc(); to change it to this one, give --update; if it is another secret, take another name or namespace"
+			got.Faults[i].Detail += ": to keep its value, write secret() in place of enc(); to change it to this one, give --update"
 		}
 	}
 	for i, r := range got.References {

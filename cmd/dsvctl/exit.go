@@ -100,13 +100,13 @@ func hint(e *dsv.Error) string {
 	case e.Code == dsv.CodeDenied:
 		return "an administrator can make a token that may do this: dsvctl token create"
 	case e.Kind == dsv.KindUnauthenticated:
-		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file. If you have, the token has ended, is revoked or is of another cluster: ask for a new one"
+		return "set DSV_TOKEN or DSV_TOKEN_FILE, or give --token-file. If you have, the token has expired, is revoked or is of another cluster: ask for a new one"
 	}
 	_, stranger := errors.AsType[x509.UnknownAuthorityError](e)
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](e)
 	switch {
 	case ok && invalid.Reason == x509.Expired:
-		return "if this machine's clock is right, that certificate has ended: dsvctl certs renew --dir DIR makes new ones"
+		return "if this machine's clock is right, that certificate has expired: dsvctl certs renew --dir DIR makes new ones"
 	case stranger && e.Code == dsv.CodeLogUnavailable:
 		return "a Kafka that others run has an authority of its own: name its certificate in the topology, as log.kafka.ca"
 	case stranger:

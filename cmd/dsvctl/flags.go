@@ -45,7 +45,7 @@ func (t *instant) String() string {
 
 func (t *instant) Set(s string) (err error) {
 	if t.Time, err = parseInstant(s, time.Now()); time.Until(t.Time) > time.Minute {
-		return errors.New("that time has not come yet")
+		return errors.New("that time has not come yet. Leave out --at for the current value")
 	}
 	t.Time = t.Truncate(time.Microsecond).UTC()
 	return err

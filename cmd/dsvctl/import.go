@@ -2,8 +2,10 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"io"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -26,14 +28,27 @@ func secretImport(a *app) *cobra.Command {
 	var except []string
 	cmd := a.remote(&cobra.Command{
 		Use: "import FILE.json|FILE.yaml|FILE.env|FOLDER|vault:MOUNT[/PATH]|-", Short: "Store the secrets of a file, a folder, Vault or OpenBao", Args: args(1, 1),
-		Long: `Store secrets in the namespace, and below it. Nothing is stored while one of them has a fault. A run that was cut
-off can be repeated: what is there with the same value is done. The token needs the verbs read and create.
-  JSON, YAML (also -)  each field is a secret, numbers as they are written; an object in it is a namespace below
-  a folder             each file is a secret, byte for byte; folders are namespaces; hidden ones are left out
-  any other file       is read as .env: each plain value is a secret. To keep using the file, see env encrypt
-  vault:               the newest version of each entry of KV v2 is one secret, a JSON object of its fields, by
-                       VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT and VAULT_NAMESPACE, or BAO_…`,
-		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json",
+		Long: `Store the secrets of a source in the namespace and below it. If one secret
+cannot be stored, none is. An interrupted run can be repeated: secrets that
+already have the same value are skipped. The token needs the verbs read and create.
+
+Sources:
+  JSON, YAML, -   Each field is a secret. A nested object is a sub-namespace.
+  a folder        Each file is a secret, byte for byte. Folders are
+                  sub-namespaces. Hidden files are left out.
+  any other file  Read as .env: each plain value is a secret. To keep using
+                  the file, see dsvctl env encrypt.
+  vault:          The newest version of each entry of a KV engine (version 1
+                  or 2) is one secret: a JSON object of its fields.
+
+Vault is reached with VAULT_ADDR, VAULT_TOKEN (or ~/.vault-token), VAULT_CACERT
+and VAULT_NAMESPACE, or the same variables with BAO_. If Vault is unavailable,
+requests are retried for 30 s (90 s under a rate limit); --timeout changes that.
+
+Files that sops, dotenvx, Ansible Vault, git-crypt, age or PGP has encrypted are
+refused. Decrypt them first; a pipe keeps the plaintext off the disk.`,
+		Example: "  dsvctl secret import -n team-a vault:secret/team-a --dry-run\n  dsvctl secret import -n team-a/app secrets.json\n" +
+			"  sops -d --output-type json secrets.yaml | dsvctl secret import -n team-a/app -",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) (err error) {
 		ctx, from := cmd.Context(), list[0]
 		if a.set.Namespace != "/" {
@@ -48,7 +63,10 @@ off can be repeated: what is there with the same value is done. The token needs 
 		if info, _ := os.Stat(from); info != nil && info.IsDir() {
 			err = in.readFolder(from, "")
 		} else if mount, ok := strings.CutPrefix(from, "vault:"); ok {
-			err = in.readVault(ctx, strings.Trim(mount, "/"))
+			var vault *vaultClient
+			if vault, err = a.vaultFromEnv(); err == nil {
+				err = in.readVault(ctx, vault, strings.Trim(mount, "/"))
+			}
 		} else if slices.Contains([]string{".json", ".yaml", ".yml"}, filepath.Ext(from)) || from == "-" {
 			err = in.readObject(ctx, from)
 		} else {
@@ -71,9 +89,10 @@ off can be repeated: what is there with the same value is done. The token needs 
 	})
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "store nothing, and list what would be new, changed or the same")
 	cmd.Flags().StringSliceVar(&except, "except", nil, "leave out these names or patterns, like 'DB_*' or sub/namespace:KEY")
-	cmd.Flags().BoolVar(&literal, "literal", false, "for a .env file, as in env encrypt")
+	cmd.Flags().BoolVar(&literal, "literal", false, "store ambiguous values of a .env file as they are written")
 	a.updateFlag(cmd)
 	a.allowEmptyFlag(cmd)
+	a.allowEncryptedFlag(cmd)
 	return cmd
 }
 
@@ -122,8 +141,17 @@ func (in *importer) add(line int, name string, value []byte) {
 	in.all[name] = dsv.SecretOf(append([]byte{}, value...))
 }
 
+// refusesCiphertext notes a fault if a value from a file is still encrypted, and reports whether it did.
+func (in *importer) refusesCiphertext(line int, name string, value []byte) bool {
+	detail := in.ciphertextFault(name, value)
+	if detail != "" {
+		in.fault(line, name, detail)
+	}
+	return detail != ""
+}
+
 func (in *importer) readDotenv(ctx context.Context, name string, literal bool) error {
-	e, err := in.readEnv(ctx, name)
+	e, err := in.readEnvToStore(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -134,7 +162,10 @@ func (in *importer) readDotenv(ctx context.Context, name string, literal bool) e
 	m, faults := e.file.Mark(nil, literal, except...)
 	in.tellLines("left out", m.Left)
 	in.tellCutOff(m.Text)
-	in.all, in.faults = m.Values, faults
+	in.all, in.faults = m.Values, in.blameCiphertext(e, faults)
+	for _, name := range slices.Sorted(maps.Keys(in.all)) {
+		in.refusesCiphertext(0, name, in.all[name].Reveal())
+	}
 	return nil
 }
 
@@ -169,7 +200,11 @@ func (in *importer) readFolder(dir, sub string) error {
 		case !info.Mode().IsRegular() || info.Size() > dsv.MaxValue:
 			in.fault(0, file, "is no file of 1 MiB at most")
 		default:
-			if b, err = os.ReadFile(file); isText(withoutLineEnd(b)) && bytes.HasSuffix(b, []byte("\n")) {
+			b, err = os.ReadFile(file)
+			if in.refusesCiphertext(0, file, b) {
+				break
+			}
+			if isText(withoutLineEnd(b)) && bytes.HasSuffix(b, []byte("\n")) {
 				in.note("note: the line end of %s is part of its value", file)
 			}
 			in.add(0, name, b)
@@ -187,6 +222,9 @@ func (in *importer) readObject(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	if err := in.refuseEncryptedFile(name, text.Reveal()); err != nil {
+		return err
+	}
 	b := bytes.TrimPrefix(text.Reveal(), []byte("\ufeff"))
 	var doc yaml.Node
 	if d := yaml.NewDecoder(bytes.NewReader(b)); jsontext.Value(b).IsValid() { // YAML does not take all of JSON
@@ -195,7 +233,7 @@ func (in *importer) readObject(ctx context.Context, name string) error {
 		doc.Content = nil
 	}
 	if doc.Content == nil || doc.Content[0].Kind != yaml.MappingNode {
-		return usage(name + " is not one well-formed object of JSON or YAML, with each name once")
+		return explainUnreadable(name, b, usage(name+" is not one well-formed object of JSON or YAML, with each name once"))
 	}
 	in.readFields(doc.Content[0], "")
 	return nil
@@ -227,6 +265,7 @@ func (in *importer) readFields(object *yaml.Node, sub string) {
 		case in.skips(name):
 		case v.Kind == yaml.MappingNode:
 			in.readFields(v, path.Join(sub, field[0].Value))
+		case in.refusesCiphertext(v.Line, name, []byte(cmp.Or(v.Alias, v).Value)):
 		case v.ShortTag() == "!!null" || !strings.HasPrefix(v.ShortTag(), "!!") || v.Decode(&text) != nil:
 			in.fault(v.Line, name, "has no value, is a list or has a tag: write its value as one text in quotes")
 		default:

@@ -23,16 +23,18 @@ func initCommand(a *app) *cobra.Command {
 	var f initFlags
 	c := f.command(a, &cobra.Command{
 		Use:   "init --dir DIR (--file TOPOLOGY.yaml | --cluster NAME --nodes … --keepers … --brokers …)",
-		Short: "Make a cluster: certificates, keys, configuration files, topics, the first token",
-		Long: "Make everything a cluster starts from in one directory, and its first records in Kafka. It can be run\n" +
-			"again: it goes on where it stopped and changes nothing that is there; then --dir alone is enough.\n" +
-			"The topology file is explained in docs/OPERATIONS.md.",
+		Short: "Create a cluster: certificates, keys, configuration, topics and first tokens",
+		Long: `Create all files of a new cluster in one directory, and write its first records
+to Kafka. An interrupted run can be repeated with --dir alone: it continues
+where it stopped and changes nothing that exists.
+
+For the topology file, see docs/reference/topology.md.`,
 		Example: `  dsvctl init --dir prod --file topology.yaml
   dsvctl init --dir prod --cluster prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3,n4=10.0.0.4,n5=10.0.0.5 \
       --keepers k1=10.0.1.1,k2=10.0.1.2,k3=10.0.1.3 --brokers kafka1.example.com:9094`,
 		Args: args(0, 0),
 	})
-	c.Flags().BoolVar(&f.Offline, "offline", false, "make files only and leave Kafka alone")
+	c.Flags().BoolVar(&f.Offline, "offline", false, "only write the files; do not contact Kafka")
 	return c
 }
 
@@ -58,7 +60,7 @@ func (f *initFlags) command(a *app, c *cobra.Command) *cobra.Command {
 	fs.StringVar(&f.quorum, "quorum", "", "shards, threshold and write quorum as N,K,W (by default what suits the number of nodes)")
 	fs.StringSliceVar(&f.Topology.Log.Brokers, "brokers", nil, "Kafka brokers: HOST:PORT,…")
 	fs.IntVar(&f.Topology.Log.Partitions, "partitions", 0, "partitions of the log (12)")
-	fs.StringVar(&f.People, "people", "", "who can open the nodes after everything was off: N/M, of M people N are needed, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
+	fs.StringVar(&f.People, "people", "", "key custodians, who unseal the nodes after a total outage: N/M for any N of M, or N/NAME,FILE.pub,… ("+setup.DefaultPeople+")")
 	lifeFlag(fs, &f.CertificateLife)
 	fs.BoolVar(&f.plaintext, "broker-plaintext", false, "speak plain TCP to the brokers")
 	return c
@@ -72,7 +74,7 @@ func (f *initFlags) topology(restoring, byFlags bool) (err error) {
 	case f.Dir == "":
 		return usage("--dir is missing: it names the directory of the cluster")
 	case restoring && f.fingerprint == "":
-		return usage("--fingerprint is missing: without it, anybody's backups would pass for yours. Give the one that dsvctl operator replace has printed last, else the fingerprint in people/cluster.yaml or a person's key file, or the id there if it has none")
+		return usage("--fingerprint is missing, so forged backups could pass for yours. dsvctl restore --help says where to find it")
 	case f.file != "" && byFlags:
 		return usage("--file stands for the flags that describe the cluster: give one or the other")
 	case f.file != "":

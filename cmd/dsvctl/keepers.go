@@ -13,17 +13,25 @@ import (
 	"github.com/dsvault/dsv/internal/setup"
 )
 
-const twoTokens = "It takes two tokens: an ordinary one that may observe, to find the nodes, and an administrator's, which signs and is never sent."
+const twoTokens = `The command needs two tokens: one with the verb observe, to find the nodes, and
+an administrator's, which signs the request and is never sent.`
 
 func keepersCommand(a *app) *cobra.Command {
 	var list string
 	var k dsv.KeeperSet
 	cmd := a.remote(&cobra.Command{
-		Use: "reshare --threshold T --keepers LIST", Short: "Give the root key of every node to other keepers", Args: args(0, 0),
-		Long: "Split the root key of every node anew for the keepers of LIST, of which any T can open a node. One after\n" +
-			"the other the nodes give every new keeper its share, prove that the shares make the key, and change over.\n" +
-			"They find the new keepers at the next start too, whatever their configuration files say. A node that cannot\n" +
-			"reach every new keeper stays with the old ones; then run the command again.\n\n" + twoTokens,
+		Use: "reshare --threshold T --keepers LIST", Short: "Move the shares of every node's root key to other keepers", Args: args(0, 0),
+		Long: `Split the root key of every node again, for the keepers of LIST. Any T of them
+can unseal a node. The nodes switch one at a time: each gives every new keeper
+its share and verifies the shares first. A node that cannot reach every new
+keeper keeps the old ones; run the command again then.
+
+The nodes remember the new keepers, whatever their configuration files say.
+Still, set keepers in each node's dsv.yaml afterwards, and in cluster.yaml and
+nodes/*/dsv.yaml in the directory of dsvctl init. Stop the old keepers when
+dsvctl status on another node lists only the new ones.
+
+` + twoTokens,
 		Example: "  dsvctl keepers reshare --threshold 2 --keepers k1=keeper1.example.com,k2=keeper2.example.com,k3=new3.example.com",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		var err error
@@ -77,13 +85,13 @@ func (a *app) reshareAll(cmd *cobra.Command, s dsv.Status, k dsv.KeeperSet, admi
 	case err != nil:
 		return err
 	case first != nil:
-		a.note("Stop no keeper yet: mend that and run the command again. New keepers may hold shares already: restart one that you will not use after all, so that it forgets them.")
+		a.note("Stop no keeper yet: fix that and run the command again. If you give up a new keeper, restart it to erase its shares.")
 		return first
 	}
 	if k.Threshold == len(k.Keepers) {
 		a.note("warning: no keeper is spare now, so dsvctl status says KEY-AT-RISK, and no node may stop, until you add one")
 	}
-	a.note("Now set keepers in the configuration file of each node to the same, and in the directory of init: cluster.yaml and nodes/*/dsv.yaml.\n" +
-		"Then see that dsvctl status on another node lists only the new keepers, and stop the keepers that are no longer in the list.")
+	a.note("Now set keepers in the configuration file of each node to the same, and in cluster.yaml. " +
+		"Before you stop an old keeper, see docs/operate/keepers.md.")
 	return nil
 }

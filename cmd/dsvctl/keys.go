@@ -17,9 +17,14 @@ import (
 func keysCommand(a *app) *cobra.Command {
 	cmd := a.remote(&cobra.Command{
 		Use: "rotate NODE", Short: "Give a node a new root key", Args: args(1, 1),
-		Long: "The node starts again with a new root key and an empty store, and makes its shards with the help of the others.\n" +
-			"Then it deletes the old store. The command waits for that; if you stop it, the node goes on by itself.\n" +
-			"The node refuses unless dsvctl nodes may-stop says yes to it, all keepers answer, and its disk has room for both stores.\n\n" + twoTokens,
+		Long: `Restart a node with a new root key and an empty store. The node repairs its
+shards from the other nodes, and then deletes the old store. The command waits
+for that; if you interrupt it, the node continues.
+
+The node refuses unless dsvctl nodes may-stop allows it, all keepers answer, and
+its disk has room for both stores.
+
+` + twoTokens,
 		Example: "  for n in n1 n2 n3 n4 n5; do dsvctl nodes may-stop $n --wait 10m && dsvctl keys rotate $n || break; done",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		m, err := memberStatus(cmd.Context(), c, list[0])

@@ -20,7 +20,7 @@ import (
 func nsCommand(a *app) *cobra.Command {
 	var o dsv.ListOptions
 	cmd := a.remote(&cobra.Command{
-		Use: "list [NS]", Short: "List the namespaces that have secrets: NS and those below it, or all that you may list", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
+		Use: "list [NS]", Short: "List the namespaces that have secrets: all, or NS and those below it", Args: args(0, 1), ValidArgsFunction: a.completeNamespaces,
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		o.Prefix, o.Consistency = strings.Trim(cmp.Or(append(list, a.flags.Namespace)...), "/"), a.how
 		all, err := namespaces(cmd.Context(), c, o)
@@ -96,7 +96,13 @@ func secretList(a *app) *cobra.Command {
 	var stolen, below bool
 	cmd := a.remote(&cobra.Command{
 		Use: "list [TEXT]", Short: "List or search the names in a namespace", Args: args(0, 1),
-		Long:    "List the names in a namespace; with TEXT those that have it in them, in capitals or not. * stands for any text.\nWith --recursive and no namespace, or -n /, it looks in all that you may list.",
+		Long: `List the keys in a namespace. With TEXT, list only keys that contain it,
+ignoring case; * matches any text. With --recursive and -n / or no namespace,
+search all namespaces that the token may list.
+
+--stolen looks at the last version of each secret, also of deleted ones. Change
+the value itself: if you store the same value again, the secret may leave the
+list although it is still exposed.`,
 		Example: "  dsvctl secret list -n team-a/app\n  dsvctl secret list -r -n / stripe",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		text := cmp.Or(list...)
@@ -131,10 +137,10 @@ func secretList(a *app) *cobra.Command {
 			}
 		})
 	})
-	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "of the keys")
+	cmd.Flags().StringVar(&o.Prefix, "prefix", "", "only keys that begin with this text")
 	cmd.Flags().BoolVarP(&below, "recursive", "r", false, "also in the namespaces below")
 	cmd.Flags().BoolVar(&o.Deleted, "deleted", false, "also deleted secrets")
-	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets of whose last version thieves have many shards, also deleted ones; storing the same value again can hide one")
+	cmd.Flags().BoolVar(&stolen, "stolen", false, "only secrets that need a new value, because stolen nodes held k-1 or more of their shards")
 	a.consistencyFlag(cmd)
 	return cmd
 }

@@ -13,25 +13,32 @@ func logCommand(a *app) *cobra.Command {
 	how, brokers := setup.Rebuilding{}, []string{}
 	c := a.asOperator(&cobra.Command{
 		Use:   "rebuild --dir DIR --with FILE",
-		Short: "Make the log anew from what the nodes have, after its topics were lost",
-		Long: "After the topics in Kafka were deleted, emptied or cut short, make new ones and write into them what the nodes\n" +
-			"have applied. The nodes then go on by themselves. It says which changes may be lost; if it names none, nothing is.\n" +
-			"Run it on the machine that has the directory of dsvctl init; FILE has a key of the operator.",
+		Short: "Rebuild the log from the nodes' state, after its topics were lost",
+		Long: `After the Kafka topics were deleted, emptied or truncated, create new topics and
+write into them what the nodes have applied. The nodes then resume by
+themselves. The command lists the changes that may be lost; if it lists none,
+nothing is lost.
+
+Run it where the directory of dsvctl init is. --with names an operator key. See
+docs/runbooks/log-lost.md.`,
 		Example: "  dsvctl log rebuild --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
 		return r.RebuildLog(ctx, key, how)
 	})
-	c.Flags().BoolVar(&how.Newest, "newest", false, "go on although some nodes do not answer, or have changes that nothing proves: what only these know is lost")
-	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "the nodes whose word counts where the nodes disagree and nothing proves who is right")
-	c.Flags().BoolVar(&how.Close, "close", false, "close the log that the nodes read, and go on with a new one: writes wait for some seconds")
-	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that go on working; all others are revoked for good")
+	c.Flags().BoolVar(&how.Newest, "newest", false, "continue although some nodes do not answer or have unverifiable changes; what only they have is lost")
+	c.Flags().StringSliceVar(&how.Trust, "trust", nil, "nodes to believe where nodes disagree and no signature decides")
+	c.Flags().BoolVar(&how.Close, "close", false, "close the current log and continue with a new one; writes wait for some seconds")
+	c.Flags().StringSliceVar(&how.Keep, "keep-token", nil, "after dsvctl restore: ids of the old tokens that stay valid; all others are revoked permanently")
 	upgrade := a.asOperator(&cobra.Command{
 		Use:   "upgrade --dir DIR --with FILE",
-		Short: "Let the nodes write records that only this version and later ones understand",
-		Long: "While a cluster is upgraded node by node, the new version writes nothing that the old one does not understand. Run\n" +
-			"this once all nodes run the new version, and none has to go back: older versions cannot follow the log from then on.\n" +
-			"It refuses while a node does not understand the new records, or does not answer, and says which.",
+		Short: "Enable the record formats of this version, after a rolling upgrade",
+		Long: `During a rolling upgrade, the new version writes only records that the old one
+understands. Run this command once all nodes run the new version. You cannot
+downgrade afterwards: older versions can no longer read the log.
+
+The command refuses while a node is too old or does not answer, and names that
+node.`,
 		Example: "  dsvctl log upgrade --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
@@ -40,10 +47,14 @@ func logCommand(a *app) *cobra.Command {
 	move := a.asOperator(&cobra.Command{
 		Use:   "move --brokers LIST --dir DIR --with FILE",
 		Short: "Move the log to another Kafka while the cluster runs",
-		Long: "Close the log with a last record, so that nothing can be lost, and go on with a new one on other brokers. The nodes\n" +
-			"start again within five seconds: writes wait, and reads can fail for as long as a start takes. First write the brokers into\n" +
-			"log.brokers of each node's dsv.yaml, and restart nothing. The command closes nothing until every node that\n" +
-			"tells its state has them there, and can use them. It names the nodes that it could not check.",
+		Long: `Close the log with a final record, so that nothing is lost, and continue with a
+new log on other brokers. The nodes restart within five seconds. Writes wait
+meanwhile, and reads can fail for as long as a start takes.
+
+First write the new brokers into log.brokers of each node's dsv.yaml, and
+restart nothing. The command closes the log only when every node that answers
+has the new brokers in its file and can use them. It names the nodes that it
+could not check.`,
 		Example: "  dsvctl log move --brokers new1:9094,new2:9094,new3:9094 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
@@ -53,5 +64,5 @@ func logCommand(a *app) *cobra.Command {
 	move.Flags().AddFlag(c.Flags().Lookup("newest")) // it may ask for these two, once the old log is closed
 	move.Flags().AddFlag(c.Flags().Lookup("trust"))
 	_ = move.MarkFlagRequired("brokers")
-	return group("log", "Look after the ordered log", c, move, upgrade)
+	return group("log", "Rebuild, move or upgrade the log in Kafka", c, move, upgrade)
 }

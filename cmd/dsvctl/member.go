@@ -18,26 +18,30 @@ func memberCommand(a *app) *cobra.Command {
 		memberList(a),
 		memberChange(a, &cobra.Command{
 			Use:   "replace OLD NEW=HOST[:PORT] --dir DIR --with FILE",
-			Short: "Give the place of a node to a new one",
-			Long: "Make the files of a new node, which takes the place of another one. The old one goes on until the new one has all\n" +
-				"its shards, so no secret has fewer on the way. Run it on the machine that has the directory of dsvctl init; FILE has a\n" +
-				"key of the operator. It can be stopped and run again.",
+			Short: "Replace a node with a new one",
+			Long: `Create the files of a new node that replaces OLD. OLD keeps serving until the
+new node has all its shards, so no secret loses redundancy. An interrupted run
+can be repeated.
+
+Run it where the directory of dsvctl init is. --with names an operator key.`,
 			Example: "  dsvctl member replace n2 n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(2, 2),
 		}, true),
 		memberChange(a, &cobra.Command{
 			Use:   "add NEW=HOST[:PORT] --dir DIR --with FILE",
-			Short: "Add a node, which takes the place of the next one that is removed",
-			Long: "Make the files of a new node and let it into the cluster. It serves requests like any other. Shards it gets when another\n" +
-				"node is removed: then it takes that one's place, or a part of it.",
+			Short: "Add a node, which takes over from the next node that is removed",
+			Long: `Create the files of a new node and admit it to the cluster. It serves requests
+at once. It gets shards only when another node is removed, and then takes over
+some or all of that node's partitions.`,
 			Example: "  dsvctl member add n6=10.0.0.6 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
 		}, false),
 		memberChange(a, &cobra.Command{
 			Use:   "remove OLD --dir DIR --with FILE",
-			Short: "Remove a node, whose place others take",
-			Long: "Remove a node. Members that were added take its place, and it goes on until they have all its shards. Where the cluster has no\n" +
-				"more nodes than a secret has shards, add one first, or use dsvctl member replace.",
+			Short: "Remove a node, and hand its shards to added nodes",
+			Long: `Remove a node. Nodes from dsvctl member add take over its partitions, and it
+keeps serving until they have all its shards. If the cluster has only n nodes,
+add one first, or use dsvctl member replace.`,
 			Example: "  dsvctl member remove n2 --dir prod --with /media/safe/operator-1.key",
 			Args:    args(1, 1),
 		}, true))
@@ -59,18 +63,19 @@ func memberChange(a *app, c *cobra.Command, leaves bool) *cobra.Command {
 		}
 		return r.ChangeMembers(ctx, key, ch)
 	})
-	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only say what would move, and how many nodes could be lost on the way")
+	c.Flags().BoolVar(&ch.Dry, "dry-run", false, "only show what would move, and how many nodes may fail meanwhile")
 	if leaves {
 		c.Flags().BoolVar(&ch.Gone, "gone", false, "OLD is off and never comes back: do not wait for its shards")
-		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD was stolen: as --gone, and dsvctl status names the secrets that thieves can soon read")
+		c.Flags().BoolVar(&ch.Stolen, "stolen", false, "OLD is compromised: as --gone, and dsvctl status then reports the secrets at risk")
 	}
 	return c
 }
 
 func memberList(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
-		Use: "list", Short: "List the members, and what each has", Args: args(0, 0),
-		Long: "List the members with their addresses, the partitions whose shards each holds, and the shards that it still lacks.",
+		Use: "list", Short: "List the nodes and their shards", Args: args(0, 0),
+		Long: `List the nodes with their addresses, partitions and shards. HOLES counts the
+shards that a node is missing.`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		s, err := c.Status(cmd.Context())
 		if err != nil {

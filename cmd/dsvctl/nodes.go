@@ -22,9 +22,11 @@ func nodesMayStop(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := a.remote(&cobra.Command{
 		Use: "may-stop ID", Short: "Tell whether a node can be stopped or replaced now", Args: args(1, 1),
-		Long: "Tell whether a node can be stopped, or its machine or disk replaced. Yes means that without it every secret\n" +
-			"can still be read and written: enough other nodes answer and have all their shards.\n\n" +
-			"Exit codes: 0 yes; 6 no, and the output says why.",
+		Long: `Tell whether a node can be stopped, or its machine or disk replaced. Yes means
+that every secret can be read and written without it: enough other nodes answer
+and have all their shards.
+
+Exit codes: 0 yes; 6 no, and the output says why.`,
 		Example: "  dsvctl nodes may-stop n2 --wait 10m && ssh n2 systemctl restart dsvnode",
 	}, func(cmd *cobra.Command, c *client.Client, list []string) error {
 		for end := time.Now().Add(wait); ; {
@@ -87,10 +89,10 @@ func (a *app) tell(node string, why []string, err error) error {
 func nodesNewKey(a *app) *cobra.Command {
 	return a.asOperator(&cobra.Command{
 		Use:   "new-key ID --dir DIR --with FILE",
-		Short: "Replace the key of a node whose folder or machine was stolen",
-		Long: "Make a new key for a node, and sign it with a key of the operator, which FILE holds. From then on nobody can take\n" +
-			"the node's place with the old one, and its store counts no more. The node stops until you bring it the new key,\n" +
-			"so do this for one node at a time.",
+		Short: "Replace the member key of a compromised node",
+		Long: `Create a new member key for a node, and sign it with the operator key that
+--with names. The cluster then refuses the old key and the node's old store. The
+node stops until you copy the new key to it, so do this for one node at a time.`,
 		Example: "  dsvctl nodes new-key n2 --dir prod --with /media/safe/operator-1.key",
 		Args:    args(1, 1),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, list []string) error {

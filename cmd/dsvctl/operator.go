@@ -14,16 +14,19 @@ import (
 func operatorCommand(a *app) *cobra.Command {
 	c := a.asOperator(&cobra.Command{
 		Use:   "replace --dir DIR --with FILE",
-		Short: "Replace a key of the operator that was lost or stolen, with the other one",
-		Long: "dsvctl init makes two keys for the operator, operator-1.key and operator-2.key. This makes a new one in place of\n" +
-			"one of them, and signs that with the other, which FILE holds. The replaced key counts no more at each node that has read this.\n" +
-			"The tokens that it has made stay: if it was stolen, revoke those in dsvctl token list that you do not know.",
+		Short: "Replace a lost or stolen operator key, using the other one",
+		Long: `dsvctl init creates two operator keys, operator-1.key and operator-2.key. Name
+the one that you still trust with --with: it signs a replacement for the other.
+Each node refuses the replaced key as soon as it has applied the change.
+
+Tokens that the replaced key created stay valid. If the key was stolen, check
+dsvctl token list and revoke the tokens that you do not know.`,
 		Example: "  dsvctl operator replace --dir prod --with /media/safe/operator-1.key",
 		Args:    args(0, 0),
 	}, func(ctx context.Context, r *setup.Runner, key ed25519.PrivateKey, _ []string) error {
 		return r.ReplaceKey(ctx, key, "")
 	})
-	return group("operator", "Replace a key of the operator", c)
+	return group("operator", "Replace an operator key", c)
 }
 
 // local makes run the body of a command that works in the directory of the cluster.
@@ -45,7 +48,7 @@ func (a *app) local(c *cobra.Command, run func(r *setup.Runner, list []string) e
 
 // asOperator is local for a command that a key of the operator signs.
 func (a *app) asOperator(c *cobra.Command, run func(context.Context, *setup.Runner, ed25519.PrivateKey, []string) error) *cobra.Command {
-	with := c.Flags().String("with", "", "file with the key of the operator that signs")
+	with := c.Flags().String("with", "", "file with the operator key that signs the change")
 	return a.local(c, func(r *setup.Runner, list []string) error {
 		if *with == "" {
 			return usage("--with is missing: it names the file with a key of the operator")

@@ -60,7 +60,7 @@ func (a *app) get(ctx context.Context, c *client.Client, p dsv.Path, version uin
 
 func secretHistory(a *app) *cobra.Command {
 	cmd := a.onSecret(&cobra.Command{
-		Use: "history [NS:]KEY", Short: "List the versions of a secret: when each was valid, and who made, deleted and destroyed it", Args: args(1, 1),
+		Use: "history [NS:]KEY", Short: "List the versions of a secret, with their times and authors", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		h, err := c.History(cmd.Context(), p, &dsv.ReadOptions{Consistency: a.how})
 		if err != nil {

@@ -20,9 +20,12 @@ type app struct {
 	getenv         func(string) string
 	flags          options // the global flags as they were given
 	set            settings
-	allowEmpty     bool // see allowEmptyFlag
-	exact          bool // see exactFlag
-	stdinRead      bool // by a "-" of the command line
+	allowEmpty     bool       // see allowEmptyFlag
+	allowEncrypted bool       // see allowEncryptedFlag
+	exact          bool       // see exactFlag
+	stdinRead      bool       // by a "-" of the command line
+	adoptedAdmin   dsv.Secret // see adoptAdminToken
+	trim           bool       // see trimFlag
 	adminFile      string
 	how            dsv.Consistency // see consistencyFlag
 	update         bool            // see updateFlag
@@ -52,9 +55,9 @@ func newRoot(a *app) *cobra.Command {
 		secretCommand(a), nsCommand(a), runCommand(a),
 		initCommand(a), certsCommand(a), operatorCommand(a), unsealCommand(a), keepersCommand(a), keysCommand(a), statusCommand(a), memberCommand(a), logCommand(a), backupCommand(a), restoreCommand(a), shardsCommand(a), operationCommand(a), versionCommand(a),
 		group("env", "Store what a .env file holds, and render it back", envRender(a), envEncrypt(a), envCheck(a), envDiff(a), envEdit(a)),
-		group("token", "Make, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
-		group("people", "Say who can open the nodes after everything was off", peopleSet(a), peopleKey(a)),
-		group("nodes", "Look after single nodes", nodesMayStop(a), nodesNewKey(a)),
+		group("token", "Create, list and revoke tokens", tokenCreate(a), tokenList(a), tokenRevoke(a)),
+		group("people", "Manage the key custodians, who unseal the nodes after a total outage", peopleSet(a), peopleKey(a)),
+		group("nodes", "Check or re-key a single node", nodesMayStop(a), nodesNewKey(a)),
 	)
 	return root
 }

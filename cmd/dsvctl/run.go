@@ -33,28 +33,32 @@ func runCommand(a *app) *cobra.Command {
 	var w watcher
 	cmd := a.remote(&cobra.Command{
 		Use: "run [--env-file FILE] [--only NAME,…] -- PROGRAM [ARGUMENT…]", Short: "Run a program with secrets in its environment", DisableFlagsInUseLine: true,
-		Long: `Run a program with secrets in its environment: those that a .env file names with
-secret(), beside its plain values, or, without --env-file, all of the namespace.
-A plain "${APP_NAME}" gets the value of APP_NAME, from a line above or the environment.
-One that has no value is an error. The variables replace those that are set already,
-and most programs prefer them to their own .env files. dsvctl is replaced by the program:
-terminal, signals and exit code are the program's. It does not get the variables
-DSV_* that dsvctl itself was given. Signals that were ignored, like SIGPIPE under
-systemd, may not be ignored any more.
+		Long: `Run a program with secrets in its environment. With --env-file, the program gets
+that file's plain values and its secret()s. Without it, the program gets all
+secrets of the namespace. "${APP_NAME}" is expanded from an earlier line or from
+the environment; an unset variable is an error.
 
-With --watch dsvctl stays as the program's parent. When a secret changes, it ends the program
-and starts it with the new values, or sends it --signal. It passes signals on, and ends with the
-program's exit code. While the secrets cannot be read, the program goes on with those that it has.
-The token needs the verb watch. A restart also ends what the program has started, but for daemons.
-On a terminal, SIGINT and SIGQUIT are left to the terminal, which sends them to both. A program that
-runs as root, or on macOS, can read DSV_TOKEN from its parent; any can read a token file of its user.
+The new variables replace existing ones, and most programs prefer them to their
+own .env files. The program does not get dsvctl's own DSV_* variables. It
+replaces dsvctl, so the terminal, signals and exit code are the program's.
+Signals that were ignored, like SIGPIPE under systemd, may no longer be.
 
-Names that can make programs run other code are refused, unless --allow has them.
-No such list is complete: if others may write to the namespace, name the secrets with
---env-file or --only.
+With --watch, dsvctl stays as the parent, and the token needs the verb watch:
+  - When a secret changes, dsvctl restarts the program or sends it --signal.
+    A restart also stops the program's children, except daemons.
+  - While secrets cannot be read, the program keeps running with its values.
+  - The token file is read again when it changes, so the token can be rotated.
+  - dsvctl forwards signals, and exits with the program's exit code. On a
+    terminal, SIGINT and SIGQUIT reach both processes directly.
+  - The program can read a token file of its user. As root or on macOS, it
+    can also read DSV_TOKEN from dsvctl.
 
-Exit codes before it starts: those of dsvctl; 127 there is no such program; 126 it
-cannot be run.`,
+Variables that can make a program run other code, like LD_PRELOAD, are refused
+unless --allow names them. No such list is complete. If others may write to the
+namespace, name the secrets with --env-file or --only.
+
+Exit codes before the program starts: those of dsvctl; 126 it cannot be run; 127
+it does not exist.`,
 		Example: `  dsvctl run -n team-a/app --env-file .env.dsv -- npm start
   dsvctl run -n team-a/app --only DB_PASSWORD -- sh -c 'echo "$DB_PASSWORD" | wc -c'`,
 		Args: args(1, 1<<20),
@@ -78,7 +82,7 @@ cannot be run.`,
 		}
 		e, err := a.runFile(cmd.Context(), c, cmp.Or(files...), only)
 		if err != nil {
-			return err
+			return withOutcome(err, notStarted)
 		}
 		again := func(ctx context.Context, a *app) (_ []string, err error) {
 			now := e
@@ -91,7 +95,7 @@ cannot be run.`,
 		}
 		env, err := a.environment(cmd.Context(), c, e, allow)
 		if err != nil {
-			return err
+			return withOutcome(err, notStarted)
 		}
 		if err := cmd.Context().Err(); err != nil {
 			return err
@@ -116,11 +120,25 @@ cannot be run.`,
 	f.StringSliceVar(&only, "only", nil, "pass the variables of these names alone")
 	f.StringSliceVar(&allow, "allow", nil, "also pass these names, which can make programs run other code, like PATH or NODE_OPTIONS")
 	f.BoolVar(&w.on, "watch", false, "stay as the parent, and restart the program when a secret changes")
-	f.StringVar(&w.signal, "signal", "", "send this signal, like HUP, and do not restart: the program keeps its environment, and has to fetch what it needs")
+	f.StringVar(&w.signal, "signal", "", "send this signal, like HUP, instead of restarting; the program must fetch the new values itself")
 	f.DurationVar(&w.grace, "grace", 10*time.Second, "time between SIGTERM and SIGKILL in a restart")
 	a.consistencyFlag(cmd)
 	a.allowEmptyFlag(cmd)
 	return cmd
+}
+
+// Outcomes of run for a file that is refused.
+const (
+	notStarted   = "the program was not started"
+	notRestarted = "the program was not restarted"
+)
+
+// withOutcome makes the refusal of a file say what it means for the program. Other errors stay as they are.
+func withOutcome(err error, outcome string) error {
+	if e, ok := errors.AsType[*dsv.Error](err); ok && len(e.Faults) > 0 {
+		e.Detail = strings.Replace(e.Detail, dotenv.NothingStored, outcome, 1)
+	}
+	return err
 }
 
 // notRun says why a program did not start.

@@ -176,7 +176,7 @@ func (a *app) follow(ctx context.Context, c *client.Client, e *envFile, env []st
 			}
 			if told = notes.String(); err != nil && failed != string(dsv.CodeOf(err)) {
 				a.note("dsvctl: the program goes on with the values that it has:")
-				a.report(context.Background(), err)
+				a.report(context.Background(), withOutcome(err, notRestarted))
 			}
 			if failed = string(dsv.CodeOf(err)); err == nil && !slices.Equal(now, env) {
 				env = now

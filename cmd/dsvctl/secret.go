@@ -43,7 +43,7 @@ func (a *app) onSecret(cmd *cobra.Command, run func(*cobra.Command, *client.Clie
 func (a *app) writing(cmd *cobra.Command, write func(*cobra.Command, *client.Client, dsv.Path, *client.WriteOptions) (dsv.Written, error)) *cobra.Command {
 	var o client.WriteOptions
 	ifVersion := cmd.Flags().Uint64("if-version", 0, "only if the live version is this; 0 = only if there is none")
-	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "makes it safe to run the same command again, for at least 24 hours: it gets the same answer, a refusal too; never use one for another command (drawn anew for each run by default)")
+	cmd.Flags().StringVar(&o.IdempotencyKey, "idempotency-key", "", "a repeat of this command with the same key gets the first result, for 24 hours; use a new key for each command (default: random)")
 	return a.onSecret(cmd, func(cmd *cobra.Command, c *client.Client, p dsv.Path) error {
 		if cmd.Flags().Changed("if-version") {
 			o.IfVersion = ifVersion
@@ -71,6 +71,7 @@ func secretWrite(a *app, verb, short string, write writeFunc) *cobra.Command {
 	})
 	a.allowEmptyFlag(cmd)
 	a.exactFlag(cmd)
+	a.trimFlag(cmd)
 	return cmd
 }
 
@@ -108,7 +109,7 @@ func secretDestroy(a *app) *cobra.Command {
 	var versions []uint
 	var all, yes bool
 	cmd := a.writing(&cobra.Command{
-		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Remove the shards of versions for good", Args: args(1, 1),
+		Use: "destroy [NS:]KEY (--versions N,… | --all)", Short: "Destroy versions of a secret permanently", Args: args(1, 1),
 	}, func(cmd *cobra.Command, c *client.Client, p dsv.Path, o *client.WriteOptions) (dsv.Written, error) {
 		if all == (len(versions) > 0) {
 			return dsv.Written{}, usage("name the versions with --versions, or give --all")

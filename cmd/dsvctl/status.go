@@ -17,7 +17,15 @@ import (
 func statusCommand(a *app) *cobra.Command {
 	return a.remote(&cobra.Command{
 		Use: "status", Short: "Show the quorum, the nodes, the keepers and the log", Args: args(0, 0),
-		Long: "Show the state of the cluster as one node sees it.\n\nExit codes: 0 healthy; 6 degraded or read-only; 8 one restart from needing people\nto open a node; 7 unavailable, or all nodes asked are sealed; 2 no node answers.",
+		Long: `Show the state of the cluster as one node sees it.
+
+Exit codes:
+  0  healthy
+  2  no node answers
+  6  degraded or read-only
+  7  unavailable, or all nodes asked are sealed
+  8  key at risk: if one more keeper restarts, a node that restarts must be
+     unsealed by the key custodians`,
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		s, err := c.Status(cmd.Context())
 		if err != nil {

@@ -24,7 +24,13 @@ func tokenCreate(a *app) *cobra.Command {
 	var r auth.Request
 	var out string
 	cmd := a.signed(&cobra.Command{
-		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Make a token; its text is shown this once", Args: args(0, 0),
+		Use: "create --name NAME --prefix NS --verb VERB,…", Short: "Create a token, and show its text once", Args: args(0, 0),
+		Long: `Create a token. An administrator's token signs the change on this machine, and
+is never sent. Name it with --admin-token-file or DSV_ADMIN_TOKEN_FILE.
+
+Only an operator key can create an administrator's token:
+  dsvctl token create --name NAME --verb admin --prefix / \
+      --admin-token-file operator-1.key`,
 		Example: "  dsvctl token create --name ci --prefix team-a --verb read,list --ttl 30d --out ci.token",
 	}, func(cmd *cobra.Command, c *client.Client, _ []string) error {
 		if len(r.Prefixes) == 0 {
@@ -81,20 +87,21 @@ func tokenCreate(a *app) *cobra.Command {
 		return err
 	})
 	f := cmd.Flags()
-	f.StringVar(&r.Name, "name", "", "for people")
+	f.StringVar(&r.Name, "name", "", "name of the token, shown in lists and histories")
 	f.StringArrayVar(&r.Prefixes, "prefix", nil, `namespace, with all below it; repeat for more; / for all`)
-	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone, for a token that signs changes (only a key of the operator makes one)")
+	f.StringSliceVar(&r.Verbs, "verb", nil, auth.AllVerbs.String()+"; or admin alone")
 	completes(cmd, "verb", (auth.AllVerbs | auth.Admin).Names()...)
 	_ = cmd.RegisterFlagCompletionFunc("prefix", a.completeNamespaces) // the flag exists
-	f.Var((*days)(&r.Life), "ttl", "life of the token, like 30d or 12h; 0d means no end")
+	f.Var((*days)(&r.Life), "ttl", "lifetime, like 30d or 12h; 0d never expires")
 	f.StringVar(&out, "out", "", "write the text to this file and not to standard output")
 	return cmd
 }
 
-// signed is remote for a command that an administrator's signature is enough for. It reads and sends no other
-// token: that one may be gone, or be the administrator's by mistake.
+// signed is remote for a command that an administrator's signature is enough for. It sends no
+// token: the ordinary one may be gone, or be the administrator's.
 func (a *app) signed(cmd *cobra.Command, run func(*cobra.Command, *client.Client, []string) error) *cobra.Command {
 	cmd.PreRun = func(*cobra.Command, []string) {
+		a.adoptAdminToken()
 		a.set.TokenFile, a.set.token = "", dsv.Secret{}
 		if text, _ := os.ReadFile(a.set.CA); len(text) > 0 { // it may be a pipe, and revoke makes several clients
 			a.set.CA, a.set.caPEM = "", string(text)
@@ -111,13 +118,21 @@ func (a *app) adminFlag(cmd *cobra.Command) {
 
 func (a *app) adminPath() string { return cmp.Or(a.adminFile, a.getenv("DSV_ADMIN_TOKEN_FILE")) }
 
+// adminToken returns the text of the administrator's token, and where it is from.
+func (a *app) adminToken() (from string, text dsv.Secret, err error) {
+	if path := a.adminPath(); path != "" {
+		text, err = a.readToken(path)
+		return path, text, err
+	}
+	if a.adoptedAdmin.Len() > 0 {
+		return "the source of the token", dsv.SecretOf(bytes.Clone(a.adoptedAdmin.Reveal())), nil
+	}
+	return "", text, usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
+}
+
 // asAdmin lends the administrator's token to use, and wipes it afterwards.
 func (a *app) asAdmin(use func(auth.Token) error) error {
-	path := a.adminPath()
-	if path == "" {
-		return usage("this needs an administrator's token: give --admin-token-file, or set DSV_ADMIN_TOKEN_FILE")
-	}
-	text, err := a.readToken(path)
+	path, text, err := a.adminToken()
 	if err != nil {
 		return err
 	}
@@ -209,7 +224,13 @@ func tokenList(a *app) *cobra.Command {
 
 func tokenRevoke(a *app) *cobra.Command {
 	return a.signed(&cobra.Command{Use: "revoke ID", Short: "Revoke a token",
-		Long: "Revoke a token. If --addr names several nodes, two must confirm it, so that one cannot keep it back.\nName each node once, and no balancer. The exit code is 6 if only one confirms it.\nA write that was begun with it can still take effect for 20 seconds, as the log counts them.\nIf a node is in foreign hands, remove that node first: that ends such writes at once.",
+		Long: `Revoke a token. If --addr names several nodes, two must confirm the revocation,
+so that one compromised node cannot drop it. Name each node once, and no load
+balancer. The exit code is 6 if only one node confirms.
+
+A write that began with the token can still take effect for 20 seconds of log
+time. If a node is compromised, remove that node first: that stops such writes
+at once.`,
 		Args: args(1, 1)},
 		func(cmd *cobra.Command, _ *client.Client, list []string) error {
 			id := list[0]
@@ -221,7 +242,7 @@ func tokenRevoke(a *app) *cobra.Command {
 				return err
 			}
 			if s.GetAuthor() == id {
-				a.note("that was the administrator's token that signed this. If there is no other, a key of the operator makes one: dsvctl token create --verb admin --prefix / --name NAME --admin-token-file operator-1.key")
+				a.note("that was the administrator's token that signed this. If there is no other, see dsvctl token create --help")
 			}
 			return a.print(map[string]string{"revoked": id}, func(w io.Writer) { row(w, "revoked "+id) })
 		})

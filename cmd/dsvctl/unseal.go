@@ -18,10 +18,13 @@ func unsealCommand(a *app) *cobra.Command {
 	var cluster string
 	var check bool
 	c := &cobra.Command{
-		Use: "unseal FILE", Short: "Open the nodes after everything was off, as one of several people", Args: args(1, 1),
-		Long: "Give every sealed node the share of its root key that this person can open. FILE has the person's private key.\n" +
-			"Each of the people that are needed runs this, in any order, on any machine that reaches the nodes. It can be\n" +
-			"run again at any time.\n\nExit codes: 0 all went well, even if more people are needed; 6 some nodes have a problem; 7 all have.",
+		Use: "unseal FILE", Short: "Unseal the nodes after a total outage, as one of the key custodians", Args: args(1, 1),
+		Long: `Give every sealed node this custodian's share of its root key. FILE is the
+custodian's private key. Enough custodians must run the command, in any order,
+on any machine that reaches the nodes. It is safe to repeat.
+
+Exit codes: 0 success, even if more custodians are needed; 6 some nodes have a
+problem; 7 all have.`,
 		Example: "  dsvctl unseal alice.key --check\n  dsvctl unseal alice.key",
 		RunE: func(cmd *cobra.Command, list []string) error {
 			k, err := a.personKey(list[0], cluster)
@@ -32,7 +35,7 @@ func unsealCommand(a *app) *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&cluster, "cluster", "", "file people/cluster.yaml of dsvctl init, if the key's file has no cluster or an old one")
-	c.Flags().BoolVar(&check, "check", false, "only try whether this key opens its share on every node; works while the nodes run, and changes nothing")
+	c.Flags().BoolVar(&check, "check", false, "only check that this key opens its share on every node; safe while the nodes run")
 	return c
 }
 
@@ -115,17 +118,18 @@ func shareState(l people.Look) string {
 
 func peopleSet(a *app) *cobra.Command {
 	return a.local(&cobra.Command{
-		Use: "set --dir DIR N/NAME,…", Short: "Change the people", Args: args(1, 1),
-		Long: "Change who can open the nodes after everything was off, in the directory that init made. N people are needed.\n" +
-			"A name that is there keeps its key, a new one gets one. FILE.pub instead of a name is the public key of\n" +
-			"somebody who made it with dsvctl people key. N/M stands for M people named person-1, person-2 and so on.",
+		Use: "set --dir DIR N/NAME,…", Short: "Change the key custodians", Args: args(1, 1),
+		Long: `Change who can unseal the nodes after a total outage, in the directory of dsvctl
+init. Any N of the custodians are needed. An existing NAME keeps its key, and a
+new one gets a key. FILE.pub in place of a name is a public key from dsvctl
+people key. N/M means M custodians named person-1, person-2 and so on.`,
 		Example: "  dsvctl people set --dir prod 2/alice,bob,carol.pub",
 	}, func(r *setup.Runner, list []string) error { return r.SetPeople(list[0]) })
 }
 
 func peopleKey(a *app) *cobra.Command {
 	return &cobra.Command{
-		Use: "key NAME", Short: "Make a key for yourself: NAME.key, and NAME.pub for dsvctl init or people set", Args: args(1, 1),
+		Use: "key NAME", Short: "Create your custodian key: NAME.key, and NAME.pub for init or people set", Args: args(1, 1),
 		RunE: func(_ *cobra.Command, list []string) error {
 			if err := people.MakeFiles(list[0]); err != nil {
 				return usage(err.Error())

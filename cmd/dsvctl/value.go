@@ -43,6 +43,10 @@ func (a *app) value(ctx context.Context, arg, what string) (dsv.Secret, error) {
 		return dsv.Secret{}, usage("a value never stands in an argument, where others see it: use - for standard input or @FILE")
 	}
 	v, err := a.input(ctx, strings.TrimPrefix(arg, "@"), "the value of "+what, dsv.MaxValue)
+	a.warnOfCiphertext(what, v.Reveal())
+	if err == nil && a.trim {
+		return dsv.SecretOf(withoutLineEnd(v.Reveal())), nil
+	}
 	if line := withoutLineEnd(bytes.TrimPrefix(v.Reveal(), []byte("\ufeff"))); err == nil && !a.exact && isText(line) {
 		return dsv.SecretOf(line), nil
 	} else if err == nil && !a.exact && !bytes.Contains(line, []byte("\n")) && bytes.HasSuffix(v.Reveal(), []byte("\n")) {

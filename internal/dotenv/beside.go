@@ -141,22 +141,22 @@ func (r Ref) misfit(name string, value []byte, encodable bool) string {
 	text := "has other text beside " + r.String()
 	again := r
 	again.Encoded = true
-	const fits = ", which may then have only letters, digits and . _ - and begin with no . or -: "
+	const fits = `, whose value must then match \w[\w.-]*: `
 	switch {
 	case r.Encoded:
-		text += ", which stands only for a whole user, password or parameter of a URL, or between two / of an http path, and never holds a part like ..: "
+		text += ", which stands only for a whole user, password, parameter or path segment (not ..) of a URL: "
 	case r.filter == "json":
 		text += ", which stands only for a whole value in JSON, without quotes around it: "
 	case r.filter == "b64" && !encodable:
 		text += ", whose / and + would change a URL or path: "
 	case bytes.Contains(value, []byte("://")):
-		text += fits + "it is a URL, so write that into the file, with a secret for its password alone; or "
+		text += ", but it is a URL, so write that into the file, with a secret for its password alone; or "
 	case !encodable:
 		text += fits
 	case encoded.Match(value):
-		text += fits + "in its place write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like in it; else "
+		text += fits + "write " + again.String() + ", and store " + r.Key.String() + " without %40 and the like; else "
 	default:
-		text += fits + "in its place write " + again.String() + "; else "
+		text += fits + "write " + again.String() + "; else "
 	}
 	return text + "store the whole value as one secret, and write " + name + "=secret(" + name + ")"
 }

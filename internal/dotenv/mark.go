@@ -106,10 +106,13 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 	case it.quote == '\'' && bytes.Contains(raw, []byte(`\$`)): // Next.js wants it there
 		return `with \$ for two characters, or for a $`, "if it is two, give --literal, else write the $ alone"
 	case it.quote != '\'' && bytes.Contains(raw, []byte("$$")):
-		return "with $$ for two characters, or for one $, as docker compose reads it", "if it is two, give --literal; if compose has read this file so far, write one $ for each $$, in single quotes"
+		return "with $$ for two characters, or for one $, as docker compose reads it", "if it is two, give --literal; if not, write one $ for each $$, in single quotes"
 	case read.expands():
-		return "as it is written, or with something else in the place of a $ or back-tick",
-			"if it is meant as it is written, put it in single quotes or give --literal; if not, write out the whole value, or keep the line readable with --except " + it.name
+		ways = "literally, or with variables and commands expanded"
+		if it.quote == 0 && bytes.IndexByte(raw, '#') >= 0 {
+			ways = "literally, or with variables expanded and cut off at the #"
+		}
+		return ways, "if it is literal, use single quotes or --literal; if not, skip it with --except " + it.name
 	case it.quote == '\'' && f.namesOther(it, raw):
 		return "as it is written, or with ${NAME} filled in, for which double quotes stand",
 			"if it is meant as it is written, give --literal"
@@ -122,10 +125,11 @@ func (f *File) twoWays(it *item, read reading, literal bool) (ways, cure string)
 	case it.quote == 0 && len(bytes.TrimSpace(raw)) < len(bytes.Trim(raw, " \t")):
 		return "with an invisible blank at its beginning or end, like a no-break space, or without it", "if that belongs to the value, put it in single quotes; if not, remove it"
 	case it.quote == 0 && tilde.Match(raw):
-		return "with its ~, or with a home directory there, for which ${HOME} stands", "if it is a ~, put the value in single quotes or give --literal; if not, write ${HOME} or the directory"
+		return "with its ~, or with a home directory there, for which ${HOME} stands",
+			"if it is a ~, use single quotes or --literal; if not, write ${HOME} or the directory"
 	case it.quote == 0 && f.forShell(it, raw):
-		return "whole, or as a shell takes it: up to a blank or ;, and without quotes and back-slashes",
-			"if it is meant whole, put it in single quotes or give --literal; if not, write what the shell takes, each assignment on a line of its own"
+		return "whole, or as a shell takes it: up to a blank or ;, and unquoted",
+			"if it is meant whole, give --literal; if not, write what the shell takes"
 	}
 	return "", ""
 }
@@ -161,8 +165,8 @@ func (f *File) twoWaysToStore(it *item, read reading, literal bool) (ways, cure 
 		json.Valid(read.value) && bytes.ContainsAny(read.value[:1], "{[") || bytes.HasPrefix(read.value, []byte("-----BEGIN ")) {
 		return ways, cure
 	}
-	return "with a back-slash and what follows it for one character, or for two",
-		`--literal takes \" \$ \n \r for one, and \' \a \b \f \v for two; else write the value itself, in single quotes`
+	return "with a back-slash as an escape, or as text",
+		`--literal takes \" \$ \n \r as escapes, and \' \a \b \f \v as text; else write the value in single quotes`
 }
 
 // namesOther reports a ${NAME} whose NAME another line sets: half of the readers fill it in
@@ -197,7 +201,7 @@ func (f *File) TwoWays(to Dialect) (out []dsv.Fault) {
 
 // which says which of two ways d gets, and how to write the other.
 func (f *File) which(it *item, read reading, d *dialect) string {
-	const fill = "; to fill a variable in, write ${NAME} in double quotes, and set NAME in a line above"
+	const fill = `; "${NAME}" expands a variable`
 	switch {
 	case byDotenvx.Match(read.value):
 		return ". dsvctl does not decrypt it: run dotenvx decrypt first"

@@ -135,12 +135,16 @@ func (f *File) Opened(lookup func(Ref) (dsv.Secret, bool)) (text []byte, names [
 	return apply(f.text, edits), names
 }
 
+// NothingStored ends the text of every Refusal.
+const NothingStored = "nothing was stored or written"
+
 // Refusal returns one error for all faults of a file, sorted by line. The gravest fault sets its kind:
 // first an invalid file, then missing rights, then a missing secret, then a secret that exists.
 func Refusal(name string, faults []dsv.Fault) *dsv.Error {
 	e := &dsv.Error{Kind: dsv.KindInvalid, Code: dsv.CodeInvalid, Faults: byLine(faults)}
-	if e.Detail = fmt.Sprintf("%s: %d faults; nothing was stored or written", name, len(faults)); len(faults) == 1 {
-		e.Detail = name + ": 1 fault; nothing was stored or written"
+	e.Detail = fmt.Sprintf("%s: %d faults; %s", name, len(faults), NothingStored)
+	if len(faults) == 1 {
+		e.Detail = name + ": 1 fault; " + NothingStored
 	}
 	for _, grave := range []struct {
 		kind  dsv.Kind

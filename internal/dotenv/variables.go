@@ -180,7 +180,7 @@ func (f *File) Unfilled() (faults []dsv.Fault) {
 		names := lists.Pick(f.variables(it), func(m [][]byte) (string, bool) { return string(m[1]), len(m[1]) > 0 })
 		if len(names) > 0 {
 			faults = append(faults, invalid(it.line, it.name, "has variables that cannot all be filled in: "+strings.Join(names, ", ")+
-				". Write each as ${NAME}, and set it once in a line above (dsvctl run also looks in the environment); or write ${NAME:-default}. In single quotes the text stays as it is"))
+				". Set each once in a line above and write ${NAME}, or write ${NAME:-default}; single quotes keep the text"))
 		}
 	}
 	return faults

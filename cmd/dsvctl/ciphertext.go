@@ -1,0 +1,166 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/dotenv"
+)
+
+// encryption is a format in which another tool keeps secrets.
+type encryption struct {
+	tool    string
+	decrypt string // the command that gives the plaintext
+
+	file  *regexp.Regexp // matches the beginning of a file that is encrypted as a whole
+	value *regexp.Regexp // matches an encrypted value, alone or in a line of a file
+
+	// Messages and backups in this format are also secrets in their own right. Such a
+	// value is stored with a warning; only a file of names and values is refused.
+	generalPurpose bool
+}
+
+// sops encrypts a checksum into every file, so its pattern also finds files with few or no encrypted values.
+var sops = &encryption{tool: "sops", decrypt: "sops -d FILE", value: regexp.MustCompile(`ENC\[\s*AES256_GCM\W+data\s*:`)}
+
+var encryptions = []*encryption{
+	sops,
+	{tool: "dotenvx", decrypt: "dotenvx decrypt -f FILE",
+		value: regexp.MustCompile(`(?:^|[=:])\s*["'` + "`" + `]?encrypted:[A-Za-z0-9+/]{40}`)},
+	{tool: "Ansible Vault", decrypt: "ansible-vault decrypt FILE",
+		value: regexp.MustCompile(`\$ANSIBLE_VAULT;\d\.\d;`)},
+	{tool: "eyaml", decrypt: "eyaml decrypt -e FILE", value: regexp.MustCompile(`ENC\[(?:PKCS7|GPG),\s*[A-Za-z0-9+/]`)},
+	{tool: "ejson", decrypt: "ejson decrypt FILE", value: regexp.MustCompile(`EJ\[1:[A-Za-z0-9+/]{43}=:`)},
+	{tool: "git-crypt", decrypt: "git-crypt unlock", file: regexp.MustCompile(`^\x00GITCRYPT\x00`)},
+	{tool: "age", decrypt: "age -d -i KEY FILE", generalPurpose: true,
+		file: regexp.MustCompile(`^\s*(?:age-encryption\.org/v1|-----BEGIN AGE ENCRYPTED FILE-----)`)},
+	{tool: "PGP", decrypt: "gpg -d FILE", generalPurpose: true,
+		file: regexp.MustCompile(`^\s*-----BEGIN PGP MESSAGE-----`)},
+	{tool: "OpenSSL", decrypt: "openssl enc -d", generalPurpose: true,
+		file: regexp.MustCompile(`^\s*(?:Salted__|U2FsdGVkX1)`)},
+}
+
+// binaryPGP has no magic number, so it is only assumed of a file that had to be text.
+var binaryPGP = &encryption{tool: "PGP", decrypt: "gpg -d FILE"}
+
+// pgpSessionKeyTags are the first bytes of the packets with which an encrypted message begins (RFC 9580, 4.2).
+var pgpSessionKeyTags = []byte{0x84, 0x85, 0x8c, 0xc1, 0xc3}
+
+// encryptionOf returns the format of the ciphertext in a value or a file, or nil if there is none.
+// Comments do not count.
+func encryptionOf(b []byte) *encryption {
+	b = bytes.TrimPrefix(b, []byte("\ufeff"))
+	if isUTF16(b) {
+		b = bytes.ReplaceAll(b[2:], []byte{0}, nil) // enough to find the patterns, which are ASCII
+	}
+	for _, e := range encryptions {
+		if e.file != nil && e.file.Match(b) || e.hasValueIn(b) {
+			return e
+		}
+	}
+	return nil
+}
+
+func (e *encryption) hasValueIn(text []byte) bool {
+	if e.value == nil {
+		return false
+	}
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		line = bytes.TrimSpace(line)
+		if !bytes.HasPrefix(line, []byte("#")) && e.value.Match(line) {
+			return true
+		}
+	}
+	return false
+}
+
+// allowEncryptedFlag adds the flag of every command that stores the values of a file.
+func (a *app) allowEncryptedFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.allowEncrypted, "allow-encrypted", false,
+		"store values that sops, dotenvx, Ansible Vault or a similar tool has encrypted, as ciphertext")
+}
+
+// refuseEncryptedFile refuses a file of names and values that is encrypted as a whole. A file of sops
+// counts as that whichever values are chosen: its metadata would be taken for secrets, and a change
+// in place would break its checksum.
+func (a *app) refuseEncryptedFile(name string, text []byte) error {
+	e := encryptionOf(text)
+	switch {
+	case e == sops && !a.allowEncrypted:
+		return e.refusal(name)
+	case e != nil && e.file != nil:
+		return e.refusal(name)
+	}
+	return nil
+}
+
+// readEnvToStore is readEnv for a command that stores the file's plain values.
+func (a *app) readEnvToStore(ctx context.Context, name string) (*envFile, error) {
+	text, err := a.input(ctx, name, "a .env file", maxEnvFile)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.refuseEncryptedFile(name, text.Reveal()); err != nil {
+		return nil, err
+	}
+	if _, faults := dotenv.Parse(text.Reveal()); len(faults) > 0 {
+		return nil, explainUnreadable(name, text.Reveal(), dotenv.Refusal(name, faults))
+	}
+	return a.parseEnv(name, text.Reveal())
+}
+
+// explainUnreadable returns the error for a file of names and values that could not be parsed:
+// that it is encrypted, if it is, and else parseErr.
+func explainUnreadable(name string, text []byte, parseErr error) error {
+	if e := encryptionOf(text); e != nil {
+		return e.refusal(name)
+	}
+	if !utf8.Valid(text) && slices.Contains(pgpSessionKeyTags, text[0]) {
+		return binaryPGP.refusal(name)
+	}
+	return parseErr
+}
+
+func (e *encryption) refusal(name string) error {
+	if name == "-" {
+		name = "standard input"
+	}
+	return usage(name + " is encrypted by " + e.tool + ", so nothing was stored. Decrypt it first: " + e.decrypt)
+}
+
+// ciphertextFault returns why a value of a file must not be stored, or "" if it may be.
+func (a *app) ciphertextFault(name string, value []byte) string {
+	e := encryptionOf(value)
+	switch {
+	case e == nil || a.allowEncrypted:
+		return ""
+	case e.generalPurpose:
+		a.warnOfCiphertext(name, value)
+		return ""
+	}
+	return "is encrypted by " + e.tool + ". Decrypt it first (" + e.decrypt + "), or give --allow-encrypted"
+}
+
+// blameCiphertext names the encryption as the cause of each fault that is about an encrypted value.
+func (a *app) blameCiphertext(e *envFile, faults []dsv.Fault) []dsv.Fault {
+	values := e.file.PlainValues()
+	for i, f := range faults {
+		faults[i].Detail = cmp.Or(a.ciphertextFault(f.Name, values[f.Name]), f.Detail)
+	}
+	return faults
+}
+
+// warnOfCiphertext warns if a value that is to be stored is encrypted.
+func (a *app) warnOfCiphertext(name string, value []byte) {
+	if e := encryptionOf(value); e != nil && !a.allowEncrypted {
+		a.note("warning: the value of %s is encrypted by %s, and is taken as it is. For the plaintext, run %s first",
+			name, e.tool, e.decrypt)
+	}
+}

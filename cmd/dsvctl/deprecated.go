@@ -1,0 +1,37 @@
+package main
+
+import (
+	"bytes"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// This file keeps the command lines of earlier releases working. See CHANGELOG.md.
+
+// trimFlag adds --trim. It is not marked as deprecated for cobra, whose warning would go to standard output.
+func (a *app) trimFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.trim, "trim", false,
+		"deprecated: drop one final line end from any value; a single line loses it anyway")
+}
+
+// adoptAdminToken lets an administrator's token sign that was given as the ordinary token, if no
+// other signer is named. The token is not sent.
+func (a *app) adoptAdminToken() {
+	if a.adminPath() != "" {
+		return
+	}
+	token := a.set.token
+	if info, err := os.Stat(a.set.TokenFile); err == nil && info.Mode().IsRegular() {
+		text, _ := os.ReadFile(a.set.TokenFile) // an unreadable file has no administrator's token
+		token = client.TokenOf(text)
+	}
+	if bytes.HasPrefix(token.Reveal(), []byte(dsv.AdminPrefix)) {
+		a.warnIfReadable(a.set.TokenFile)
+		a.note("note: giving an administrator's token as the ordinary token is deprecated. Use --admin-token-file")
+		a.adoptedAdmin = token
+	}
+}

@@ -1,0 +1,123 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var update = flag.Bool("update", false, "write docs/reference/dsvctl.md")
+
+// TestReference checks that the reference page says what the commands' help says.
+func TestReference(t *testing.T) {
+	const file = "../../docs/reference/dsvctl.md"
+	want := reference(newRoot(&app{}))
+	if *update {
+		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, err := os.ReadFile(file); err != nil || string(got) != want {
+		t.Errorf("%s is stale: run go test ./cmd/dsvctl -run TestReference -update (%v)", file, err)
+	}
+}
+
+var exitCodeMeanings = []struct {
+	code    int
+	meaning string
+}{
+	{exitOK, "Success."},
+	{exitUsage, "Wrong usage, bad input, or a local error."},
+	{exitServer, "A server or network error. A write may have taken effect; the message says so."},
+	{exitNotFound, "Not found, or destroyed."},
+	{exitDenied, "The token is refused, or lacks the right."},
+	{exitConflict, "A conflict: the secret exists, or has another version."},
+	{exitDegraded, "The cluster is degraded, or the command succeeded only in part."},
+	{exitUnavailable, "The cluster is unavailable."},
+	{exitKeyAtRisk, "No keeper is spare (`dsvctl status`)."},
+	{exitNotRun, "The program cannot be run (`dsvctl run`)."},
+	{exitNoSuchThing, "The program does not exist (`dsvctl run`)."},
+	{exitInterrupted, "Interrupted."},
+}
+
+func reference(root *cobra.Command) string {
+	var page strings.Builder
+	page.WriteString("# dsvctl\n\nThis page is generated from the help texts in `cmd/dsvctl`. " +
+		"`dsvctl COMMAND --help` prints the same, and `dsvctl completion --help` explains shell completion.\n\n")
+	commands := below(root)
+	page.WriteString("| Command | Purpose |\n|---|---|\n")
+	for _, c := range commands {
+		anchor := strings.ReplaceAll(c.CommandPath(), " ", "-")
+		fmt.Fprintf(&page, "| [%s](#%s) | %s |\n", strings.TrimPrefix(c.CommandPath(), "dsvctl "), anchor, tableCell(c.Short))
+	}
+	page.WriteString("\n## Global flags\n")
+	writeFlags(&page, root.PersistentFlags())
+	page.WriteString("\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n")
+	for _, exit := range exitCodeMeanings {
+		fmt.Fprintf(&page, "| %d | %s |\n", exit.code, exit.meaning)
+	}
+	for _, c := range commands {
+		writeCommand(&page, c)
+	}
+	return page.String()
+}
+
+// below returns all commands below a command, each before its own subcommands.
+func below(parent *cobra.Command) (all []*cobra.Command) {
+	for _, c := range parent.Commands() {
+		if c.IsAvailableCommand() {
+			all = append(append(all, c), below(c)...)
+		}
+	}
+	return all
+}
+
+func writeCommand(page *strings.Builder, c *cobra.Command) {
+	fmt.Fprintf(page, "\n## %s\n\n%s.\n", c.CommandPath(), c.Short)
+	if onlyGroups := c.HasSubCommands() && c.Long == ""; onlyGroups {
+		return
+	}
+	text := "Usage: " + c.Parent().CommandPath() + " " + c.Use
+	if long := strings.TrimSpace(strings.TrimPrefix(c.Long, c.Short+".")); long != "" {
+		text += "\n\n" + long
+	}
+	if c.Example != "" {
+		text += "\n\nExamples:\n" + c.Example
+	}
+	fmt.Fprintf(page, "\n```text\n%s\n```\n", text)
+	writeFlags(page, c.LocalFlags())
+}
+
+func writeFlags(page *strings.Builder, flags *pflag.FlagSet) {
+	if !flags.HasAvailableFlags() {
+		return
+	}
+	page.WriteString("\n| Flag | Meaning |\n|---|---|\n")
+	flags.VisitAll(func(f *pflag.Flag) {
+		if f.Hidden {
+			return
+		}
+		kind, meaning := pflag.UnquoteUsage(f)
+		name := strings.TrimSpace("--" + f.Name + " " + kind)
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		switch f.DefValue {
+		case "", "false", "0", "0s", "0d", "[]":
+		default:
+			meaning += " (default " + f.DefValue + ")"
+		}
+		fmt.Fprintf(page, "| `%s` | %s |\n", name, tableCell(meaning))
+	})
+}
+
+var tableCell = strings.NewReplacer("|", `\|`, "*", `\*`, "$", `\$`, "<", "&lt;").Replace
