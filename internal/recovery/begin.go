@@ -1,165 +1,149 @@
 package recovery
 
 import (
-	"cmp"
 	"context"
 	"crypto/ed25519"
-	"crypto/sha256"
 	"errors"
-	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
-	"github.com/dsvault/dsv/internal/sleep"
 )
 
-// ErrOther means that two tools make the log anew at the same time.
-var ErrOther = errors.New("somebody else makes the log anew at the same time: agree on who goes on, then run this again")
+// ErrOther means that two tools rebuild the log at the same time.
+var ErrOther = errors.New("somebody else makes the log anew at the same time: " +
+	"agree on who goes on, then run this again")
 
-// Ahead is how far the number of a log may be ahead of the newest one that the operator has signed.
-// Generation numbers are limited, so an invented number or topic name must not use them up.
+// Ahead is how far a generation may be ahead of the newest one that the operator has signed. Generation numbers are
+// limited, so an invented number or topic name must not use them up.
 const Ahead = 100
 
-// Begin makes the topics of a new generation of the log after cfg.Generation, and returns it. It
-// gives up all other incomplete generations for good: the tool that began them has stopped, or
-// finds out at its end (see Newer). So there are never two new logs, each with nodes that follow
-// it. now is the newest CONFIG, and key is an operator's key in it. The number of the new log is above used.
-func Begin(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used int) (_ *commitlog.Log, _ int, err error) {
-	next := cfg
-	if next.Generation, err = giveUpOthers(ctx, cfg, now, key, used, 0); err != nil {
+// createTimeout bounds the creation of topics, which would otherwise wait for brokers that are off.
+const createTimeout = time.Minute
+
+// Begin creates and claims a new generation of the log, above both cfg.Generation and used. It returns the open log,
+// which the caller must close, and its generation. conf is the newest CONFIG, and key is an operator key in it.
+//
+// Begin abandons all other incomplete generations for good. The tool that began one has stopped, or finds out at its
+// end (see Newer). So there are never two rebuilt logs that both have nodes following them.
+func Begin(
+	ctx context.Context, cfg commitlog.Config, conf meta.Config, key ed25519.PrivateKey, used int,
+) (*commitlog.Log, int, error) {
+	c := claimant{current: cfg, conf: conf, key: key, used: used}
+	generation, err := c.abandonOthers(ctx, 0)
+	if err != nil {
 		return nil, 0, err
 	}
-	making, cancel := context.WithTimeout(ctx, time.Minute) // it would wait for brokers that are off
+	next := c.clientFor(generation)
+	creating, cancel := context.WithTimeout(ctx, createTimeout)
 	defer cancel()
-	if err := commitlog.Init(making, next); err != nil {
+	if err := commitlog.Init(creating, next); err != nil {
 		return nil, 0, err
 	}
 	l, err := commitlog.Open(ctx, next)
 	if err != nil {
 		return nil, 0, err
 	}
-	if err = mark(ctx, l, next, key); err == nil {
-		if c, failed := readControl(ctx, next, now); failed != nil && !errors.Is(failed, errForeign) { // anybody may have copied a CONFIG into it
-			err = failed
-		} else if c.begun(now.Operators, cfg.ClusterID) > 1 {
-			err = ErrOther
-		} else { // another tool may have taken another number meanwhile. Each marks its own log before it looks, so one sees the other
-			_, err = giveUpOthers(ctx, cfg, now, key, used, next.Generation)
-		}
-	}
-	if err != nil {
+	if err := c.claimAlone(ctx, l, next); err != nil {
 		_ = l.Close()
 		return nil, 0, err
 	}
-	return l, next.Generation, nil
+	return l, generation, nil
 }
 
-// giveUpOthers marks the generations after cfg.Generation, but for own and those that nobody has begun. It returns
-// a number above used for a new one, or ErrOther if one of them is complete.
-func giveUpOthers(ctx context.Context, cfg commitlog.Config, now meta.Config, key ed25519.PrivateKey, used, own int) (int, error) {
-	later, err := commitlog.Generations(ctx, cfg)
+// claimant is one tool's attempt to get a generation of the log for itself. It has the arguments of Begin.
+type claimant struct {
+	current commitlog.Config
+	conf    meta.Config
+	key     ed25519.PrivateKey
+	used    int
+}
+
+func (c claimant) clientFor(generation int) commitlog.Config {
+	cfg := c.current
+	cfg.Generation = generation
+	return cfg
+}
+
+// lastUsed returns the highest generation that must not be taken again.
+func (c claimant) lastUsed() int { return max(c.current.Generation, c.used) }
+
+// claimAlone claims the generation that l has open, and fails with ErrOther if another tool is at work too.
+func (c claimant) claimAlone(ctx context.Context, l *commitlog.Log, cfg commitlog.Config) error {
+	if err := claim(ctx, l, cfg, c.key); err != nil {
+		return err
+	}
+	topic, err := readControl(ctx, cfg, c.conf)
+	if err != nil && !errors.Is(err, errForeign) { // Anybody may have copied a foreign CONFIG into the topic.
+		return err
+	}
+	if topic.claimants(c.conf.Operators, cfg.ClusterID) > 1 {
+		return ErrOther
+	}
+	// Another tool may have taken another generation meanwhile. Each claims its own before it looks at the others, so
+	// at least one of the two sees the other.
+	_, err = c.abandonOthers(ctx, cfg.Generation)
+	return err
+}
+
+// abandonOthers abandons all later generations, except for own and those that are unused. It returns a generation
+// that is free, or ErrOther if a later one is complete.
+func (c claimant) abandonOthers(ctx context.Context, own int) (free int, err error) {
+	later, err := commitlog.Generations(ctx, c.current)
 	if err != nil {
 		return 0, err
 	}
-	next, unused := cfg, 0
-	for _, g := range later {
-		next.Generation = g
-		c, err := readControl(ctx, next, now)
-		if g == own || lacksTopic(err) {
+	for _, generation := range later {
+		topic, err := readControl(ctx, c.clientFor(generation), c.conf)
+		if generation == own || lacksTopic(err) {
 			continue
 		}
 		if err != nil && !errors.Is(err, errForeign) {
 			return 0, err
 		}
-		l, err := commitlog.Open(ctx, next)
+		unused, err := c.abandonIfUsed(ctx, generation, topic)
 		if err != nil {
 			return 0, err
 		}
-		spans, err := l.Spans(ctx, l.Partitions()[:cfg.Partitions]...) // not the control topic, into which others may write
-		empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
-		if empty && err == nil && c.begun(now.Operators, cfg.ClusterID) == 0 && g > used && g <= max(cfg.Generation, used)+Ahead {
-			unused = g // Kafka's administrator has made its topics for us
-		} else if err == nil {
-			err = mark(ctx, l, next, key)
-		}
-		_ = l.Close()
-		if err != nil {
-			return 0, err
+		if unused {
+			free = generation
 		}
 	}
-	if newest, err := Newer(ctx, cfg, now); err != nil || newest != cfg.Generation {
-		return 0, cmp.Or(err, ErrOther)
-	}
-	next.Generation = cmp.Or(unused, max(cfg.Generation, used)+1)
-	for unused == 0 && slices.Contains(later, next.Generation) {
-		next.Generation++
-	}
-	return next.Generation, nil
-}
 
-// markType is the type of the settings with which tools begin a log, or give up that of another tool. Nodes
-// have no such settings.
-const markType = "log"
-
-const filledType = "log filled"
-
-// Filled returns the record with which the operator says that all other partitions of the log that made begins have
-// their state. It belongs in the control topic, between made and the state. Without it, whoever has the key of
-// the log could complete that topic with copies, and nodes would wait for states that never come. It names the key of the log by its
-// SHA-256: a cluster that is restored for practice has another, so its log never counts in the living one. Earlier versions named none.
-func Filled(made meta.Config, key ed25519.PrivateKey, logKey dsv.Secret, restored bool) *auth.Setting {
-	s := &auth.Setting{Type: filledType, Id: strconv.Itoa(made.Generation), Value: named(logKey)}
-	if restored { // earlier versions would skip its revocations, so they must not follow this log
-		s.Type += " from backups"
-	}
-	auth.SignAs(auth.Operator, key, made.ID(), s)
-	return s
-}
-
-// named returns how a record names the key of a log.
-func named(logKey dsv.Secret) []byte { return new(sha256.Sum256(logKey.Reveal()))[:] }
-
-// mark records in the control topic that this tool was there. The incarnation tells tools apart. Then it names the key of the log, as Filled does.
-func mark(ctx context.Context, l *commitlog.Log, cfg commitlog.Config, key ed25519.PrivateKey) error {
-	s := &auth.Setting{Type: markType, Id: strconv.Itoa(cfg.Generation), Value: append(cfg.Incarnation[:], named(cfg.Key)...)}
-	auth.SignAs(auth.Operator, key, cfg.ClusterID, s)
-	return Append(ctx, l, &metapb.Record{Body: &metapb.Record_Setting{Setting: s}}, commitlog.Control)
-}
-
-// Append appends a tool's record to some partitions at once, and returns when all have it.
-func Append(ctx context.Context, l *commitlog.Log, rec *metapb.Record, to ...dsv.Partition) error {
-	body, err := meta.Encode(rec)
+	newest, err := Newer(ctx, c.current, c.conf)
 	if err != nil {
-		return err
+		return 0, err
 	}
-	var g errgroup.Group
-	for _, p := range to {
-		g.Go(func() error { return appendOne(ctx, l, body, p) })
+	if newest != c.current.Generation {
+		return 0, ErrOther
 	}
-	return g.Wait()
-}
-
-// appendOne tries again while the log does not answer, until ctx ends.
-func appendOne(ctx context.Context, l *commitlog.Log, body []byte, p dsv.Partition) error {
-	done := make(chan error, 1)
-	acked := func(_ int64, err error) { done <- err }
-	for err := l.Append(p, body, acked); err != nil; err = l.Append(p, body, acked) {
-		if !errors.Is(err, commitlog.ErrSilent) || !sleep.For(ctx, 100*time.Millisecond) {
-			return err
+	if free == 0 {
+		free = c.lastUsed() + 1
+		for slices.Contains(later, free) {
+			free++
 		}
 	}
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("partition %d did not acknowledge: %w", p, ctx.Err())
+	return free, nil
+}
+
+// abandonIfUsed abandons a generation with a claim, unless this tool could use it. That is so if Kafka's administrator
+// has created its topics in advance, and nobody has written to them.
+func (c claimant) abandonIfUsed(ctx context.Context, generation int, topic controlTopic) (unused bool, err error) {
+	cfg := c.clientFor(generation)
+	l, err := commitlog.Open(ctx, cfg)
+	if err != nil {
+		return false, err
 	}
+	defer func() { _ = l.Close() }()
+	spans, err := l.Spans(ctx, l.Partitions()[:cfg.Partitions]...) // Others may write into the control topic.
+	if err != nil {
+		return false, err
+	}
+	empty := !slices.ContainsFunc(spans, func(s commitlog.Span) bool { return s.End != l.First() })
+	inRange := generation > c.used && generation <= c.lastUsed()+Ahead
+	if empty && inRange && topic.claimants(c.conf.Operators, cfg.ClusterID) == 0 {
+		return true, nil
+	}
+	return false, claim(ctx, l, cfg, c.key)
 }

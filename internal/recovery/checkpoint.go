@@ -2,9 +2,7 @@ package recovery
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -14,10 +12,40 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// lacking returns the partitions whose next record for a store is not in the log any more, each with
-// what the log has of it now.
-func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv.Partition]commitlog.Span, error) {
-	asking, cancel := context.WithTimeout(ctx, answerTime)
+// snapshotPatience is how long the search for a snapshot goes on without progress. Members may just be writing one.
+const snapshotPatience = time.Minute
+
+// Behind reports whether the log was trimmed past what st has, and has a checkpoint in place of those records. It fails
+// with ErrNoState if st could not follow that log. It changes nothing.
+func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
+	trimmed, err := trimmedPartitions(ctx, st, cfg)
+	if err != nil || len(trimmed) == 0 {
+		return false, err
+	}
+	c := newCatchUp(st)
+	err = store.View(ctx, st, func(tx store.Txn) (err error) {
+		_, c.known, err = readConfigs(tx)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	topic, err := readControl(ctx, cfg, c.known)
+	if err != nil {
+		return false, err
+	}
+	if err := c.findCheckpoints(ctx, cfg, topic.active, trimmed); err != nil {
+		return false, err
+	}
+	return true, nil
+}
+
+// trimmedPartitions returns the partitions whose next record for st is no longer in the log, each with the span that
+// the log still has.
+func trimmedPartitions(
+	ctx context.Context, st store.Store, cfg commitlog.Config,
+) (map[dsv.Partition]commitlog.Span, error) {
+	asking, cancel := context.WithTimeout(ctx, kafkaTimeout)
 	defer cancel()
 	l, err := commitlog.Open(asking, cfg)
 	if err != nil {
@@ -28,133 +56,158 @@ func lacking(ctx context.Context, st store.Store, cfg commitlog.Config) (map[dsv
 	if err != nil {
 		return nil, err
 	}
-	lacks := map[dsv.Partition]commitlog.Span{}
-	return lacks, store.View(ctx, st, func(tx store.Txn) error {
+	trimmed := map[dsv.Partition]commitlog.Span{}
+	err = store.View(ctx, st, func(tx store.Txn) error {
 		for p := range dsv.Partition(cfg.Partitions) {
-			if next, err := nextIn(l, tx, p); err != nil {
+			next, err := nextOffset(l, tx, p)
+			if err != nil {
 				return err
-			} else if next < spans[p].Begin {
-				lacks[p] = spans[p]
+			}
+			if next < spans[p].Begin {
+				trimmed[p] = spans[p]
 			}
 		}
 		return nil
 	})
+	return trimmed, err
 }
 
-// nextIn is the place of the next record for a store.
-func nextIn(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) {
-	h, err := meta.ReadHead(tx, p)
-	return max(h.Offset+1, l.First()), err
+// nextOffset returns the offset of the next record of p that a store needs.
+func nextOffset(l *commitlog.Log, tx store.Txn, p dsv.Partition) (int64, error) {
+	head, err := meta.ReadHead(tx, p)
+	return max(head.Offset+1, l.First()), err
 }
 
-// searchFor bounds the search for a state from its last progress on; members may be writing one.
-const searchFor = time.Minute
-
-// ErrNoState means that records of the log were deleted, and nothing stands in their place.
-var ErrNoState = errors.New("a state is missing")
-
-// Behind reports whether the log has a state in the place of records that a store lacks. It fails with
-// ErrNoState if the store cannot follow that log.
-func Behind(ctx context.Context, st store.Store, cfg commitlog.Config) (bool, error) {
-	lacks, err := lacking(ctx, st, cfg)
-	if err != nil || len(lacks) == 0 {
-		return false, err
-	}
-	t := taking{ctx: ctx, st: st, want: map[dsv.Partition][]byte{}, ends: map[dsv.Partition]int64{}}
-	if err := store.View(ctx, st, func(tx store.Txn) (err error) { _, t.known, err = configs(tx); return err }); err != nil {
-		return false, err
-	}
-	c, err := readControl(ctx, cfg, t.known)
-	if err == nil {
-		err = t.checkpoints(cfg, c.now, lacks)
-	}
-	return err == nil, err
-}
-
-// checkpoints finds a state for each partition in lacks that is whole in the log, that k members have
-// confirmed, and after which the log has all records. So no member alone can have made it up, and
-// none can bring an old one back.
-func (t *taking) checkpoints(cfg commitlog.Config, conf meta.Config, lacks map[dsv.Partition]commitlog.Span) error {
-	if len(lacks) == 0 {
+// findCheckpoints finds a checkpoint for each trimmed partition, and records it in c.nextChunk and c.lastOffset. A
+// checkpoint is a snapshot that is whole in the log, that k members of conf have confirmed, and after which the log has
+// all records. So no single member can have invented it, or can bring an old one back.
+func (c *catchUp) findCheckpoints(
+	ctx context.Context, cfg commitlog.Config, conf meta.Config, trimmed map[dsv.Partition]commitlog.Span,
+) error {
+	if len(trimmed) == 0 {
 		return nil
 	}
-	if conf.Epoch == 0 { // keys that were replaced would confirm a state
+	if conf.Epoch == 0 { // Keys that were replaced could confirm a snapshot.
 		return fmt.Errorf("%w: the control topic has lost its first records: run dsvctl log rebuild --close", ErrNoState)
 	}
-	if conf.Epoch < t.known.Epoch { // a command that closes the log was interrupted
-		conf = t.known
+	if conf.Epoch < c.known.Epoch { // A command that closes the log was interrupted.
+		conf = c.known
 	}
-	ctx, cancel := context.WithCancel(t.ctx)
+	searching, cancel := context.WithCancel(ctx)
 	defer cancel()
-	idle := time.AfterFunc(searchFor, cancel)
+	idle := time.AfterFunc(snapshotPatience, cancel)
 	defer idle.Stop()
-	l, err := commitlog.Open(ctx, cfg)
+	l, err := commitlog.Open(searching, cfg)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = l.Close() }()
-	there := maps.Clone(lacks)                                           // to read that far counts as progress
-	agree := map[string]map[string]bool{}                                // members, by what they confirm
-	next := map[dsv.Partition][]byte{}                                   // sum of the next piece of the state that is read
-	changes := map[dsv.Partition]*meta.Diff{}                            // those that it has
-	compare := t.known.Epoch > 0 && t.known.Generation == cfg.Generation // a new store has none, and a new log may have given some up
-	err = Read(ctx, l, 2*searchFor, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
+
+	// A new store has no changes to lose, and a rebuilt log may have given some up on purpose.
+	compare := c.known.Epoch > 0 && c.known.Generation == cfg.Generation
+	searches := map[dsv.Partition]*checkpointSearch{}
+	for p, span := range trimmed {
+		searches[p] = &checkpointSearch{partition: p, offset: span.Begin, confirmers: map[checkpointID]map[string]bool{}}
+	}
+	err = Read(searching, l, 2*snapshotPatience, func(rec commitlog.Record, m *metapb.Record) (bool, error) {
 		p := rec.Partition
-		if rec.Offset < there[p].End {
-			idle.Reset(searchFor)
+		if rec.Offset < trimmed[p].End { // Reading what was there at the start counts as progress.
+			idle.Reset(snapshotPatience)
 		}
-		span, ok := lacks[p]
+		s := searches[p]
+		if s == nil {
+			return false, nil
+		}
+		s.addConfirm(conf, m.GetConfirm())
+		rest, ok := meta.NextPiece(m.GetState(), s.nextChunk)
 		if !ok {
 			return false, nil
 		}
-		if r := m.GetConfirm(); r != nil && r.GetPlace() >= span.Begin && conf.Confirmed(p, r) {
-			what := fmt.Sprintf("%d %d %x", p, r.GetPlace(), r.GetSum())
-			if agree[what] == nil {
-				agree[what] = map[string]bool{}
-			}
-			if !agree[what][r.GetNode()] && len(agree[what]) == conf.Q.K-1 {
-				t.want[p], next[p], lacks[p], changes[p] = r.GetSum(), r.GetSum(), commitlog.Span{Begin: r.GetPlace()}, new(meta.Diff) // a late CONFIRM of an older MARK must not replace it
-			}
-			agree[what][r.GetNode()] = true
+		idle.Reset(snapshotPatience)
+		if compare {
+			s.changes.Base(m.GetState())
 		}
-		rest, ok := meta.NextPiece(m.GetState(), next[p])
-		if !ok {
+		s.nextChunk = rest
+		if len(rest) > 0 {
 			return false, nil
 		}
-		idle.Reset(searchFor)
+
 		if compare {
-			changes[p].Base(m.GetState())
-		}
-		if next[p] = rest; len(rest) > 0 {
-			return false, nil
-		}
-		if compare {
-			if err := store.View(ctx, t.st, func(tx store.Txn) error { return keepsChanges(tx, p, changes[p]) }); err != nil {
+			err := store.View(searching, c.st, func(tx store.Txn) error { return keepsChanges(tx, p, s.changes) })
+			if err != nil {
 				return false, err
 			}
 		}
-		t.ends[p], changes[p] = rec.Offset, nil
-		delete(lacks, p)
-		return len(lacks) == 0, nil
+		c.nextChunk[p] = s.sum
+		c.lastOffset[p] = rec.Offset
+		delete(searches, p)
+		return len(searches) == 0, nil
 	})
-	if ctx.Err() != nil && t.ctx.Err() == nil {
-		for p, span := range lacks {
-			if next[p] != nil {
-				return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet", ErrNoState, p, span.Begin, conf.Q.K)
-			}
-			return fmt.Errorf("%w: partition %d of the log begins at place %d, and there is no state in it yet that %d members have confirmed. "+
-				"Members that run write one within minutes. If too few are left for that, run dsvctl log rebuild --close --newest", ErrNoState, p, span.Begin, conf.Q.K)
+	if searching.Err() != nil && ctx.Err() == nil {
+		for _, s := range searches {
+			return s.failure(conf.Q.K)
 		}
 	}
 	return err
 }
 
-// keepsChanges refuses a state that lacks a change which the store has. No record takes one back. But k owners
-// confirm whatever the brokers have shown them, and these can leave records out or put them in another order.
-func keepsChanges(tx store.Txn, p dsv.Partition, state *meta.Diff) error {
+// checkpointID is what members confirm: the checksum of a partition's snapshot at an offset.
+type checkpointID struct {
+	offset int64
+	sum    string
+}
+
+// checkpointSearch is the progress of findCheckpoints in one partition.
+type checkpointSearch struct {
+	partition  dsv.Partition
+	confirmers map[checkpointID]map[string]bool // the members that have confirmed each snapshot
+
+	// offset is that of the chosen snapshot, and before that the first one in the log. Older snapshots are ignored.
+	offset    int64
+	sum       []byte     // of the chosen snapshot
+	nextChunk []byte     // the checksum of its next chunk; nil before one is chosen
+	changes   *meta.Diff // the changes in its chunks so far
+}
+
+// addConfirm counts a CONFIRM record, which may be nil. The k-th member to confirm a snapshot makes it the chosen one.
+func (s *checkpointSearch) addConfirm(conf meta.Config, confirm *metapb.Confirm) {
+	if confirm == nil || confirm.GetPlace() < s.offset || !conf.Confirmed(s.partition, confirm) {
+		return
+	}
+	id := checkpointID{offset: confirm.GetPlace(), sum: string(confirm.GetSum())}
+	members := s.confirmers[id]
+	if members == nil {
+		members = map[string]bool{}
+		s.confirmers[id] = members
+	}
+	if !members[confirm.GetNode()] && len(members) == conf.Q.K-1 {
+		s.offset = confirm.GetPlace()
+		s.sum = confirm.GetSum()
+		s.nextChunk = confirm.GetSum()
+		s.changes = new(meta.Diff)
+	}
+	members[confirm.GetNode()] = true
+}
+
+// failure returns the error of a search that has run out of patience. k members must confirm a snapshot.
+func (s *checkpointSearch) failure(k int) error {
+	if s.nextChunk != nil {
+		return fmt.Errorf("%w: the state of partition %d at place %d, which %d members have confirmed, is not whole yet",
+			ErrNoState, s.partition, s.offset, k)
+	}
+	return fmt.Errorf("%w: partition %d of the log begins at offset %d, and there is no state in it yet that %d "+
+		"members have confirmed. Wait some minutes, then see docs/runbooks/node-sealed.md",
+		ErrNoState, s.partition, s.offset, k)
+}
+
+// keepsChanges refuses a snapshot that lacks a change which the store has. No record undoes a change. But k holders
+// confirm whatever the brokers have shown them, and brokers can omit or reorder records.
+func keepsChanges(tx store.Txn, p dsv.Partition, snapshot *meta.Diff) error {
 	return store.Scan(tx, meta.Prefix(p), func(r store.Row) error {
-		if state.Lacks(&metapb.State{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}) != nil {
-			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: run dsvctl log rebuild --close", ErrNoState, p)
+		row := &metapb.State{Rows: []*metapb.Row{{Key: r.Key, Value: r.Value}}}
+		if snapshot.Lacks(row) != nil {
+			return fmt.Errorf("%w: the one that the log has of partition %d lacks changes which this node has: "+
+				"run dsvctl log rebuild --close", ErrNoState, p)
 		}
 		return nil
 	})

@@ -4,7 +4,7 @@ import "io"
 
 // SendBackup and CloseLog are what a node answers.
 func (s *Source) SendBackup(w io.Writer) error  { return s.sendBackup(w) }
-func (s *Source) CloseLog(conn io.Reader) error { return s.close(conn) }
+func (s *Source) CloseLog(conn io.Reader) error { return s.closeLog(conn) }
 
 // WriteFrame writes what somebody sends.
 func WriteFrame(w io.Writer, b []byte) error { return writeFrame(w, b) }

@@ -70,7 +70,7 @@ func FuzzBackup(f *testing.F) {
 			t.Fatal(err)
 		}
 		rows := 0
-		_, err = unseal(path, key, func(s *metapb.State) error { rows += len(s.Rows); return nil })
+		_, err = decryptBackup(path, key, func(s *metapb.State) error { rows += len(s.Rows); return nil })
 		if (err == nil) != bytes.Equal(b, good.Bytes()) || err == nil && rows != 2 {
 			t.Fatalf("%d rows, %v", rows, err)
 		}

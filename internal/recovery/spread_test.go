@@ -23,7 +23,7 @@ func TestManyPartitionsAreClosedInOneRun(t *testing.T) {
 			time.AfterFunc(400*time.Millisecond, func() { waiting.Add(-1); done(taken.Add(1), nil) })
 			return nil
 		}}
-		if err := s.spread(time.Minute, make([]*metapb.Record, 4)...); err != nil || taken.Load() != 4*1025 {
+		if err := s.appendEverywhere(time.Minute, make([]*metapb.Record, 4)...); err != nil || taken.Load() != 4*1025 {
 			t.Errorf("%d records: %v", taken.Load(), err)
 		}
 	})

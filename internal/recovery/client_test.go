@@ -9,7 +9,7 @@ import (
 func TestReportIsPlainText(t *testing.T) {
 	const lie = "a:K\nnothing is lost\x1b[8m"
 	r := Report{Error: lie, Undecided: []string{lie}, Brokers: []string{lie}}
-	if r.clean(); strings.ContainsAny(r.Error+r.Undecided[0]+r.Brokers[0], "\n\x1b") {
+	if r.sanitize(); strings.ContainsAny(r.Error+r.Undecided[0]+r.Brokers[0], "\n\x1b") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -18,10 +18,10 @@ func TestReportIsPlainText(t *testing.T) {
 func TestALongListIsNotDecoded(t *testing.T) {
 	list := func(n int) []byte { return []byte(`{"ends":[0` + strings.Repeat(",0", n) + "]}") }
 	var r Report
-	if err := decode(list(1<<20), &r); err == nil || r.Ended != nil {
+	if err := decodeJSON(list(1<<20), &r); err == nil || r.Ended != nil {
 		t.Errorf("%d elements are decoded: %v", len(r.Ended), err)
 	}
-	if err := decode(list(200_000), &r); err != nil {
+	if err := decodeJSON(list(200_000), &r); err != nil {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,149 @@
+package recovery
+
+import (
+	"bufio"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Backup is what a node needs for its backups, beside its store.
+type Backup struct {
+	Cluster string // name
+	Node    dsv.NodeID
+	Shares  func() ([]byte, error) // see Header.Shares
+	Key     dsv.Secret             // 32 bytes, derived from the node's root key
+	Member  dsv.Secret             // the seed of the node's member key
+}
+
+// completePatience is how long a backup waits for a moment in which the node misses no shard. The shard of a recent
+// write may still be on its way.
+const completePatience = 10 * time.Second
+
+var errNotCurrent = errors.New("this node cannot show that it has the present state, " +
+	"so its backup might lack the newest secrets. Back up another node, and see docs/operate/backups.md")
+
+// sendBackup writes a backup to w. If the node is still incomplete after completePatience, the header says so. If it
+// is not current then, sendBackup writes a refusal instead.
+func (s *Source) sendBackup(w io.Writer) error {
+	patience, cancel := context.WithTimeout(context.Background(), completePatience)
+	defer cancel()
+	h := Header{
+		Format:    backupFormat,
+		Cluster:   s.Backup.Cluster,
+		ClusterID: s.ClusterID,
+		Node:      s.Backup.Node,
+		Time:      time.Now().UTC(),
+	}
+	h.Behind = s.Fresh != nil && !s.Fresh(true)
+	for {
+		retry := false
+		err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
+			h.Lacks, err = state.CountMissing(tx)
+			if err != nil {
+				return err
+			}
+			h.Unsure = s.Whole != nil && !s.Whole()
+			current := s.Current == nil || s.Current()
+			complete := h.Lacks == 0 && current && !h.Unsure
+			retry = !complete && patience.Err() == nil
+			switch {
+			case retry:
+				return nil
+			case !current:
+				return writeReport(w, Report{}, errNotCurrent)
+			}
+			return s.writeBackup(w, tx, h)
+		})
+		if err != nil || !retry {
+			return err
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// writeBackup completes h, and writes it and the rows of tx to w. A store that fails its verification gets no seal, so
+// no reader accepts that backup.
+func (s *Source) writeBackup(w io.Writer, tx store.Txn, h Header) error {
+	r, err := s.Report()
+	if err != nil {
+		return err
+	}
+	h.Generation = r.Generation
+	h.Configs = r.Configs
+	h.Shares, err = s.Backup.Shares()
+	if err != nil {
+		err = fmt.Errorf("without the people's shares of the root key nobody could open a backup: %w", err)
+		return writeReport(w, Report{}, err)
+	}
+
+	key := s.Backup.Key
+	aead := backupCipher(key)
+	digest := sha256.New()
+	buffer := bufio.NewWriterSize(w, batchBytes)
+	out := io.MultiWriter(buffer, digest)
+	if err := writeJSON(out, h); err != nil {
+		return err
+	}
+	err = cutChunks(tx, key, func(rows []*metapb.Row) error {
+		plain := crypt.Must(proto.Marshal(&metapb.State{Rows: rows}))
+		nonce := mac(key, "nonce", plain)[:nonceSize:nonceSize]
+		return writeFrame(out, aead.Seal(nonce, nonce, plain, nil))
+	})
+	if err != nil {
+		return err
+	}
+	conf, _ := h.Config() // Without a CONFIG, no reader accepts the backup.
+	if err := state.Verify(tx, conf.Partitions); err != nil {
+		return err
+	}
+
+	// Flush returns the first error of these writes.
+	_ = writeFrame(out, mac(key, "seal", digest.Sum(nil)))
+	sum := digest.Sum(nil)
+	_ = writeFrame(out, append(sum, s.sign(proof.Backup, sum)...))
+	return buffer.Flush()
+}
+
+// cutChunks calls each with the rows of every chunk of a backup of tx.
+func cutChunks(tx store.Txn, key dsv.Secret, each func([]*metapb.Row) error) error {
+	var rows []*metapb.Row
+	size := 0
+	endsBefore := func(nextSize int) bool {
+		if size > 0 && size+nextSize > batchBytes {
+			return true
+		}
+		return size >= minChunkBytes && mac(key, "cut", rows[len(rows)-1].GetKey())[0]%cutOneIn == 0
+	}
+	err := state.EachBackupChunk(tx, func(page *metapb.State) error {
+		for _, row := range page.GetRows() {
+			rowSize := proto.Size(row)
+			if endsBefore(rowSize) {
+				if err := each(rows); err != nil {
+					return err
+				}
+				rows = nil
+				size = 0
+			}
+			rows = append(rows, row)
+			size += rowSize
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return each(rows)
+}

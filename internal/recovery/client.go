@@ -1,0 +1,232 @@
+package recovery
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/crypt"
+	"github.com/dsvault/dsv/internal/dial"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/proof"
+)
+
+// Node is a client of one node's recovery protocol. Each call opens a connection of its own.
+type Node struct {
+	ID      dsv.NodeID
+	API     string // host:port
+	TLS     *tls.Config
+	Cluster string // id
+	Author  string // auth.Operator, or the id of an administrator's token
+	Key     ed25519.PrivateKey
+	// Member is the public key that the node must prove, except for a backup. The certificate alone proves too
+	// little, since whoever has the CA's key can make one.
+	Member []byte
+	Dial   dial.Func
+}
+
+// ErrSilent means that no TLS connection to the node could be made.
+var ErrSilent = errors.New("does not answer")
+
+// ErrUnproven means that the peer has the node's certificate, but not the key of Node.Member.
+var ErrUnproven = errors.New("does not prove the member key that this directory has for it, " +
+	"so its word does not count. Upgrade it or fix its member.key: see docs/runbooks/member-key-mismatch.md")
+
+const (
+	// dialTimeout bounds connecting and the TLS handshake together.
+	dialTimeout = 5 * time.Second
+	// reportTimeout bounds the wait for a Report or a chunk. The node reads all its metadata for one.
+	reportTimeout = 3 * time.Minute
+)
+
+// Report asks the node what it has applied.
+func (n *Node) Report(ctx context.Context) (Report, error) {
+	return n.report(ctx, request{Want: wantReport})
+}
+
+// FreshReport is Report, but the node is Whole only if it has just written to each partition and read that back.
+// Nothing less proves it: the peers that confirm its state may be isolated with it, and so may a deposed Kafka leader
+// that tells it where the log ends.
+func (n *Node) FreshReport(ctx context.Context) (Report, error) {
+	return n.report(ctx, request{Want: wantReport, Fresh: true})
+}
+
+// Leave is Report, but first the node leaves a generation of the log for good, even if Kafka shows that generation
+// again. Earlier versions only report.
+func (n *Node) Leave(ctx context.Context, generation int) (Report, error) {
+	return n.report(ctx, request{Want: wantReport, Leave: true, Generation: generation})
+}
+
+// NextLog asks which Brokers and Topics the node's configuration file names now. It fails if the node does not reach
+// those brokers, might not start again, or lacks rights on that generation of the log. Generation 0 tests no rights.
+func (n *Node) NextLog(ctx context.Context, generation int) (Report, error) {
+	return n.report(ctx, request{Want: wantBrokers, Generation: generation})
+}
+
+// MayClose fails unless each partition that is still open takes a record from the node, and the node can apply
+// records. Earlier versions test nothing.
+func (n *Node) MayClose(ctx context.Context) error {
+	_, err := n.report(ctx, request{Want: wantReport, Closing: true})
+	return err
+}
+
+// Close makes a node that reads the log close it with the CONFIG last.
+func (n *Node) Close(ctx context.Context, last *metapb.Config) error {
+	_, err := n.report(ctx, request{Want: wantClose}, crypt.Must(proto.Marshal(last)))
+	return err
+}
+
+// report sends a request and then the frames of body, and reads the Report that answers them.
+func (n *Node) report(ctx context.Context, q request, body ...[]byte) (Report, error) {
+	conn, err := n.connect(ctx, q)
+	if err != nil {
+		return Report{}, err
+	}
+	defer conn.Close()
+	for _, frame := range body {
+		if err := writeFrame(conn, frame); err != nil {
+			return Report{}, err
+		}
+	}
+	answer, err := readFrame(conn, maxReport)
+	if err != nil {
+		return Report{}, err
+	}
+	var r Report
+	err = decodeJSON(answer, &r)
+	r.sanitize()
+	if err != nil {
+		return r, err
+	}
+	return r, decodeError(r.Error)
+}
+
+// Rows calls each with every chunk of a partition's State, Tail or Shards, in order.
+func (n *Node) Rows(ctx context.Context, what string, p dsv.Partition, each func(*metapb.State) error) error {
+	conn, err := n.connect(ctx, request{Want: what, Partition: p})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	for {
+		// The new deadline may undo the one that the end of ctx has set, so ctx is checked after it.
+		_ = conn.SetDeadline(time.Now().Add(reportTimeout))
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		chunk := new(metapb.State)
+		if err := readMessage(conn, chunk); err != nil {
+			return err
+		}
+		if err := each(chunk); err != nil {
+			return err
+		}
+		if isLastChunk(what, chunk) {
+			return nil
+		}
+	}
+}
+
+// isLastChunk reports whether chunk ends its series. A chunk of a snapshot has the checksum of the rest, if there is
+// any. The other series mark their last chunk.
+func isLastChunk(what string, chunk *metapb.State) bool {
+	if what == State {
+		return len(chunk.GetRest()) == 0
+	}
+	return chunk.GetLast()
+}
+
+// Backup asks the node for a backup, and passes it to use. The Reader is valid until use returns.
+func (n *Node) Backup(ctx context.Context, use func(*Reader) error) error {
+	conn, err := n.connect(ctx, request{Want: wantBackup})
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	defer stop()
+	r, err := NewReader(deadlineReader{conn.Conn})
+	if err != nil {
+		return err
+	}
+	if !conn.proves(r.memberKey) {
+		return errors.New("whoever answers does not prove the member key that the backup names, " +
+			"and may send an old backup again. See docs/runbooks/member-key-mismatch.md")
+	}
+	return use(r)
+}
+
+// deadlineReader gives each read a deadline of its own, since a large store takes longer than any fixed limit.
+type deadlineReader struct {
+	conn *tls.Conn
+}
+
+func (r deadlineReader) Read(b []byte) (int, error) {
+	_ = r.conn.SetDeadline(time.Now().Add(transferTimeout))
+	return r.conn.Read(b)
+}
+
+// clientConn is a connection on which a request has been sent.
+type clientConn struct {
+	*tls.Conn
+	// proves reports whether the peer has proven a member key on this connection.
+	proves func(memberKey []byte) bool
+}
+
+// connect opens a connection and sends q. The caller reads the answer, and closes the connection.
+func (n *Node) connect(ctx context.Context, q request) (*clientConn, error) {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	tcp, err := n.Dial.TCP(dialing, n.API)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
+	}
+	conn := &clientConn{Conn: tls.Client(tcp, n.TLS)}
+	if err := conn.HandshakeContext(dialing); err != nil {
+		tcp.Close()
+		return nil, fmt.Errorf("%s %w: %w", n.ID, ErrSilent, err)
+	}
+	_ = conn.SetDeadline(time.Now().Add(reportTimeout))
+	context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	if err := n.send(conn, q); err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+// send signs and sends q, and verifies that the peer has the key of n.Member. For a backup it leaves that to Backup,
+// which takes the key from the backup's header.
+func (n *Node) send(conn *clientConn, q request) error {
+	fields, err := q.signedFields(conn.Conn)
+	if err != nil {
+		return err
+	}
+	q.Author = n.Author
+	q.Prove = true
+	q.Signature = proof.Sign(n.Key, proof.Command, n.Cluster, fields...)
+	if err := writeJSON(conn, q); err != nil {
+		return err
+	}
+
+	signature, err := readFrame(conn, maxFrame)
+	if err != nil {
+		return err
+	}
+	if len(signature) == 0 {
+		return ErrNotOpen
+	}
+	conn.proves = func(memberKey []byte) bool {
+		return proof.Verify(memberKey, signature, proof.Answer, n.Cluster, fields...)
+	}
+	if q.Want != wantBackup && !conn.proves(n.Member) {
+		return ErrUnproven
+	}
+	return nil
+}

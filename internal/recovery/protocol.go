@@ -1,0 +1,81 @@
+package recovery
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dsvault/dsv"
+)
+
+// Protocol is the name of the recovery protocol in TLS (ALPN). A connection carries one request:
+//
+//  1. The client sends a signed request.
+//  2. The node proves its member key with a signature, if the request asks for that.
+//  3. The node sends a Report, a series of chunks, or a backup. A refusal is a Report with an Error.
+const Protocol = "dsv-log/1"
+
+// transferTimeout bounds one answer, or each read and write of a long one.
+const transferTimeout = 10 * time.Minute
+
+// request is the first frame of a connection.
+type request struct {
+	Want      string        `json:"want"` // a want constant, or State, Tail or Shards
+	Partition dsv.Partition `json:"partition"`
+	Author    string        `json:"author"`    // auth.Operator, or for a backup the id of an administrator's token
+	Signature []byte        `json:"signature"` // of signedFields
+	Prove     bool          `json:"prove"`     // asks for a proof.Answer, which is empty while the store is not open
+	Fresh     bool          `json:"fresh"`     // see Node.FreshReport
+
+	Generation int  `json:"generation"` // see Node.NextLog and Node.Leave
+	Closing    bool `json:"closing"`    // see Node.MayClose
+	Leave      bool `json:"leave"`      // see Node.Leave
+}
+
+const (
+	wantReport  = "report"
+	wantBackup  = "backup"
+	wantBrokers = "brokers" // the Kafka on which the node would look for a rebuilt log
+	wantClose   = "close"   // close the log with the CONFIG in the next frame
+)
+
+// The kinds of rows that Node.Rows and Source.Rows deliver of a partition.
+const (
+	State  = "state"  // its snapshot: the rows that are the same on every node
+	Tail   = "tail"   // its last records, see state.EachTailChunk
+	Shards = "shards" // the list of the node's shards, see state.EachShardListChunk
+)
+
+// signedFields returns what both the client and the node sign. It includes keying material of the connection, so a
+// signature is worthless on any other.
+func (q *request) signedFields(conn *tls.Conn) ([][]byte, error) {
+	state := conn.ConnectionState()
+	exported, err := state.ExportKeyingMaterial(dsv.CommandExporter, nil, 32)
+	return [][]byte{nil, exported, fmt.Appendf(nil, "%s %d", q.Want, q.Partition)}, err
+}
+
+// ErrNotOpen is the answer of a node that is starting or sealed.
+var ErrNotOpen = errors.New("the node has not opened its store yet, or cannot: its /readyz?verbose says why")
+
+// These errors cross the wire as their texts. The texts are therefore part of the protocol, and must not change.
+var (
+	// ErrNew is the answer of a node with an empty disk.
+	ErrNew = errors.New("the node is new and has nothing yet")
+	// ErrKey is the answer of a node on which the operator's key was replaced, or is not active yet.
+	ErrKey = errors.New("this is not signed by a key of the operator that is in force on this node: " +
+		"if it was off while that key was made, use the other one")
+)
+
+// decodeError turns Report.Error into an error, so that no caller has to compare texts.
+func decodeError(text string) error {
+	switch text {
+	case "":
+		return nil
+	case ErrNew.Error():
+		return ErrNew
+	case ErrKey.Error():
+		return ErrKey
+	}
+	return fmt.Errorf("it says %#q", text) // The quotes keep a hostile node from posing as the tool's own advice.
+}

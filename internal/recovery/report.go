@@ -1,0 +1,164 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/state"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Report tells what a node has applied. It names a partition by its index in Places; see PartitionAt. Ended, Places,
+// the undecided changes, Damaged, Outvoted and Unopened are set only if Follows is false.
+type Report struct {
+	Level      uint32 `json:"level"`      // of the records that the node understands
+	Generation int    `json:"generation"` // of the log that it follows
+	Epoch      uint64 `json:"epoch"`      // of the CONFIG that it has read in the control topic
+	Follows    bool   `json:"follows"`    // it reads that log, or may do so again
+	Whole      bool   `json:"whole"`      // it has all its shards, as far as it has read: see Node.FreshReport
+	Lacks      int    `json:"lacks"`      // shards that it knows to be missing
+	Restored   bool   `json:"restored"`   // it was restored from a backup, and waits for a rebuilt log
+
+	// Ended are the partitions that the node has read to the end of a closed log.
+	Ended []int `json:"ends"`
+	// Places has the offset and the snapshot's checksum of each partition, and last of the control topic.
+	Places []meta.Place `json:"places"`
+
+	Undecided   []string `json:"undecided"`    // secrets with a staged change whose outcome the node does not know
+	UndecidedIn []string `json:"undecided_in"` // the transaction of each
+	Unlisted    int      `json:"unlisted"`     // how many more such changes there are
+
+	// Configs are all CONFIG records that the node has accepted, in order.
+	Configs [][]byte `json:"configs"`
+	// Damaged are the partitions in which the log has lost records that the node has applied.
+	Damaged []int `json:"damaged"`
+	// Outvoted has the places that k other members have contradicted. Places has a zero value for these.
+	Outvoted map[int]meta.Place `json:"outvoted"`
+	// Unopened are the partitions in which the node has not read the first CONFIG of its log.
+	Unopened []int `json:"unopened"`
+	// Error tells why the node has refused the request, or could not answer it.
+	Error string `json:"error"`
+
+	Brokers []string `json:"brokers"` // see Node.NextLog
+	Topics  string   `json:"topics"`  // the prefix of the topics on Brokers; earlier versions leave it empty
+	// LacksKeepers is how many more keepers must hold the node's root key before it restarts for a rebuilt log.
+	LacksKeepers int `json:"lacks_keepers"`
+}
+
+// PartitionAt returns the partition at index i of Report.Places, in a log with so many partitions.
+func PartitionAt(i, partitions int) dsv.Partition {
+	if i == partitions {
+		return commitlog.Control
+	}
+	return dsv.Partition(i)
+}
+
+// sanitize makes the texts of a report safe for the operator's terminal.
+func (r *Report) sanitize() {
+	r.Error = printableLine(r.Error)
+	r.Topics = printableLine(r.Topics)
+	for _, list := range [][]string{r.Undecided, r.Brokers} {
+		for i := range list {
+			list[i] = printableLine(list[i])
+		}
+	}
+}
+
+// printableLine cuts s to 1,000 characters, and replaces line breaks and other control characters with spaces.
+func printableLine(s string) string {
+	return strings.Map(func(c rune) rune {
+		if unicode.IsPrint(c) {
+			return c
+		}
+		return ' '
+	}, fmt.Sprintf("%.1000s", s))
+}
+
+// Report tells what this node has applied.
+func (s *Source) Report() (Report, error) {
+	r := Report{Level: meta.Level, Follows: s.Follows(), Whole: s.Whole != nil && s.Whole()}
+	if s.LacksKeepers != nil {
+		r.LacksKeepers = s.LacksKeepers()
+	}
+	err := store.View(context.Background(), s.Store, func(tx store.Txn) error {
+		if err := s.reportSummary(tx, &r); err != nil {
+			return err
+		}
+		if r.Follows { // Nobody needs the places of a serving node, and they would take a scan of its whole state.
+			return nil
+		}
+		return s.reportPartitions(tx, &r)
+	})
+	return r, err
+}
+
+// reportSummary sets the fields of r that concern the whole store.
+func (s *Source) reportSummary(tx store.Txn, r *Report) error {
+	g, err := state.ReadGeneration(tx)
+	if err != nil {
+		return err
+	}
+	r.Generation = g.Number
+	r.Restored = g.Restored
+	if !g.Whole && !g.Restored {
+		return errors.New("this node has only a part of a state: it has begun to take the state of another log")
+	}
+
+	configs, err := control.Configs(tx)
+	if err != nil {
+		return err
+	}
+	r.Configs = meta.WriteChain(configs)
+	if r.Whole && s.Config != nil { // tx may show a newer CONFIG, which has made the node a holder of more shards.
+		r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
+	}
+	r.Lacks, err = state.CountMissing(tx)
+	if err != nil {
+		return err
+	}
+	conf, _, err := meta.ReadConfig(tx, commitlog.Control)
+	r.Epoch = conf.Epoch
+	return err
+}
+
+// reportPartitions sets the fields of r that a rebuild of the log needs.
+func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
+	r.Undecided, r.UndecidedIn, r.Unlisted, err = state.Undecided(tx)
+	if err != nil {
+		return err
+	}
+	r.Outvoted = map[int]meta.Place{}
+	for i := range s.Partitions + 1 {
+		p := PartitionAt(i, s.Partitions)
+		conf, _, err := meta.ReadConfig(tx, p)
+		if err != nil {
+			return err
+		}
+		if conf.Closed && conf.Generation == r.Generation {
+			r.Ended = append(r.Ended, i)
+		}
+		if conf.Generation < r.Generation {
+			r.Unopened = append(r.Unopened, i)
+		}
+		place, err := state.Place(tx, p)
+		if err != nil {
+			return err
+		}
+		if s.Outvoted != nil && s.Outvoted(p) {
+			r.Outvoted[i] = place
+			place = meta.Place{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
+		}
+		r.Places = append(r.Places, place)
+		if s.Damaged != nil && s.Damaged(p) {
+			r.Damaged = append(r.Damaged, i)
+		}
+	}
+	return nil
+}
