@@ -169,6 +169,7 @@ func TestCitedPagesExist(t *testing.T) {
 	sources := repositoryFiles(t, func(file string) bool {
 		return strings.HasSuffix(file, ".go") || strings.HasPrefix(file, "deploy/") || file == "Makefile"
 	})
+	delete(sources, "tests/install/manual_test.go") // That test makes up a repository with its own pages.
 	docs := documents(t)
 	found := 0
 	for file, text := range sources {
