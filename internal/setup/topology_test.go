@@ -170,11 +170,13 @@ func TestKeysInDocs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, section, _ := strings.Cut(string(text), "\n## Keys\n")
+	section, _, _ = strings.Cut(section, "\n## ")
 	for prefix, row := range map[string]any{"": Topology{}, "nodes[].": Node{}} {
 		for _, f := range reflect.VisibleFields(reflect.TypeOf(row)) {
 			key, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
-			inTable := strings.Contains(string(text), "| `"+prefix+key+"` |")
-			inExample := regexp.MustCompile(`[ {\n]` + key + `:[ \n]`).Match(text)
+			inTable := strings.Contains(section, "| `"+prefix+key+"` |")
+			inExample := regexp.MustCompile(`[ {\n]` + key + `:[ \n]`).MatchString(section)
 			if key != "-" && !inTable && !inExample {
 				t.Errorf("%s%s is not explained", prefix, key)
 			}

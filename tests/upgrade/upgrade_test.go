@@ -1,4 +1,4 @@
-// Package upgrade runs nodes of two versions of DSV side by side, as processes.
+// Package upgrade runs nodes of two versions of DSV side by side, as processes. `make test-compat` runs it.
 package upgrade
 
 import (
@@ -20,6 +20,7 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/compat/release"
 )
 
 // limit is how long a thing that takes a second on a quiet machine may take on a busy one.
@@ -185,11 +186,22 @@ func (w *world) restart(i int, bin string) {
 	w.goOn()
 }
 
-// TestRollingUpgrade: nodes of the version before are replaced by new ones one after the other, and one
-// goes back. Clients notice nothing. New records are allowed only when all nodes understand them. A node
-// that is too old from then on stands still, says why, and goes on where it stood with the right program.
+// TestRollingUpgrade replaces the nodes of each supported release by new ones under load, one after the other,
+// and takes one back. Clients notice nothing. New records are allowed only when all nodes understand them. A node
+// that is too old from then on waits, says why, and continues when it gets the right program.
 func TestRollingUpgrade(t *testing.T) {
-	before, this, after := old(t), build(t, map[string]string{}), next(t)
+	release.Require(t)
+	this := release.Tree.Bin(t)
+	after := nextLevel(t)
+	for _, old := range release.Supported {
+		t.Run(old.Name, func(t *testing.T) {
+			rollingUpgrade(t, old.Bin(t), this, after)
+		})
+	}
+}
+
+// rollingUpgrade takes the folders of the programs of a release, of this tree, and of this tree at the next level.
+func rollingUpgrade(t *testing.T, before, this, after string) {
 	w := start(t, before)
 	for i := range w.Nodes() {
 		w.restart(i, after)

@@ -1,0 +1,161 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv/tests/compat/release"
+)
+
+// restoredFlags are the flags of release.Legacy that a7c61bb1 lacked, by command. With this list, only the long form
+// of the test must build that release.
+var restoredFlags = commandSet{
+	"dsvctl secret create": {{name: "--trim"}},
+	"dsvctl secret put":    {{name: "--trim"}},
+	"dsvctl secret update": {{name: "--trim"}},
+}
+
+func TestCommands(t *testing.T) {
+	compareReleases(t, "commands", func(t *testing.T, old *release.Release) []string {
+		if old == release.Legacy && os.Getenv("DSV_TEST_LONG") != "1" {
+			return commandBreaks(t, restoredFlags)
+		}
+		commands := commandSet{}
+		commands.walk(t, old.Bin(t), "dsvctl")
+		commands.walk(t, old.Bin(t), "dsvnode")
+		if len(commands["dsvctl secret get"]) == 0 || len(commands["dsvnode serve"]) == 0 {
+			t.Fatalf("the help of %s was not understood: %v", old.Name, commands)
+		}
+		if old == release.Legacy {
+			commands.forgetDefaults() // Only the names of this release are promised.
+		}
+		return commandBreaks(t, commands)
+	})
+}
+
+func TestCommandComparisonCanFail(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	breaks := commandBreaks(t, commandSet{
+		"dsvctl secret shred": nil,
+		"dsvnode dev": {
+			{name: "--gone"},
+			{name: "--dir"},
+			{name: "--memory", shorthand: "-m"},
+			{name: "--port", takesValue: true, defaultValue: "1"},
+		},
+	})
+	expectBreak(t, breaks, "dsvctl secret shred: removed")
+	expectBreak(t, breaks, "dsvnode dev --gone: removed")
+	expectBreak(t, breaks, "dsvnode dev --dir: changed")
+	expectBreak(t, breaks, "dsvnode dev --memory: changed")
+	expectBreak(t, breaks, "dsvnode dev --port: changed")
+}
+
+// commandSet has the flags of each command, by its full name such as "dsvctl secret put".
+type commandSet map[string][]flag
+
+type flag struct {
+	name, shorthand string
+	takesValue      bool
+	defaultValue    string // empty if the help shows none
+}
+
+var (
+	subcommandLine = regexp.MustCompile(`(?m)^  ([a-z][a-z0-9-]*) `)
+	flagLine       = regexp.MustCompile(`(?m)^  (?:(-\w), |    )(--[\w-]+)( \S+)?  .*?(?: \(default (.+)\))?$`)
+)
+
+// walk adds a command and all its subcommands, as the help of the programs in bin shows them.
+func (s commandSet) walk(t *testing.T, bin, command string) {
+	t.Helper()
+	text, ok := help(bin, command)
+	if !ok {
+		t.Fatalf("%s --help:\n%s", command, text)
+	}
+	s[command] = parseFlags(text)
+	_, subcommands, _ := strings.Cut(text, "\nAvailable Commands:\n")
+	subcommands, _, _ = strings.Cut(subcommands, "\n\n")
+	for _, match := range subcommandLine.FindAllStringSubmatch(subcommands, -1) {
+		s.walk(t, bin, command+" "+match[1])
+	}
+}
+
+func (s commandSet) forgetDefaults() {
+	for _, flags := range s {
+		for i := range flags {
+			flags[i].defaultValue = ""
+		}
+	}
+}
+
+// help returns the help of a command, and whether the command exists and accepts the arguments. The command itself
+// does not run.
+func help(bin, command string, args ...string) (string, bool) {
+	words := strings.Fields(command)
+	cmd := exec.Command(filepath.Join(bin, words[0]), slices.Concat(words[1:], args, []string{"--help"})...)
+	cmd.Env = []string{"HOME=/home/user"} // Some defaults come from the environment.
+	out, err := cmd.CombinedOutput()
+	// For an unknown subcommand, the programs show the help of its parent.
+	usage := regexp.MustCompile(`\nUsage:\n  ` + regexp.QuoteMeta(command) + `[ \n]`)
+	return string(out), err == nil && usage.Match(out)
+}
+
+func parseFlags(helpText string) []flag {
+	_, section, _ := strings.Cut(helpText, "\nFlags:\n")
+	var flags []flag
+	for _, match := range flagLine.FindAllStringSubmatch(section, -1) {
+		flags = append(flags, flag{name: match[2], shorthand: match[1], takesValue: match[3] != "", defaultValue: match[4]})
+	}
+	return flags
+}
+
+// commandBreaks returns the commands and flags of old that the tree's programs lack or have changed.
+func commandBreaks(t *testing.T, old commandSet) []string {
+	t.Helper()
+	bin := release.Tree.Bin(t)
+	var breaks []string
+	for command, oldFlags := range old {
+		text, ok := help(bin, command)
+		if !ok {
+			breaks = append(breaks, command+": removed")
+			continue
+		}
+		flags := parseFlags(text)
+		for _, before := range oldFlags {
+			i := slices.IndexFunc(flags, func(f flag) bool { return f.name == before.name })
+			switch {
+			case i < 0 && !acceptsHiddenFlag(bin, command, before):
+				breaks = append(breaks, command+" "+before.name+": removed")
+			case i >= 0 && !flags[i].replaces(before):
+				breaks = append(breaks, fmt.Sprintf("%s %s: changed from %+v to %+v", command, before.name, before, flags[i]))
+			}
+		}
+	}
+	slices.Sort(breaks)
+	return breaks
+}
+
+// replaces reports whether each use of the old flag means the same with f.
+func (f flag) replaces(old flag) bool {
+	keepsShorthand := old.shorthand == "" || old.shorthand == f.shorthand
+	keepsDefault := old.defaultValue == "" || old.defaultValue == f.defaultValue
+	return f.takesValue == old.takesValue && keepsShorthand && keepsDefault
+}
+
+// acceptsHiddenFlag reports whether a command has a flag that its help does not show.
+func acceptsHiddenFlag(bin, command string, f flag) bool {
+	// The flag's value, if it took none before but does now, must not swallow the --help that follows.
+	args := []string{f.name, "--help"}
+	if f.takesValue {
+		args = []string{f.name + "=0"} // 0 is a valid text, number and duration.
+	}
+	_, ok := help(bin, command, args...)
+	return ok
+}

@@ -1,0 +1,204 @@
+package compat
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/client"
+)
+
+// content is everything that a cluster tells about its secrets and tokens.
+type content struct {
+	Secrets map[string]secret    // by "namespace:key"
+	Tokens  map[string]dsv.Token // by name and ID, without revoked ones
+}
+
+type secret struct {
+	Listed   dsv.Name
+	Versions []dsv.Version     // with their intervals and authors
+	Authors  map[string]string // the names of the authors' tokens
+	Values   []string          // the fingerprint of each version, or destroyed
+}
+
+const destroyed = "(destroyed)"
+
+func fingerprint(value string) string {
+	if value == destroyed {
+		return value
+	}
+	return fmt.Sprintf("%d bytes, SHA-256 %x", len(value), sha256.Sum256([]byte(value)))
+}
+
+// readContent reads every version of every secret, and every token.
+func readContent(t *testing.T, c *client.Client) content {
+	t.Helper()
+	all := content{Secrets: map[string]secret{}, Tokens: map[string]dsv.Token{}}
+	everything := &dsv.ListOptions{Deleted: true, Limit: dsv.MaxList}
+	namespaces, err := c.Namespaces(t.Context(), everything)
+	must(t, err)
+	for _, name := range namespaces.Namespaces {
+		namespace, err := dsv.ParseNamespace(name)
+		must(t, err)
+		names, err := c.List(t.Context(), namespace, everything)
+		must(t, err)
+		for _, listed := range names.Names {
+			all.Secrets[name+":"+listed.Key] = readSecret(t, c, name, listed)
+		}
+	}
+	tokens, err := c.ListTokens(t.Context())
+	must(t, err)
+	for _, token := range tokens {
+		all.Tokens[token.Name+" "+token.ID] = token
+	}
+	return all
+}
+
+func readSecret(t *testing.T, c *client.Client, namespace string, listed dsv.Name) secret {
+	t.Helper()
+	path, err := dsv.ParsePath(namespace, listed.Key)
+	must(t, err)
+	history, err := c.History(t.Context(), path, nil)
+	must(t, err)
+	s := secret{Listed: listed, Versions: history.Versions, Authors: history.Authors}
+	for _, version := range history.Versions {
+		found, err := c.Get(t.Context(), path, &dsv.ReadOptions{Version: version.Version})
+		if version.State == dsv.VersionDestroyed && dsv.CodeOf(err) == dsv.CodeDestroyed {
+			s.Values = append(s.Values, destroyed)
+			continue
+		}
+		must(t, err)
+		s.Values = append(s.Values, fingerprint(string(found.Value.Reveal())))
+	}
+	return s
+}
+
+// diff returns the differences between two contents, or "".
+func (c content) diff(other content) string {
+	return cmp.Diff(c, other)
+}
+
+// sample is a set of secrets and tokens in every state, below one namespace.
+type sample struct {
+	namespace    string
+	values       map[string][]string // of each version, by "namespace:key"
+	deleted      []string
+	activeToken  string // the file of a token that may read the namespace
+	revokedToken string // the file of a token that could
+}
+
+// writeSample stores a sample with the dsvctl in bin.
+func writeSample(t *testing.T, s site, bin, namespace string) sample {
+	t.Helper()
+	written := sample{namespace: namespace, values: map[string][]string{}}
+	put := func(key string, values ...string) string {
+		t.Helper()
+		path := namespace + key
+		for _, value := range values {
+			_, err := s.ctl(t, bin, value, "secret", "put", path, "-", "--exact", "--allow-empty")
+			must(t, err)
+		}
+		written.values[path] = append(written.values[path], values...)
+		return path
+	}
+	large := make([]byte, 300<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
+
+	put(":PLAIN", "one", "two\n", "three")
+	put("/below:ODD", "", "\x00\xff\r\n", string(large))
+
+	path := put(":DELETED", "gone")
+	s.mustCtl(t, bin, "secret", "delete", path)
+	written.deleted = append(written.deleted, path)
+
+	path = put(":UNDELETED", "back")
+	s.mustCtl(t, bin, "secret", "delete", path)
+	s.mustCtl(t, bin, "secret", "undelete", path)
+
+	path = put(":PARTLY", "leaked", "kept")
+	s.mustCtl(t, bin, "secret", "destroy", path, "--versions", "1", "--yes")
+	written.values[path][0] = destroyed
+
+	path = put("/below:WHOLLY", "leaked")
+	s.mustCtl(t, bin, "secret", "destroy", path, "--all", "--yes")
+	written.values[path][0] = destroyed
+	written.deleted = append(written.deleted, path)
+
+	createToken := func(name string) string {
+		t.Helper()
+		file := filepath.Join(t.TempDir(), name)
+		s.mustCtl(t, bin, "token", "create", "--name", namespace+"-"+name, "--prefix", namespace,
+			"--verb", "read,list", "--ttl", "30d", "--out", file)
+		return file
+	}
+	written.activeToken = createToken("active")
+	written.revokedToken = createToken("revoked")
+	s.mustCtl(t, bin, "token", "revoke", tokenID(t, s, namespace+"-revoked"))
+	return written
+}
+
+func tokenID(t *testing.T, s site, name string) string {
+	t.Helper()
+	tokens, err := s.client(t, s.lay.Token(), s.endpoints...).ListTokens(t.Context())
+	must(t, err)
+	i := slices.IndexFunc(tokens, func(token dsv.Token) bool { return token.Name == name })
+	if i < 0 {
+		t.Fatalf("there is no token %s", name)
+	}
+	return tokens[i].ID
+}
+
+// check fails the test unless all has the sample's values and deletions, and the site honours the sample's tokens.
+func (written sample) check(t *testing.T, s site, all content) {
+	t.Helper()
+	for path, values := range written.values {
+		var want []string
+		for _, value := range values {
+			want = append(want, fingerprint(value))
+		}
+		got := all.Secrets[path]
+		if !slices.Equal(got.Values, want) || got.Listed.Deleted != slices.Contains(written.deleted, path) {
+			t.Errorf("%s is %+v, want the values %q", path, got, want)
+		}
+	}
+
+	path, err := dsv.ParsePath(written.namespace, "PLAIN")
+	must(t, err)
+	active := s.client(t, written.activeToken, s.endpoints...)
+	if _, err := active.Get(t.Context(), path, nil); err != nil {
+		t.Errorf("the active token cannot read: %v", err)
+	}
+	if _, err := active.Delete(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindDenied {
+		t.Errorf("the active token may not delete, and gets: %v", err)
+	}
+	revoked := s.client(t, written.revokedToken, s.endpoints...)
+	if _, err := revoked.Get(t.Context(), path, nil); dsv.KindOf(err) != dsv.KindUnauthenticated {
+		t.Errorf("the revoked token gets: %v", err)
+	}
+}
+
+// expectContent fails the test unless each node of the site has exactly the content want, with the given samples.
+func expectContent(t *testing.T, s site, want content, samples ...sample) {
+	t.Helper()
+	for _, endpoint := range s.endpoints {
+		got := readContent(t, s.client(t, s.lay.Token(), endpoint))
+		if diff := want.diff(got); diff != "" {
+			t.Fatalf("%s has other content (-old +new):\n%s", endpoint, diff)
+		}
+	}
+	for _, written := range samples {
+		written.check(t, s, want)
+	}
+}
+
+// content reads everything through the first node.
+func (s site) content(t *testing.T) content {
+	t.Helper()
+	return readContent(t, s.client(t, s.lay.Token(), s.endpoints[0]))
+}

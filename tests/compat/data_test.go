@@ -1,0 +1,305 @@
+package compat
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/people"
+	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/compat/release"
+)
+
+// custodians are enough of the default key custodians to unseal a node.
+var custodians = []string{"person-1", "person-3"}
+
+// oldCluster is a cluster that the programs of a release have created and filled.
+type oldCluster struct {
+	*cluster.Cluster
+	site    site
+	bin     string
+	samples []sample
+	content content
+	backups []string // of n1 and n2 incremental, of n3 full; it takes all three to read a secret
+}
+
+func TestData(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	for _, r := range release.Supported {
+		t.Run(r.Name, func(t *testing.T) {
+			old := startOldCluster(t, r.Bin(t))
+			t.Run("upgrade in place", func(t *testing.T) {
+				t.Parallel()
+				old.upgrade(t)
+			})
+			t.Run("restore backups", func(t *testing.T) {
+				t.Parallel()
+				old.restore(t)
+			})
+		})
+	}
+}
+
+func TestDevDirectory(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	for _, r := range release.Supported {
+		t.Run(r.Name, func(t *testing.T) {
+			dir := t.TempDir()
+			s, stop := startDev(t, r.Bin(t), dir)
+			written := writeSample(t, s, r.Bin(t), "dev")
+			want := s.content(t)
+			stop()
+
+			bin := release.Tree.Bin(t)
+			s, stop = startDev(t, bin, dir)
+			expectContent(t, s, want, written)
+
+			// The cluster takes writes, and the comparison notices even a change that only adds an interval.
+			s.mustCtl(t, bin, "secret", "delete", "dev:PLAIN")
+			s.mustCtl(t, bin, "secret", "undelete", "dev:PLAIN")
+			if want.diff(s.content(t)) == "" {
+				t.Error("the comparison does not notice a new interval")
+			}
+			stop()
+		})
+	}
+}
+
+func startOldCluster(t *testing.T, bin string) *oldCluster {
+	t.Helper()
+	old := &oldCluster{bin: bin}
+	old.Cluster, old.site = startCluster(t, cluster.Options{Bin: bin})
+	folders := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+
+	old.samples = append(old.samples, writeSample(t, old.site, bin, "first"))
+	old.settle(t)
+	old.backUp(t, 0, folders[0])
+	old.backUp(t, 1, folders[1])
+
+	old.samples = append(old.samples, writeSample(t, old.site, bin, "second"))
+	old.content = old.site.content(t)
+	old.settle(t)
+	for i, folder := range folders {
+		old.backups = append(old.backups, old.backUp(t, i, folder))
+	}
+	return old
+}
+
+// backUp stores a backup of node i with the old dsvctl, and returns its file. The backup is incremental if the
+// folder has a full one.
+func (old *oldCluster) backUp(t *testing.T, i int, folder string) string {
+	t.Helper()
+	out := old.site.mustCtl(t, old.bin, "backup", string(old.NodeID(i)), "--incremental", "--out", folder,
+		"--cluster", old.Layout().PeopleCluster())
+	return strings.TrimSpace(out)
+}
+
+// settle waits until every node is healthy and has all its shards. It returns the ID of each node's store.
+func (old *oldCluster) settle(t *testing.T) []string {
+	t.Helper()
+	stores := make([]string, old.Nodes())
+	for i, endpoint := range old.Endpoints() {
+		c := old.site.client(t, old.Layout().Token(), endpoint)
+		eventually(t, func() error {
+			status, err := c.Status(t.Context())
+			if err != nil {
+				return err
+			}
+			self := status.Members[0]
+			if status.State != dsv.Healthy || self.Holes > 0 || self.Lag > 0 {
+				return fmt.Errorf("%s is %s (%q): %+v", status.Node, status.State, status.Why, self)
+			}
+			stores[i] = status.Store
+			return nil
+		})
+	}
+	return stores
+}
+
+// upgrade ends every process, and starts the tree's programs on the same files. The keepers lose their shares, so
+// the root keys must come from the custodians' old key files.
+func (old *oldCluster) upgrade(t *testing.T) {
+	bin := release.Tree.Bin(t)
+	s := old.site
+	stores := old.settle(t)
+	oldMetrics := parseMetrics(scrape(t, old.Cluster))
+
+	const closedCleanly = 2 // The other nodes are killed.
+	for i := range closedCleanly {
+		must(t, old.Node(i).Stop())
+	}
+	must(t, old.Off())
+	for i := range old.Nodes() {
+		_, err := os.Stat(filepath.Join(old.DataDir(i), "store", "CLEAN"))
+		if (err == nil) != (i < closedCleanly) {
+			t.Fatalf("the store of %s is not in the state that this test needs: %v", old.NodeID(i), err)
+		}
+		old.Node(i).Use(bin)
+	}
+	for i := range old.Keepers() {
+		old.Keeper(i).Use(bin)
+	}
+	old.Broker().Use(bin)
+
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	must(t, old.On(ctx))
+	for _, name := range custodians {
+		eventually(t, func() error {
+			_, err := s.ctl(t, bin, "", "unseal", old.Layout().PersonKey(name))
+			return err
+		})
+	}
+	must(t, old.WaitAll(ctx))
+	// A store takes a new ID after a kill, and only then.
+	if diff := cmp.Diff(stores[:closedCleanly], old.settle(t)[:closedCleanly]); diff != "" {
+		t.Errorf("the clean close of a store was not recognized (-old +new):\n%s", diff)
+	}
+	expectContent(t, s, old.content, old.samples...)
+	if strings.Count(scrape(t, old.Cluster), "\ndsv_shard_repairs_total 0\n") != old.Nodes() {
+		t.Error("a node has repaired shards, so its store did not open whole")
+	}
+
+	t.Run("init finds the cluster directory complete", func(t *testing.T) {
+		out := s.mustCtl(t, bin, "init", "--dir", old.Layout().Dir)
+		if regexp.MustCompile(`(?m)^made `).MatchString(out) {
+			t.Errorf("init has replaced files:\n%s", out)
+		}
+	})
+	t.Run("the old dsvctl works", func(t *testing.T) {
+		written := writeSample(t, s, old.bin, "third")
+		written.check(t, s, s.content(t))
+		old.settle(t)
+		s.mustCtl(t, old.bin, "backup", "verify", old.backUp(t, 0, t.TempDir()), "--cluster", old.Layout().PeopleCluster())
+	})
+	t.Run("both dsvctl answer alike", func(t *testing.T) {
+		compareAnswers(t, s, old.bin, bin)
+	})
+	t.Run("metrics", func(t *testing.T) {
+		// The new nodes have served the same requests as the old ones by now.
+		if !oldMetrics["dsv_http_request_duration_seconds_count has the label route"] {
+			t.Fatalf("the old metrics were not understood: %v", oldMetrics)
+		}
+		report(t, oldMetrics.without(parseMetrics(scrape(t, old.Cluster))))
+	})
+}
+
+// compareAnswers checks that scripts get the same exit codes from both programs, and every JSON field of the old one.
+func compareAnswers(t *testing.T, s site, oldBin, newBin string) {
+	for _, command := range []string{
+		"status",
+		"ns list",
+		"token list",
+		"shards first:PLAIN",
+		"secret list -n first --deleted",
+		"secret get first:PLAIN --version 2",
+		"secret history first:UNDELETED",
+		"secret history first:PARTLY",
+		"secret get first:MISSING",
+		"secret get first:DELETED",
+		"secret get first:PARTLY --version 1",
+		"secret create first:PLAIN -",
+		"secret put first:PLAIN - --if-version 1",
+		"secret get first:PLAIN --no-such-flag",
+	} {
+		args := append(strings.Fields(command), "-o", "json")
+		oldOut, oldErr := s.ctl(t, oldBin, "value", args...)
+		newOut, newErr := s.ctl(t, newBin, "value", args...)
+		if exitCode(t, oldErr) != exitCode(t, newErr) {
+			t.Errorf("the exit code of %s has changed:\nold: %v\nnew: %v", command, oldErr, newErr)
+		}
+		if oldErr == nil && newErr == nil {
+			report(t, jsonFields(t, command, oldOut).without(jsonFields(t, command, newOut)))
+		}
+	}
+}
+
+// jsonFields returns the path and type of each value in the JSON output of a command.
+func jsonFields(t *testing.T, command, text string) facts {
+	t.Helper()
+	var root any
+	must(t, json.Unmarshal([]byte(text), &root))
+	fields := facts{}
+	var add func(path string, value any)
+	add = func(path string, value any) {
+		fields[fmt.Sprintf("%s: %s is a %T", command, path, value)] = true
+		for name, field := range asObject(value) {
+			add(path+"."+name, field)
+		}
+		elements, _ := value.([]any)
+		for _, element := range elements {
+			add(path+"[]", element)
+		}
+	}
+	add("", root)
+	return fields
+}
+
+func TestOutputComparisonCanFail(t *testing.T) {
+	before := jsonFields(t, "list", `{"names": [{"key": "A", "version": 1}]}`)
+	breaks := before.without(jsonFields(t, "list", `{"names": [{"name": "A", "version": "1"}]}`))
+	expectBreak(t, breaks, ".names[].key is a string")
+	expectBreak(t, breaks, ".names[].version is a float64")
+}
+
+// restore makes a new cluster with the tree's programs, from the old backups, custodians' keys and operator key.
+func (old *oldCluster) restore(t *testing.T) {
+	bin := release.Tree.Bin(t)
+	lay := old.Layout()
+	for i, file := range old.backups {
+		old.site.mustCtl(t, bin, "backup", "verify", file, "--cluster", lay.PeopleCluster())
+		// Only a full backup is usable without the other files of its folder.
+		alone := filepath.Join(t.TempDir(), filepath.Base(file))
+		must(t, os.Link(file, alone))
+		_, err := old.site.ctl(t, bin, "", "backup", "verify", alone, "--cluster", lay.PeopleCluster())
+		if (err == nil) != (i == 2) {
+			t.Fatalf("%s is not the kind of backup that this test needs: %v", file, err)
+		}
+	}
+
+	key, err := people.ReadKey(lay.PersonKey(custodians[0]))
+	must(t, err)
+	c, s := startCluster(t, cluster.Options{Bin: bin, Restore: old.backups, Init: []string{"--fingerprint", key.Cluster.ID}})
+	unsealed := regexp.MustCompile(`(?m)^n[123] .*( given |has its root key)`)
+	for _, name := range custodians {
+		eventually(t, func() error {
+			// The exit code also tells of n4 and n5, which are new and have other custodians.
+			table, err := s.ctl(t, bin, "", "unseal", lay.PersonKey(name), "--cluster", c.Layout().PeopleCluster())
+			if len(unsealed.FindAllString(table, -1)) < len(old.backups) {
+				return errors.Join(errors.New(table), err)
+			}
+			return nil
+		})
+	}
+
+	var tokenIDs []string
+	for _, token := range old.content.Tokens {
+		tokenIDs = append(tokenIDs, token.ID)
+	}
+	// The command fails while a node still reads its backup.
+	eventually(t, func() error {
+		_, err := s.ctl(t, bin, "", "log", "rebuild", "--dir", c.Layout().Dir, "--with", lay.OperatorKey(2),
+			"--keep-token", strings.Join(tokenIDs, ","))
+		return err
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	defer cancel()
+	must(t, c.WaitAll(ctx))
+
+	// A restore adds tokens of its own.
+	want := content{Secrets: old.content.Secrets, Tokens: s.content(t).Tokens}
+	maps.Copy(want.Tokens, old.content.Tokens)
+	expectContent(t, s, want, old.samples...)
+}

@@ -1,0 +1,15 @@
+// Package compat guards two promises against every release in release.Supported: programs keep working, and data
+// keeps opening. `make test-compat` runs it, together with tests/upgrade, where old and new nodes serve side by side.
+//
+//	goapi_test.go     the exported Go API of dsv and client
+//	gomoves_test.go   the members of Go types that have moved, and left an alias
+//	openapi_test.go   routes, parameters, headers and JSON fields
+//	commands_test.go  commands and flags of dsvctl and dsvnode
+//	keys_test.go      keys of dsv.yaml, of the topology and of dsvctl's file; environment variables
+//	metrics_test.go   metric names and labels
+//	data_test.go      stores, backups, key files and the directory of `dsvnode dev`; the old dsvctl on new nodes
+//	legacy_test.go    directories of release.Legacy, which are refused and left untouched
+//
+// The names of release.Legacy are guarded too, except for the breaks that breaks_test.go lists. A supported release
+// has no such list: if a test here fails, restore what is missing.
+package compat

@@ -1,0 +1,181 @@
+package compat
+
+import (
+	"fmt"
+	"go/ast"
+	"go/types"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/compat/release"
+)
+
+func TestConfigurationKeys(t *testing.T) {
+	compareReleases(t, "configuration", func(t *testing.T, old *release.Release) []string {
+		return refusedKeys(t, oneKeyFiles(t, old, "config.Config", "node.Config"), readConfiguration)
+	})
+}
+
+func TestTopologyKeys(t *testing.T) {
+	compareReleases(t, "topology", func(t *testing.T, old *release.Release) []string {
+		return refusedKeys(t, oneKeyFiles(t, old, "setup.Topology"), readTopology)
+	})
+}
+
+// The file of dsvctl is read in package main, which no test can import, so this compares the declared keys.
+func TestDsvctlKeys(t *testing.T) {
+	compareReleases(t, "dsvctl keys", func(t *testing.T, old *release.Release) []string {
+		return dsvctlKeys(t, old).without(dsvctlKeys(t, release.Tree))
+	})
+}
+
+const variablePattern = `(DSV|SPIKE|SPIFFE)_[A-Z_]+`
+
+func TestEnvironmentVariables(t *testing.T) {
+	compareReleases(t, "variables", func(t *testing.T, old *release.Release) []string {
+		return literals(t, old, variablePattern).without(literals(t, release.Tree, variablePattern))
+	})
+}
+
+func TestKeyComparisonCanFail(t *testing.T) {
+	files := []string{"{api: {gone: 1}}", "{members: [{gone: text}]}", "{api: {drain: true}}"}
+	breaks := refusedKeys(t, files, readConfiguration)
+	expectBreak(t, breaks, "api.gone: is no key")
+	expectBreak(t, breaks, "members[0].gone: is no key")
+	expectBreak(t, breaks, "api.drain: must be a duration")
+
+	breaks = refusedKeys(t, []string{"{gone: 1}", "{nodes: text}"}, readTopology)
+	expectBreak(t, breaks, "gone: is no key")
+	expectBreak(t, breaks, "nodes: must be a list")
+}
+
+// a7c61bb1 had lost a variable and a metric of 4b0478b.
+func TestLiteralComparisonCanFail(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	for pattern, lost := range map[string]string{variablePattern: "DSV_CERT", metricPattern: "dsv_http_refused_total"} {
+		expectBreak(t, literals(t, release.Legacy, pattern).without(literals(t, release.Supported[0], pattern)), lost)
+	}
+}
+
+func readConfiguration(path string) error {
+	_, err := config.Load(path, nil)
+	return err
+}
+
+func readTopology(path string) error {
+	_, err := setup.LoadTopology(path)
+	return err
+}
+
+// refusedKeys returns the faults of the given files that say that a key is unknown or has another type. Each file
+// has other faults too, because it lacks the required keys.
+func refusedKeys(t *testing.T, files []string, read func(path string) error) []string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file.yaml")
+	var breaks []string
+	for _, text := range files {
+		must(t, os.WriteFile(path, []byte(text), 0o600))
+		err := read(path)
+		if err == nil || len(dsv.AsError(err).Faults) == 0 {
+			t.Fatalf("%s gives no list of faults: %v", text, err)
+		}
+		for _, fault := range dsv.AsError(err).Faults {
+			if strings.HasPrefix(fault.Detail, "is no key") || strings.HasPrefix(fault.Detail, "must be ") {
+				breaks = append(breaks, fault.Name+": "+fault.Detail)
+			}
+		}
+	}
+	return breaks
+}
+
+// oneKeyFiles returns a YAML text for each key of a release's file, which sets only that key, to a value of its
+// type. rootTypes are the names that the file's Go type has had.
+func oneKeyFiles(t *testing.T, r *release.Release, rootTypes ...string) []string {
+	t.Helper()
+	structs := structTypes(t, r)
+	i := slices.IndexFunc(rootTypes, func(name string) bool { return structs[name] != nil })
+	if i < 0 {
+		t.Fatalf("%s has none of the types %q", r.Name, rootTypes)
+	}
+	files := sampleValues(t, structs, "", rootTypes[i])
+	if len(files) < 10 {
+		t.Fatalf("the type %s of %s was not understood: %q", rootTypes[i], r.Name, files)
+	}
+	return files
+}
+
+// scalarSamples has a YAML value for each Go type that is neither a struct nor a slice, by its unqualified name.
+var scalarSamples = map[string]string{
+	"string":   "text",
+	"NodeID":   "text",
+	"int":      "1",
+	"bool":     "true",
+	"Duration": "1s",
+	"Size":     "1MiB",
+}
+
+// sampleValues returns YAML values of a type as package pkg spells it: one value for each key below the type.
+func sampleValues(t *testing.T, structs map[string]*ast.StructType, pkg, typeName string) []string {
+	t.Helper()
+	var values []string
+	if element, ok := strings.CutPrefix(typeName, "[]"); ok {
+		for _, value := range sampleValues(t, structs, pkg, element) {
+			values = append(values, "["+value+"]")
+		}
+		return values
+	}
+	if qualifier, name, ok := strings.Cut(typeName, "."); ok {
+		return sampleValues(t, structs, qualifier, name)
+	}
+	if value, ok := scalarSamples[typeName]; ok {
+		return []string{value}
+	}
+	block := structs[pkg+"."+typeName]
+	if block == nil {
+		t.Fatalf("add a value of type %s.%s to scalarSamples", pkg, typeName)
+	}
+	for _, field := range block.Fields.List {
+		key := yamlKey(field)
+		if key == "" {
+			continue
+		}
+		for _, value := range sampleValues(t, structs, pkg, types.ExprString(field.Type)) {
+			values = append(values, fmt.Sprintf("{%s: %s}", key, value))
+		}
+	}
+	return values
+}
+
+// yamlKey returns the key in the tag of a field, or "" if it has none.
+func yamlKey(field *ast.Field) string {
+	if field.Tag == nil {
+		return ""
+	}
+	key, _, _ := strings.Cut(reflect.StructTag(strings.Trim(field.Tag.Value, "`")).Get("yaml"), ",")
+	return strings.TrimPrefix(key, "-")
+}
+
+// dsvctlKeys returns the YAML keys that the programs declare in package main. Only dsvctl has any.
+func dsvctlKeys(t *testing.T, r *release.Release) facts {
+	t.Helper()
+	keys := facts{}
+	for name, block := range structTypes(t, r) {
+		for _, field := range block.Fields.List {
+			if strings.HasPrefix(name, "main.") && yamlKey(field) != "" {
+				keys[yamlKey(field)] = true
+			}
+		}
+	}
+	if len(keys) == 0 {
+		t.Fatalf("the keys of dsvctl's file were not found in %s", r.Name)
+	}
+	return keys
+}

@@ -1,0 +1,98 @@
+package compat
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/configtest"
+)
+
+// TestLegacyFixture runs the programs on a few files that release.Legacy wrote.
+func TestLegacyFixture(t *testing.T) {
+	release.Require(t)
+	t.Parallel()
+	expectRefusals(t, configtest.OldDirectory(t))
+}
+
+// TestLegacyDirectories has the real programs of release.Legacy write the directories, and read them afterwards.
+func TestLegacyDirectories(t *testing.T) {
+	release.Require(t)
+	if os.Getenv("DSV_TEST_LONG") != "1" {
+		t.Skip("this test builds release 4b0478b: set DSV_TEST_LONG=1 as well")
+	}
+	t.Parallel()
+	oldBin := release.Legacy.Bin(t)
+	oldCtl := func(stdin string, args ...string) string {
+		t.Helper()
+		cmd := exec.CommandContext(t.Context(), filepath.Join(oldBin, "dsvctl"), args...)
+		cmd.Env = []string{}
+		out, err := run(cmd, stdin)
+		must(t, err)
+		return out
+	}
+	secretCommand := func(s site, args ...string) []string {
+		return append([]string{"secret", "--addr", strings.Join(s.endpoints, ","), "--ca", s.lay.CACert(),
+			"--token-file", filepath.Join(s.lay.Dir, "operator.token"), "-n", "dev"}, args...)
+	}
+
+	devDir := t.TempDir()
+	s, stop := startDev(t, oldBin, devDir)
+	oldCtl("one", secretCommand(s, "put", "KEY", "-")...)
+	oldCtl("two", secretCommand(s, "put", "KEY", "-")...)
+	stop()
+	expectRefusals(t, devDir)
+
+	s, stop = startDev(t, oldBin, devDir)
+	got := oldCtl("", secretCommand(s, "get", "KEY", "--version", "1")...)
+	if got != "one" {
+		t.Errorf("the old programs now read %q", got)
+	}
+	stop()
+
+	initDir := t.TempDir()
+	oldCtl("", "init", "--offline", "--dir", initDir, "--file", s.lay.Topology())
+	expectRefusals(t, initDir)
+}
+
+// expectRefusals runs each command that could write to an old cluster directory, whose addresses are all on loopback.
+func expectRefusals(t *testing.T, dir string) {
+	t.Helper()
+	bin := release.Tree.Bin(t)
+	operatorKey := filepath.Join(t.TempDir(), "new", "operator-1.key")
+	newInit := exec.Command(filepath.Join(bin, "dsvctl"), "init", "--offline", "--dir", filepath.Dir(operatorKey),
+		"--file", filepath.Join(dir, "cluster.yaml"))
+	_, err := run(newInit, "")
+	must(t, err)
+
+	for _, command := range []string{
+		"dsvnode dev --dir OLD",
+		"dsvnode serve --config OLD/nodes/n1/dsv.yaml --check",
+		"dsvnode serve --config OLD/nodes/n1/dsv.yaml",
+		"dsvnode bootstrap --config OLD/nodes/n1/dsv.yaml",
+		"dsvnode broker --plaintext --data-dir OLD/broker-data",
+		"dsvctl init --dir OLD",
+		"dsvctl init --dir OLD --offline --file OLD/cluster.yaml",
+		"dsvctl certs renew --dir OLD",
+		"dsvctl people set 2/3 --dir OLD",
+		"dsvctl log rebuild --dir OLD --with KEY",
+		"dsvctl member remove n5 --dir OLD --with KEY",
+	} {
+		t.Run(command, func(t *testing.T) {
+			words := strings.Fields(command)
+			for i, word := range words {
+				words[i] = strings.NewReplacer("OLD", dir, "KEY", operatorKey).Replace(word)
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), limit)
+			defer cancel()
+			configtest.RefusesOld(t, dir, func() error {
+				_, err := run(exec.CommandContext(ctx, filepath.Join(bin, words[0]), words[1:]...), "")
+				return err
+			})
+		})
+	}
+}

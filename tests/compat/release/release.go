@@ -1,0 +1,192 @@
+// Package release gives tests the sources and programs of earlier releases of DSV, and those of the working tree.
+//
+// A release is unpacked from the git history and built once, in the ignored folder .build/releases/NAME. Several
+// test processes may ask for it at the same time.
+package release
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+)
+
+// Supported lists the releases whose programs must keep working and whose data must keep opening, oldest first.
+// Add an entry for each new release. Never change or remove one.
+var Supported = []*Release{
+	{Name: "a7c61bb1", commit: "a7c61bb1f844eed1b40f274e51517f20e98cfbb4"},
+}
+
+// Legacy is the release before the supported ones. Most of its names still work, and its data does not open.
+var Legacy = &Release{Name: "4b0478b", commit: "4b0478bd6ea563a26e9bf3716a0fbd3771f42a9a"}
+
+// Tree is the working tree.
+var Tree = &Release{Name: "tree"}
+
+// Release is one version of DSV.
+type Release struct {
+	// Name is the short revision, and the name of the release's folder.
+	Name string
+
+	commit string // empty for Tree
+	built  sync.Once
+	err    error // of the build
+}
+
+// Require skips the test unless DSV_TEST_COMPAT is 1. With that setting, a missing history fails the test.
+func Require(t *testing.T) {
+	t.Helper()
+	if os.Getenv("DSV_TEST_COMPAT") != "1" {
+		t.Skip("this test builds earlier releases from the git history: run make test-compat")
+	}
+}
+
+var root = sync.OnceValues(func() (string, error) {
+	out, err := output(exec.Command("go", "env", "GOMOD"))
+	return filepath.Dir(strings.TrimSpace(out)), err
+})
+
+// Root returns the root folder of the working tree.
+func Root(t *testing.T) string {
+	t.Helper()
+	dir, err := root()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// Locked calls use with the folder .build/releases/NAME, while no other test or process has that folder.
+func Locked(t *testing.T, name string, use func(dir string) error) error {
+	t.Helper()
+	dir := folder(t, name)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	return use(dir)
+}
+
+func folder(t *testing.T, name string) string {
+	t.Helper()
+	return filepath.Join(Root(t), ".build", "releases", name)
+}
+
+// Source returns the root folder of the release's sources.
+func (r *Release) Source(t *testing.T) string {
+	t.Helper()
+	if r == Tree {
+		return Root(t)
+	}
+	source := filepath.Join(folder(t, r.Name), "src")
+	err := r.createOnce(t, source, func(partial string) error {
+		archive := filepath.Join(partial, "release.tar")
+		if _, err := output(exec.Command("git", "-C", Root(t), "archive", "-o", archive, r.commit)); err != nil {
+			return fmt.Errorf("this test needs the git history; in a shallow clone, run git fetch --unshallow: %w", err)
+		}
+		if _, err := output(exec.Command("tar", "-xf", archive, "-C", partial)); err != nil {
+			return err
+		}
+		return os.Remove(archive)
+	})
+	if err != nil {
+		t.Fatalf("the sources of %s: %v", r.Name, err)
+	}
+	return source
+}
+
+// Bin returns the folder of the release's dsvnode and dsvctl.
+func (r *Release) Bin(t *testing.T) string {
+	t.Helper()
+	source := r.Source(t)
+	bin := filepath.Join(folder(t, r.Name), "bin")
+	build := func(into string) error {
+		cmd := exec.Command("go", "build", "-buildvcs=false", "-o", into+"/", "./cmd/...")
+		cmd.Dir = source
+		if r != Tree {
+			UseOwnModule(cmd)
+		}
+		_, err := output(cmd)
+		return err
+	}
+	r.built.Do(func() {
+		if r == Tree {
+			// The go command leaves programs alone that are up to date.
+			r.err = Locked(t, r.Name, func(string) error { return build(bin) })
+		} else {
+			r.err = r.createOnce(t, bin, build)
+		}
+	})
+	if r.err != nil {
+		t.Fatalf("the programs of %s: %v", r.Name, r.err)
+	}
+	return bin
+}
+
+// createOnce makes sure that the folder dir exists. If it does not, fill writes its content under another name, so
+// that an interrupted run leaves nothing that looks complete.
+func (r *Release) createOnce(t *testing.T, dir string, fill func(partial string) error) error {
+	t.Helper()
+	if _, err := os.Stat(dir); err == nil {
+		return nil
+	}
+	return Locked(t, r.Name, func(string) error {
+		if _, err := os.Stat(dir); err == nil {
+			return nil // Another process was faster.
+		}
+		partial := dir + ".partial"
+		if err := os.RemoveAll(partial); err != nil {
+			return err
+		}
+		if err := os.Mkdir(partial, 0o755); err != nil {
+			return err
+		}
+		if err := fill(partial); err != nil {
+			return err
+		}
+		return os.Rename(partial, dir)
+	})
+}
+
+// Run runs a tool in the root folder of the release's sources, and returns its standard output. The tool sees the
+// release's own go.mod.
+func (r *Release) Run(t *testing.T, name string, args ...string) string {
+	t.Helper()
+	cmd := exec.Command(name, args...)
+	cmd.Dir = r.Source(t)
+	UseOwnModule(cmd)
+	out, err := output(cmd)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+// UseOwnModule makes a go command read the go.mod of its folder. The GOFLAGS of make name another one, which has
+// the tree's patched Badger.
+func UseOwnModule(cmd *exec.Cmd) {
+	cmd.Env = append(cmd.Environ(), "GOFLAGS=-buildvcs=false", "GOWORK=off")
+}
+
+// output returns the standard output of cmd. An error includes the standard error.
+func output(cmd *exec.Cmd) (string, error) {
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", cmd, err, &stderr)
+	}
+	return string(out), nil
+}
