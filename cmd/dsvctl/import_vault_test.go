@@ -295,3 +295,17 @@ func TestVaultImportObeysRetryAfter(t *testing.T) {
 		})
 	}
 }
+
+func TestVaultImportDoesNotWaitForAWrongAddress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		f := &fakeVault{before: func(w http.ResponseWriter, _ *http.Request) bool {
+			w.(*httptest.ResponseRecorder).Code = 0
+			return true
+		}}
+		_, _, err := f.importApp(t)
+		if dsv.KindOf(err) != dsv.KindUnavailable || time.Since(began) > vaultFirstContact {
+			t.Errorf("%v after %v", err, time.Since(began))
+		}
+	})
+}

@@ -19,6 +19,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -31,6 +32,9 @@ const (
 	// a leader election, and the second a rate limit whose interval is a minute.
 	vaultPatience          = 30 * time.Second
 	vaultRateLimitPatience = 90 * time.Second
+
+	// vaultFirstContact replaces vaultPatience while no server has answered: the address is probably wrong.
+	vaultFirstContact = 3 * time.Second
 
 	vaultFirstPause   = 200 * time.Millisecond
 	vaultLongestPause = 4 * time.Second
@@ -45,9 +49,10 @@ type vaultClient struct {
 	token     string
 	namespace string
 	transport http.RoundTripper
-	patience  time.Duration // replaces both default limits if it is not 0
+	patience  time.Duration // replaces the default limits if it is not 0
 	note      func(format string, list ...any)
 
+	answered    atomic.Bool // some server has, with whatever status
 	toldOfPause sync.Once
 	mu          sync.Mutex
 	succeededAt time.Time
@@ -137,6 +142,9 @@ func (v *vaultClient) stalledFor(began time.Time) time.Duration {
 func (v *vaultClient) patienceFor(answer vaultAnswer, retryAfter time.Duration) time.Duration {
 	if answer.status == http.StatusTooManyRequests || retryAfter > 0 {
 		return cmp.Or(v.patience, vaultRateLimitPatience)
+	}
+	if !v.answered.Load() {
+		return cmp.Or(v.patience, vaultFirstContact)
 	}
 	return cmp.Or(v.patience, vaultPatience)
 }
@@ -235,6 +243,7 @@ func (v *vaultClient) send(ctx context.Context, target string) (vaultAnswer, err
 		return vaultAnswer{}, &vaultUnreachable{err}
 	}
 	defer resp.Body.Close()
+	v.answered.Store(true)
 	body, err := io.ReadAll(io.LimitReader(resp.Body, vaultMaxAnswer))
 	if err != nil {
 		return vaultAnswer{}, &vaultUnreachable{err}
