@@ -154,6 +154,7 @@ func (n *Node) openCoordinator(o *opened) {
 		Replica:       o.rep,
 		Peers:         n.peers,
 		TriggerBuffer: n.cfg.Repair.TriggerBuffer,
+		Deadline:      n.cfg.Repair.Deadline,
 		Logger:        n.log,
 	})
 	o.coord = coordinator.New(coordinator.Config{

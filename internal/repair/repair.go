@@ -20,8 +20,9 @@ import (
 // Config of a repairer.
 type Config struct {
 	Replica       *replica.Replica
-	Peers         *peer.Peers // New sets its Remake
-	TriggerBuffer int         // see the package comment
+	Peers         *peer.Peers   // New sets its Remake
+	TriggerBuffer int           // see the package comment
+	Deadline      time.Duration // how long a read waits for the repair that it began; 0 is 50 ms
 	Logger        *slog.Logger
 }
 
@@ -42,7 +43,7 @@ type Repairer struct {
 }
 
 const (
-	readWait  = 50 * time.Millisecond // a read waits for lost shards, at most
+	readWait  = 50 * time.Millisecond // the default of Config.Deadline
 	remakeFor = 10 * time.Second      // bounds the work for one page of shards
 	maxFirst  = 8
 	onItsWay  = 2 * time.Second  // after its COMMIT a missing shard may still arrive
@@ -75,7 +76,7 @@ func (r *Repairer) Unreadable() (n int64) {
 
 // Observe is told what holders said of their shards of the newest version, by rank, when a
 // read has its answer. If some are lost, all holders that did not show a good one make theirs
-// again. Observe waits until more than k are good, 50 ms at most.
+// again. Observe waits until more than k are good, but no longer than Config.Deadline.
 func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]state.ShardState) {
 	others, good := r.doubtful(v, states)
 	answers := make(chan error, len(others))
@@ -89,7 +90,7 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]s
 			return
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, readWait)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.cfg.Deadline, readWait))
 	defer cancel()
 	for range others {
 		if good > r.rep.Quorum().K {
