@@ -69,6 +69,7 @@ func expectRefusals(t *testing.T, dir string) {
 	_, err := run(newInit, "")
 	must(t, err)
 
+	var uses []func() error
 	for _, command := range []string{
 		"dsvnode dev --dir OLD",
 		"dsvnode serve --config OLD/nodes/n1/dsv.yaml --check",
@@ -82,17 +83,16 @@ func expectRefusals(t *testing.T, dir string) {
 		"dsvctl log rebuild --dir OLD --with KEY",
 		"dsvctl member remove n5 --dir OLD --with KEY",
 	} {
-		t.Run(command, func(t *testing.T) {
-			words := strings.Fields(command)
-			for i, word := range words {
-				words[i] = strings.NewReplacer("OLD", dir, "KEY", operatorKey).Replace(word)
-			}
+		words := strings.Fields(command)
+		for i, word := range words {
+			words[i] = strings.NewReplacer("OLD", dir, "KEY", operatorKey).Replace(word)
+		}
+		uses = append(uses, func() error {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
-			configtest.RefusesOld(t, dir, func() error {
-				_, err := run(exec.CommandContext(ctx, filepath.Join(bin, words[0]), words[1:]...), "")
-				return err
-			})
+			_, err := run(exec.CommandContext(ctx, filepath.Join(bin, words[0]), words[1:]...), "")
+			return err
 		})
 	}
+	configtest.RefusesOld(t, dir, uses...)
 }

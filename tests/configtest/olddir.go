@@ -33,18 +33,21 @@ func OldDirectory(t *testing.T) string {
 	return dir
 }
 
-// RefusesOld calls use, and fails the test unless use names dir's release and the runbook in its error, and leaves
-// everything below dir as it was.
-func RefusesOld(t *testing.T, dir string, use func() error) {
+// RefusesOld calls each of uses. It fails the test unless each returns an error that names dir's release and the
+// runbook, and everything below dir stays as it was.
+func RefusesOld(t *testing.T, dir string, uses ...func() error) {
 	t.Helper()
 	before := describeTree(t, dir)
-	err := use()
-	if err == nil {
-		t.Error("the old directory is accepted")
-	}
-	for _, phrase := range []string{"earlier release 4b0478b", "programs", "docs/runbooks/old-data-directory.md"} {
-		if err != nil && !strings.Contains(err.Error(), phrase) {
-			t.Errorf("the error lacks %q: %v", phrase, err)
+	for i, use := range uses {
+		err := use()
+		if err == nil {
+			t.Errorf("use %d accepts the old directory", i+1)
+			continue
+		}
+		for _, phrase := range []string{"earlier release 4b0478b", "programs", "docs/runbooks/old-data-directory.md"} {
+			if !strings.Contains(err.Error(), phrase) {
+				t.Errorf("the error lacks %q: %v", phrase, err)
+			}
 		}
 	}
 	if diff := cmp.Diff(before, describeTree(t, dir)); diff != "" {
