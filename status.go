@@ -100,10 +100,7 @@ type PartitionStatus struct {
 	Digest    string    `json:"digest"`
 	Diverged  string    `json:"diverged,omitempty"` // why it stopped
 
-	// Pending counts the undecided transactions in the log. It is always 0, because a
-	// transaction reaches the log only with its decision.
-	//
-	// Deprecated: [MemberStatus.Staged] counts the shards that wait for a decision.
+	// Pending counts the transactions that are staged on the node and not decided yet.
 	Pending int `json:"pending"`
 }
 
