@@ -129,7 +129,7 @@ type Command struct {
 // authorizeCommand is Authorize for a Command, which has a signature instead of a session.
 // Signed settings do not come here: every node verifies them when it applies the log.
 func (c *Coordinator) authorizeCommand(m Command) error {
-	store := c.rep.StoreID()
+	store := c.rep.Identity().ID()
 	return c.rep.VerifyAdmin(m.Author, func(key []byte) bool {
 		return proof.Verify(key, m.Signature, proof.Command, c.rep.ClusterID(), store[:], m.Connection, m.Text)
 	})

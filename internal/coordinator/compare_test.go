@@ -10,6 +10,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -34,7 +36,7 @@ func TestSpoiledRevocation(t *testing.T) {
 		if _, err := n.Coord.Authenticate(ctx, text); dsv.CodeOf(err) != dsv.CodeLogDiverged || n.Rep.Whole() {
 			t.Errorf("the revoked token gets %v, or the node counts as whole", err)
 		}
-		c.Must(c.Nodes[1].Rep.CheckPartitions()) // one node contradicts nobody
+		c.Must(c.Nodes[1].Rep.Health().Check(health.LogDamaged)) // one node contradicts nobody
 	})
 }
 
@@ -92,8 +94,8 @@ func TestSpoiledAndPadded(t *testing.T) {
 			for range pad {
 				c.Tick(0)
 			}
-			if c.Hear(1); n.Rep.Whole() || pad == 1 && !n.Rep.Outvoted(0) || !c.Nodes[1].Rep.Whole() {
-				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.Outvoted(0), c.Nodes[1].Rep.Whole())
+			if c.Hear(1); n.Rep.Whole() || pad == 1 && n.Rep.StopOf(0).Reason != replica.Outvoted || !c.Nodes[1].Rep.Whole() {
+				t.Errorf("%d more records: whole %v, outvoted %v; another node is whole: %v", pad, n.Rep.Whole(), n.Rep.StopOf(0).Reason == replica.Outvoted, c.Nodes[1].Rep.Whole())
 			}
 		})
 	}
@@ -114,7 +116,7 @@ func TestNotCurrentRightAfterHeal(t *testing.T) {
 		_, err = c.Nodes[1].Put(core.Path("app", "K"), "v")
 		c.Must(err)
 		time.Sleep(time.Minute)
-		n.Rep.HeardOf(nil)
+		n.Rep.Sync().Observe(nil)
 		for i := 1; i < 5; i++ {
 			c.Heal(0, i)
 		}
@@ -173,7 +175,7 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			n := c.Nodes[0]
 			w, err := n.Put(core.Path("app", "K"), "v")
 			c.Must(err)
-			if c.Hear(2); !n.Rep.Confirmed() {
+			if c.Hear(2); !n.Rep.Sync().Confirmed() {
 				t.Error("a healthy node is not confirmed")
 			}
 			c.Spoil("test.log", w.Position.Offset)
@@ -191,8 +193,8 @@ func TestNewStoresDoNotConfirmEachOther(t *testing.T) {
 			for range 300 { // so that the heads never meet
 				c.Tick(0)
 			}
-			if c.Hear(3); !apart && n.Rep.Whole() || n.Rep.Confirmed() {
-				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Whole(), n.Rep.Confirmed())
+			if c.Hear(3); !apart && n.Rep.Whole() || n.Rep.Sync().Confirmed() {
+				t.Errorf("apart %v: it has no shard, and is whole %v, confirmed %v", apart, n.Rep.Whole(), n.Rep.Sync().Confirmed())
 			}
 		})
 	}

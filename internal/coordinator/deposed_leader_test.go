@@ -61,7 +61,7 @@ func TestALiarAndADeposedLeaderLoseNoUpdate(t *testing.T) {
 		for range 15 { // the liar echoes the reader's positions
 			time.Sleep(time.Second)
 			honest, _ := n.Peers.Info(ctx, c.Nodes[1].ID)
-			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Positions()})
+			n.Tell(&wire.Info{SettingsStopped: true}, honest, &wire.Info{Positions: n.Rep.Sync().Positions()})
 		}
 		_, err := n.Put(path("K"), "old")
 		end()

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/wire"
@@ -39,7 +40,7 @@ func TestLogGone(t *testing.T) {
 				if _, err := send(n, dsv.OpPut, n.Session(), write("K", "w")); dsv.CodeOf(err) != dsv.CodeLogUnavailable {
 					t.Errorf("%s: a write: %v", when, err)
 				}
-				if err := n.Rep.Readable(); err != nil {
+				if err := n.Rep.Health().Check(health.PreventsServing); err != nil {
 					t.Errorf("%s: %v", when, err)
 				}
 			}
@@ -104,7 +105,7 @@ func TestDivergedPartition(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(time.Minute, func() error {
-					if n.Rep.Diverged(p) == "" {
+					if !n.Rep.StopOf(p).Stopped() {
 						return errors.New("not noticed")
 					}
 					return nil
@@ -156,7 +157,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 		})
 		for _, m := range c.Nodes[:4] {
 			c.Eventually(time.Minute, func() error {
-				if m.Rep.Diverged(0) == "" {
+				if !m.Rep.StopOf(0).Stopped() {
 					return errors.New("not noticed")
 				}
 				return nil
@@ -183,7 +184,7 @@ func TestShortLogProvesNothing(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.Damaged(0) {
+		if late.Tell(said, said, said); dsv.CodeOf(index()) != dsv.CodeLogDiverged || late.Rep.StopOf(0).Reason == replica.RecordsLost {
 			t.Error("it goes on, or says of itself what it only heard")
 		}
 	})
@@ -211,7 +212,7 @@ func TestLostRecordsWereReplaced(t *testing.T) {
 		}
 		for _, n := range c.Nodes {
 			c.Eventually(time.Minute, func() error {
-				if n.Rep.Diverged(0) == "" {
+				if !n.Rep.StopOf(0).Stopped() {
 					return errors.New("it reads on")
 				}
 				return nil
@@ -230,7 +231,7 @@ func TestDivergedSettings(t *testing.T) {
 		for _, when := range []string{"running", "restarted"} {
 			for _, n := range c.Nodes {
 				c.Eventually(time.Minute, func() error {
-					if n.Rep.Diverged(commitlog.Control) == "" {
+					if !n.Rep.StopOf(commitlog.Control).Stopped() {
 						return errors.New("not noticed")
 					}
 					return nil
@@ -290,7 +291,7 @@ func TestRevocationNamesStoppedSettings(t *testing.T) {
 		c.ResetLog(4) // the answer under way is lost
 		c.HealLog(4)
 		c.Eventually(time.Minute, func() error {
-			if c.Nodes[4].Rep.Diverged(commitlog.Control) == "" {
+			if !c.Nodes[4].Rep.StopOf(commitlog.Control).Stopped() {
 				return errors.New("n5 reads on")
 			}
 			return nil

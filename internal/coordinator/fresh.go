@@ -14,7 +14,7 @@ import (
 func (c *Coordinator) waitFresh(
 	ctx context.Context, p dsv.Partition, how dsv.Consistency, from *dsv.Position,
 ) (bool, error) {
-	if err := c.rep.Usable(p); err != nil {
+	if err := c.rep.Health().CanRead(p); err != nil {
 		return false, err
 	}
 	switch {
@@ -56,7 +56,7 @@ func (c *Coordinator) waitEnd(ctx context.Context, p dsv.Partition, ends map[dsv
 	if err := c.waitApplied(ctx, dsv.Position{Partition: p, Offset: end - 1}); err != nil {
 		return err
 	}
-	if c.rep.Ended(p) || c.rep.Behind(p) {
+	if c.rep.Ended(p) || c.rep.Sync().Behind(p) {
 		return replica.ErrLogSilent
 	}
 	return nil

@@ -139,7 +139,7 @@ func TestAKeepIsNoChange(t *testing.T) {
 		_, err = n.Coord.Write(t.Context(), n.Session(), path.NS, dsv.Op{Kind: dsv.OpDelete, Key: path.Key}, coordinator.Meta{})
 		c.Must(err)
 		n.Applied(0, keep.Commit())
-		if changes := n.Rep.RecentChanges(); changes[0].Live {
+		if changes := n.Rep.Info().GetChanges(); changes[0].Live {
 			t.Error(changes)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/core"
@@ -52,10 +53,10 @@ func TestCallerOfANodeThatLags(t *testing.T) {
 		for _, n := range c.Nodes[1:4] {
 			n.Crash()
 			n.Start()
-			c.Eventually(time.Minute, n.Rep.Ready)
+			c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.DelaysStart) })
 			n.Stop()
 			n.Start()
-			c.Eventually(time.Minute, n.Rep.Ready)
+			c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.DelaysStart) })
 		}
 		time.Sleep(3 * time.Second)
 		for _, how := range []dsv.ReadOptions{{}, {Consistency: dsv.Local}} {
@@ -151,8 +152,8 @@ func TestRepairAfterAFruitlessScan(t *testing.T) {
 		time.Sleep(75 * time.Second)
 		on.Store(false)
 		c.Nodes[3].Start()
-		began, holes := time.Now(), c.Nodes[4].Rep.Stats().Holes
-		for c.Nodes[4].Rep.Stats().Holes > 0 && time.Since(began) < 20*time.Minute {
+		began, holes := time.Now(), c.Nodes[4].Rep.Stats().Missing
+		for c.Nodes[4].Rep.Stats().Missing > 0 && time.Since(began) < 20*time.Minute {
 			time.Sleep(time.Second)
 		}
 		if d := time.Since(began); d > time.Minute {

@@ -56,7 +56,7 @@ func (c *Coordinator) Namespaces(ctx context.Context, s *Session, o dsv.ListOpti
 		ends = c.rep.Log().Ends(ctx)
 	}
 	for p := range dsv.Partition(c.rep.Partitions()) {
-		err := c.rep.Usable(p)
+		err := c.rep.Health().CanRead(p)
 		if err == nil && o.Consistency != dsv.Local {
 			err = c.waitEnd(ctx, p, ends)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/wire"
@@ -19,8 +20,7 @@ type memberList []dsv.MemberStatus
 
 func (m memberList) Members() []dsv.MemberStatus { return append(memberList(nil), m...) }
 func (memberList) Keepers() []dsv.KeeperStatus   { return nil }
-func (memberList) Alarms() []string              { return nil }
-func (memberList) Warnings() []string            { return nil }
+func (memberList) Findings() []*health.Finding   { return nil }
 func (memberList) Self() dsv.MemberStatus        { return dsv.MemberStatus{} }
 
 // firstOfFive returns a coordinator of n1 that knows of n2 to n5.

@@ -23,7 +23,7 @@ func (c *Coordinator) Operation(ctx context.Context, s *Session, t dsv.TxID) (ds
 	if int(t.Partition) >= c.rep.Partitions() {
 		return dsv.Outcome{}, dsv.Invalid("operation", "is not an operation id of this cluster")
 	}
-	if err := c.rep.Usable(t.Partition); err != nil {
+	if err := c.rep.Health().CanRead(t.Partition); err != nil {
 		return dsv.Outcome{}, err
 	}
 	st, err := c.lookupTx(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
@@ -118,7 +119,7 @@ func TestNewStoreMustKnowTheNext(t *testing.T) {
 				if !c.Nodes[i].Peers.Reachable(c.Nodes[j].ID) {
 					return errors.New("not connected")
 				}
-				return c.Nodes[i].Rep.Ready()
+				return c.Nodes[i].Rep.Health().Check(health.DelaysStart)
 			})
 		}
 		c.CutLog(2)
@@ -280,7 +281,7 @@ func TestAnOwnerLeavesDuringTheQuestion(t *testing.T) {
 		time.Sleep(10 * time.Millisecond) // it asks
 		c.Enforce(c.Config().Retire("n5"), 0)
 		time.Sleep(time.Second)
-		if o := asks.Rep.Owners()[0]; o.Applied <= at || o.Known >= at {
+		if o := asks.Rep.Info().GetOwners()[0]; o.Applied <= at || o.Known >= at {
 			t.Errorf("three stores do not know of the change at %d, and it counts as known: %v", at, o)
 		}
 	})

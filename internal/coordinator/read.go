@@ -92,7 +92,7 @@ const smallRead = 4 << 10
 // read answers a query. With an error that is a 404 or 410, the result has the position.
 func (c *Coordinator) read(ctx context.Context, q *query) (result, error) {
 	p := c.rep.PartitionOf(q.path.NS)
-	err := c.rep.Usable(p)
+	err := c.rep.Health().CanRead(p)
 	if err == nil && q.verb != auth.Read { // any node answers HEAD alone
 		err = c.rep.CheckIsolation()
 	}

@@ -2,11 +2,11 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -93,7 +93,7 @@ func (r *quorumRead) accept(reply peer.Reply) bool {
 			return true
 		}
 	}
-	r.behind = r.behind || reply.Err == nil || dsv.AsError(reply.Err).Detail == auth.ErrOtherStore.Detail
+	r.behind = r.behind || reply.Err == nil || errors.Is(reply.Err, peer.ErrOtherStore)
 	if r.failed == nil || isDenial(reply.Err) {
 		r.failed = reply.Err
 	}

@@ -59,7 +59,7 @@ func (c *Coordinator) repeat(
 	ctx context.Context, s *Session, req *txn.Request, first dsv.TxID,
 ) ([]dsv.Written, dsv.Position, error) {
 	st, err := c.lookupTx(first)
-	if err = cmp.Or(c.rep.Usable(first.Partition), err); err != nil { // The log may have lost that outcome.
+	if err = cmp.Or(c.rep.Health().CanRead(first.Partition), err); err != nil { // The log may have lost that outcome.
 		return nil, dsv.Position{}, err
 	}
 	if !slices.EqualFunc(st.Shapes, req.Ops, sameShape) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
 )
 
@@ -45,7 +46,7 @@ const (
 // Authenticate returns the session of the bearer of a token. It reads only the settings that this node has
 // applied.
 func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Session, error) {
-	if err := c.rep.CanAuthenticate(); err != nil {
+	if err := c.rep.Health().CanAuthenticate(); err != nil {
 		return nil, err
 	}
 	sum := sha256.Sum256(token.Reveal())
@@ -61,7 +62,7 @@ func (c *Coordinator) Authenticate(_ context.Context, token dsv.Secret) (*Sessio
 	}
 	caller, err := tokens.Authenticate(signer, time.Now().UnixMicro())
 	if err != nil {
-		return nil, cmp.Or(c.rep.UnknownToken(), err)
+		return nil, cmp.Or(c.rep.Health().Refusal(health.TokensUnread), err)
 	}
 	if !cached {
 		c.cacheSigner(sum, signer)

@@ -45,7 +45,7 @@ func (c *Coordinator) PutSetting(ctx context.Context, q dsv.Setting) (dsv.Settin
 	}
 	ctx, stop := context.WithTimeout(ctx, settingWait)
 	defer stop()
-	members := append([]dsv.NodeID{}, c.rep.Members()...) // sorted
+	members := append([]dsv.NodeID{}, c.rep.Config().Members...) // sorted
 	lists.AtOnce(members, func(i int, m dsv.NodeID) {
 		if m == c.rep.Node() || c.hasSettings(ctx, m, revision) {
 			members[i] = ""

@@ -23,8 +23,8 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 			c.Tick(0)
 			for range 25 {
 				time.Sleep(time.Second)
-				same := &wire.Info{Positions: rep.Positions()}
-				rep.HeardOf(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
+				same := &wire.Info{Positions: rep.Sync().Positions()}
+				rep.Sync().Observe(map[dsv.NodeID]*wire.Info{owners[1]: same, other: same})
 			}
 			if rep.Whole() == (other == spare) {
 				t.Errorf("step %d: whole %v", i, rep.Whole())
@@ -33,9 +33,9 @@ func TestASpareMemberConfirmsNobody(t *testing.T) {
 		rep = c.Nodes[slices.Index(c.Members(), spare)].Rep // nor does it count itself
 		said := map[dsv.NodeID]*wire.Info{}
 		for _, m := range owners[:3] {
-			said[m] = &wire.Info{Positions: rep.Positions()}
-			rep.HeardOf(said)
-			if rep.HeardOf(said); rep.Whole() != (len(said) == 3) {
+			said[m] = &wire.Info{Positions: rep.Sync().Positions()}
+			rep.Sync().Observe(said)
+			if rep.Sync().Observe(said); rep.Whole() != (len(said) == 3) {
 				t.Errorf("the spare member hears %d owners: whole %v", len(said), rep.Whole())
 			}
 		}

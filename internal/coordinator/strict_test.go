@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -119,7 +120,7 @@ func TestAmnesiacIsSilent(t *testing.T) {
 		c.DelayLog(1, 100*time.Millisecond)
 		c.Nodes[1].Start()
 		answered := 0
-		for c.Nodes[1].Rep.Ready() != nil {
+		for c.Nodes[1].Rep.Health().Has(health.DelaysStart) {
 			ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 			f, err := c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path("K"), dsv.ReadOptions{})
 			cancel()
@@ -232,7 +233,7 @@ func TestAnswersAreWhole(t *testing.T) {
 			for range 8 {
 				wg.Go(func() {
 					for range 5 {
-						a, err := n.Rep.Fetch(context.Background(), replica.FetchRequest{Path: path("K")})
+						a, err := n.Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: path("K")})
 						if err != nil {
 							t.Error(err)
 							return

@@ -73,7 +73,7 @@ func TestFolderWithoutStore(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 	}
-	if err := ask(thief{c.Node("n2").Replica().Hello}); err != nil {
+	if err := ask(thief{c.Node("n2").Replica().Identity().Hello}); err != nil {
 		t.Fatalf("with the store: %v: this shows nothing", err)
 	}
 	member, err := identity.ReadKeyFile(lay.MemberKey("n2"))

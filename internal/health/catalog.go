@@ -32,6 +32,8 @@ var (
 	NoTokens = define("no-tokens", Degraded, "runbooks/node-sealed", PreventsServing)
 	// NotMember means that the cluster's configuration does not name this node.
 	NotMember = define("not-member", Degraded, "operate/members", DelaysStart)
+	// MemberRemoved means that the cluster's configuration has removed this node, which then ends.
+	MemberRemoved = define("member-removed", Degraded, "runbooks/member-change-stuck", noEffect)
 	// CatchingUp means that the node has not yet read and joined every partition.
 	CatchingUp = define("catching-up", Degraded, "runbooks/node-sealed", DelaysStart)
 )
@@ -60,7 +62,7 @@ var (
 	// PartitionStopped means that the node's copy of one partition no longer matches the log.
 	PartitionStopped = define("partition-stopped", Degraded, "runbooks/log-lost", ClosesRead)
 	// LogDamaged means that at least one partition has stopped. The others go on.
-	LogDamaged = define("log-damaged", Degraded, "runbooks/log-lost", noEffect)
+	LogDamaged = define("log-damaged", Degraded, "runbooks/log-lost", Reported)
 	// AllPartitionsStopped is the worst case of LogDamaged, and has the same cause.
 	AllPartitionsStopped = define("all-partitions-stopped", Degraded, "runbooks/log-lost", PreventsServing)
 	// LogTruncated means that a partition lacks its first records, and has no checkpoint in their place.
@@ -72,7 +74,7 @@ var (
 	// LeftBehind means that k other nodes follow a newer log.
 	LeftBehind = define("left-behind", Degraded, "runbooks/node-diverged", FailsReadiness)
 	// TrimRefused means that Kafka does not let this node delete old records.
-	TrimRefused = define("trim-refused", Warning, "install/kafka", noEffect)
+	TrimRefused = define("trim-refused", Warning, "install/kafka", Reported)
 )
 
 // The store of a node is new, or is not accepted yet.
@@ -80,9 +82,119 @@ var (
 	// OwnersUnconfirmed means that too few peers have applied a change of the stores or members.
 	OwnersUnconfirmed = define("owners-unconfirmed", Degraded, "runbooks/node-down", StallsWrites)
 	// StoreReplaced means that another data directory had joined as this node.
-	StoreReplaced = define("store-replaced", Warning, "runbooks/store-replaced", noEffect)
+	StoreReplaced = define("store-replaced", Warning, "runbooks/store-replaced", Reported)
 	// StoreFilling means that the store is new, and has never had all its shards.
 	StoreFilling = define("store-filling", Degraded, "runbooks/missing-shards", noEffect)
 	// WriteUndecided means that a staged transaction has waited over a minute for its decision.
 	WriteUndecided = define("write-undecided", Warning, "runbooks/write-undecided", noEffect)
+)
+
+// The process of a node has a problem outside its replica.
+var (
+	// LogUnreached means that Kafka has not answered since the start.
+	LogUnreached = define("log-unreached", Degraded, "runbooks/kafka-down", noEffect)
+	// TopicsUnusable means that the node does not connect to the log, because the topics are not as they must be.
+	TopicsUnusable = define("topics-unusable", Degraded, "runbooks/topics-changed", noEffect)
+	// TopicsMissing means that the topics were gone at the start, and the node serves what it has.
+	TopicsMissing = define("topics-missing", Degraded, "runbooks/log-lost", noEffect)
+	// TopicsGone means that topics were deleted, recreated or closed while the node read them.
+	TopicsGone = define("topics-gone", Degraded, "runbooks/log-lost", noEffect)
+	// NewLogUnfollowed means that the node cannot, or must not, restart for a rebuilt log.
+	NewLogUnfollowed = define("new-log-unfollowed", Degraded, "runbooks/node-diverged", noEffect)
+	// DigestsDiffer means that another member has a different state at the same offset.
+	DigestsDiffer = define("digests-differ", Degraded, "runbooks/node-diverged", noEffect)
+	// OtherDisk means that the data directory now has the files of another root key.
+	OtherDisk = define("other-disk", Degraded, "runbooks/disk-not-mounted", noEffect)
+	// StoreDeleted means that the directory of a running node's store was deleted, moved or mounted over.
+	StoreDeleted = define("store-deleted", Degraded, "runbooks/store-deleted", noEffect)
+	// RetiredStoreRemains means that the store of the previous root key could not be deleted.
+	RetiredStoreRemains = define("retired-store-remains", Degraded, "runbooks/key-rotation-failed", noEffect)
+	// KeeperAlarm means that a keeper held a share that the node never gave it.
+	KeeperAlarm = define("keeper-alarm", Degraded, "runbooks/keeper-alarm", noEffect)
+	// CertificateExpires means that a certificate expires soon, or is not valid now.
+	CertificateExpires = define("certificate-expires", Warning, "runbooks/certificate-expired", noEffect)
+	// FileRefused means that the node would not start again with the files that it has now.
+	FileRefused = define("file-refused", Warning, "runbooks/file-refused", noEffect)
+	// NoRoomToReopen means that the disk is too full to open the store again.
+	NoRoomToReopen = define("no-room-to-reopen", Warning, "runbooks/disk-full", noEffect)
+	// BadgerUnpatched means that the program was built without the patch for Badger.
+	BadgerUnpatched = define("badger-unpatched", Warning, "runbooks/badger-unpatched", noEffect)
+)
+
+// A status finds something wrong with the log.
+var (
+	// Lagging means that the node needs long for the records that are in the log.
+	Lagging = define("lagging", Degraded, "runbooks/node-lagging", noEffect)
+	// TopicsChanged means that somebody has changed the topics, or the node's rights on them.
+	TopicsChanged = define("topics-changed", Degraded, "runbooks/topics-changed", noEffect)
+	// BrokersOutOfSync means that some brokers are off, or lack records.
+	BrokersOutOfSync = define("brokers-out-of-sync", Warning, "runbooks/kafka-down", noEffect)
+	// LogClockAhead means that the log has records that are dated in the future.
+	LogClockAhead = define("log-clock-ahead", Warning, "runbooks/clock-skew", noEffect)
+)
+
+// A status finds something wrong with one member.
+var (
+	// MemberSealed means that a member runs, but does not serve yet.
+	MemberSealed = define("member-sealed", Degraded, "runbooks/node-sealed", noEffect)
+	// MemberDown means that a member does not answer.
+	MemberDown = define("member-down", Degraded, "runbooks/node-down", noEffect)
+	// MemberSlow means that a member is connected, but has not answered in time.
+	MemberSlow = define("member-slow", Warning, "runbooks/node-lagging", noEffect)
+	// MemberStopping means that a member is draining its connections.
+	MemberStopping = define("member-stopping", Degraded, "runbooks/node-down", noEffect)
+	// MemberDiverged means that a member refuses some or all partitions.
+	MemberDiverged = define("member-diverged", Degraded, "runbooks/node-diverged", noEffect)
+	// MemberStalled means that a member acknowledges no writes.
+	MemberStalled = define("member-stalled", Degraded, "runbooks/node-lagging", noEffect)
+	// MemberEmpty means that a member lacks most of its shards.
+	MemberEmpty = define("member-empty", Degraded, "runbooks/disk-not-mounted", noEffect)
+	// MemberUnsure means that a member is not known to have all its shards.
+	MemberUnsure = define("member-unsure", Degraded, "runbooks/node-lagging", noEffect)
+	// MemberWarns carries the text of another member's own warning, whose kind does not cross the wire.
+	MemberWarns = define("member-warns", Warning, "runbooks/README", noEffect)
+	// Learner means that a member is still taking over the shards of another.
+	Learner = define("learner", Warning, "runbooks/member-change-stuck", noEffect)
+	// MissingShards means that a member lacks shards, which it repairs by itself.
+	MissingShards = define("missing-shards", Degraded, "runbooks/missing-shards", noEffect)
+	// ShardsDamaged means that the node has read damaged shards since its start.
+	ShardsDamaged = define("shards-damaged", Degraded, "runbooks/disk-damaged", noEffect)
+	// DiskFillsUp means that a member's free space is below twice its floor.
+	DiskFillsUp = define("disk-fills-up", Degraded, "runbooks/disk-full", noEffect)
+	// ClockSkew means that the clock of a member differs from that of this node.
+	ClockSkew = define("clock-skew", Warning, "runbooks/clock-skew", noEffect)
+	// KeeperDown means that a keeper does not answer, or holds no share.
+	KeeperDown = define("keeper-down", Degraded, "runbooks/key-at-risk", noEffect)
+	// KeepersStale means that a member's configuration file names other keepers than the active ones.
+	KeepersStale = define("keepers-stale", Notice, "runbooks/keeper-alarm", noEffect)
+	// RootKeyAtRisk means that no more keepers hold a share of a member's root key than it takes.
+	RootKeyAtRisk = define("root-key-at-risk", KeyAtRisk, "runbooks/key-at-risk", noEffect)
+)
+
+// A status finds something wrong with the cluster as a whole.
+var (
+	// NoWriteQuorum means that some secrets have fewer than w holders that take writes.
+	NoWriteQuorum = define("no-write-quorum", ReadOnly, "runbooks/node-down", noEffect)
+	// NoReadQuorum means that some secrets have fewer than k holders that answer with a shard.
+	NoReadQuorum = define("no-read-quorum", Unavailable, "runbooks/node-down", noEffect)
+	// NoSpareHolder means that writes need every holder, so no member can be stopped.
+	NoSpareHolder = define("no-spare-holder", Notice, "install/small-cluster", noEffect)
+	// Unreadable means that some versions have too few good shards to be read or repaired.
+	Unreadable = define("unreadable", Unavailable, "runbooks/unreadable-versions", noEffect)
+	// UnreadableClaimed is Unreadable on the word of one other member alone.
+	UnreadableClaimed = define("unreadable-claimed", Degraded, "runbooks/unreadable-versions", noEffect)
+	// CustodiansDiffer means that no one group of key custodians could unseal all members.
+	CustodiansDiffer = define("custodians-differ", Degraded, "runbooks/file-refused", noEffect)
+	// KeepersDiffer means that the members have different keepers.
+	KeepersDiffer = define("keepers-differ", Notice, "runbooks/keeper-alarm", noEffect)
+	// AuthoritiesDiffer means that members and keepers trust different certificate authorities.
+	AuthoritiesDiffer = define("authorities-differ", Notice, "operate/certificates", noEffect)
+	// VersionsDiffer means that the members run different versions of DSV.
+	VersionsDiffer = define("versions-differ", Notice, "operate/upgrade", noEffect)
+	// LevelBehind means that all members understand a higher level of records than the active one.
+	LevelBehind = define("level-behind", Notice, "operate/upgrade", noEffect)
+	// SecretsExposed means that thieves have k or k-1 shards of some secrets.
+	SecretsExposed = define("secrets-exposed", Warning, "runbooks/machine-stolen", noEffect)
+	// TheftsUncounted means that the count of such secrets is incomplete or old.
+	TheftsUncounted = define("thefts-uncounted", Warning, "runbooks/machine-stolen", noEffect)
 )

@@ -13,5 +13,5 @@
 // # Adding a finding
 //
 // Declare its kind in catalog.go, and give a detector to [Monitor.Register]. The effects of the kind then close
-// the gates and fail /readyz, with no change to any caller.
+// the gates, fail /readyz and list it in the status, with no change to any caller.
 package health

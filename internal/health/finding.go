@@ -1,6 +1,7 @@
 package health
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -37,7 +38,7 @@ func (s Severity) State() string {
 }
 
 // Effect is a set of consequences that a finding has for the node that detects it.
-type Effect uint8
+type Effect uint16
 
 // The effects. The first three close the gates of a [Monitor].
 const (
@@ -58,6 +59,8 @@ const (
 	DelaysStart
 	// FailsReadiness means that a load balancer should send its callers to another node.
 	FailsReadiness
+	// Reported means that the node's status lists the finding, as a warning or an alarm by its severity.
+	Reported
 
 	noEffect Effect = 0
 )
@@ -129,8 +132,14 @@ type Finding struct {
 	Cause error
 }
 
-// Error returns the message for an operator: the cause, and then the runbook.
-func (f *Finding) Error() string { return f.Cause.Error() + ". See " + f.Kind.runbook }
+// Error returns the message for an operator: the cause, and then the runbook. If the cause wraps another finding,
+// only the runbook of that one is named, because it is nearer to what is wrong.
+func (f *Finding) Error() string {
+	if _, nested := errors.AsType[*Finding](f.Cause); nested {
+		return f.Cause.Error()
+	}
+	return f.Cause.Error() + ". See " + f.Kind.runbook
+}
 
 // Unwrap returns the cause.
 func (f *Finding) Unwrap() error { return f.Cause }

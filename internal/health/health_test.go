@@ -41,6 +41,10 @@ func TestFindingWrapsItsCause(t *testing.T) {
 	if dsv.AsError(f) != cause {
 		t.Errorf("a client would get %v", dsv.AsError(f))
 	}
+	nested := NewLogUnfollowed.Newf("it stays: %w", f)
+	if want := "it stays: the disk is full. See docs/runbooks/disk-full.md"; nested.Error() != want {
+		t.Errorf("got %q, want %q", nested, want)
+	}
 	if f := DiskFull.Because(nil); f != nil {
 		t.Errorf("no cause gives the finding %v", f)
 	}

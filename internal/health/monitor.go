@@ -1,14 +1,22 @@
 package health
 
-import "github.com/dsvault/dsv"
+import (
+	"slices"
+
+	"github.com/dsvault/dsv"
+)
 
 // Selector chooses findings. A *Kind selects the findings of that kind, and an Effect those that have any of its effects.
 type Selector interface {
 	selects(*Kind) bool
+	concerns(*detector) bool // reports whether the detector can return a finding that is selected
 }
 
-func (k *Kind) selects(other *Kind) bool { return k == other }
-func (e Effect) selects(k *Kind) bool    { return k.effects&e != 0 }
+func (k *Kind) selects(other *Kind) bool  { return k == other }
+func (k *Kind) concerns(d *detector) bool { return slices.Contains(d.kinds, k) }
+
+func (e Effect) selects(k *Kind) bool      { return k.effects&e != 0 }
+func (e Effect) concerns(d *detector) bool { return d.effects&e != 0 }
 
 // Monitor knows the detectors of one node. It keeps no findings: each question runs the detectors that can answer
 // it, in the order of their registration, and the first finding wins. A question allocates nothing while those
@@ -58,7 +66,7 @@ func (m *Monitor) CanWrite(p dsv.Partition) error { return m.gate(ClosesWrite, p
 func (m *Monitor) gate(closes Effect, p dsv.Partition) error {
 	for i := range m.detectors {
 		d := &m.detectors[i]
-		if d.effects&closes == 0 {
+		if !closes.concerns(d) {
 			continue
 		}
 		var f *Finding
@@ -77,16 +85,35 @@ func (m *Monitor) gate(closes Effect, p dsv.Partition) error {
 // Find returns the first finding about the whole node that any of the selectors chooses, or nil.
 func (m *Monitor) Find(selectors ...Selector) *Finding {
 	for i := range m.detectors {
-		d := &m.detectors[i]
-		if d.ofNode == nil || !anySelects(selectors, d.kinds...) {
-			continue
-		}
-		f := d.ofNode()
-		if f != nil && anySelects(selectors, f.Kind) {
+		if f := m.detectors[i].find(selectors); f != nil {
 			return f
 		}
 	}
 	return nil
+}
+
+// All returns all findings about the whole node that any of the selectors chooses.
+func (m *Monitor) All(selectors ...Selector) []*Finding {
+	var all []*Finding
+	for i := range m.detectors {
+		if f := m.detectors[i].find(selectors); f != nil {
+			all = append(all, f)
+		}
+	}
+	return all
+}
+
+// find runs a detector about the whole node if it concerns any of the selectors, and returns its finding if that is
+// selected.
+func (d *detector) find(selectors []Selector) *Finding {
+	if d.ofNode == nil || !slices.ContainsFunc(selectors, func(s Selector) bool { return s.concerns(d) }) {
+		return nil
+	}
+	f := d.ofNode()
+	if f == nil || !slices.ContainsFunc(selectors, func(s Selector) bool { return s.selects(f.Kind) }) {
+		return nil
+	}
+	return f
 }
 
 // Has reports whether Find has a finding.
@@ -108,15 +135,4 @@ func (m *Monitor) Refusal(selectors ...Selector) error {
 		return nil
 	}
 	return f.Cause
-}
-
-func anySelects(selectors []Selector, kinds ...*Kind) bool {
-	for _, s := range selectors {
-		for _, k := range kinds {
-			if s.selects(k) {
-				return true
-			}
-		}
-	}
-	return false
 }

@@ -2,8 +2,10 @@ package node
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
@@ -31,23 +33,24 @@ func (b BadgerBuild) String() string {
 	return fmt.Sprintf("badger %s, %s", cmp.Or(b.Version, "of an unknown version"), patch)
 }
 
-// unpatchedWarning follows the name of a node.
-const unpatchedWarning = "runs a Badger that is not patched, and can lose data when its disk fails or fills up. " +
-	"Install a patched build: see docs/runbooks/badger-unpatched.md"
+// errUnpatched is the cause of health.BadgerUnpatched, in words that follow the name of a node.
+var errUnpatched = errors.New("runs a Badger that is not patched, and can lose data when its disk fails or fills up. " +
+	"Install a patched build")
 
 // hasUnpatchedStore reports whether the node is to warn about its Badger. The patch concerns only disks.
 func (n *Node) hasUnpatchedStore() bool { return n.world.UnpatchedBadger && !n.world.Memory }
 
-// addUnpatchedWarning makes the status of other nodes, of any version, show unpatchedWarning for the sender of info.
+// addUnpatchedWarning makes the status of other nodes, of any version, show errUnpatched for the sender of info.
 //
 // It cannot use info.Warning, which also means that the node might not start again and so must not be stopped: that
 // would block the very upgrade that fixes the matter. info.Displaced is only shown, but instead of info.Warning. So
 // the text that would have been shown stays in front.
 func addUnpatchedWarning(info *wire.Info) {
+	warning := health.BadgerUnpatched.Because(errUnpatched).Error()
 	shown := cmp.Or(info.Displaced, info.Warning)
 	if shown == "" {
-		info.Displaced = unpatchedWarning
+		info.Displaced = warning
 		return
 	}
-	info.Displaced = shown + ". It also " + unpatchedWarning
+	info.Displaced = shown + ". It also " + warning
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/wire"
 	"github.com/dsvault/dsv/tests/configtest"
@@ -51,8 +52,8 @@ func TestUnpatchedBadgerWarns(t *testing.T) {
 				t.Fatal(err)
 			}
 
-			own := probe{n}.Warnings()
-			if slices.Contains(own, "n1 "+unpatchedWarning) != c.warns {
+			own := health.Messages(n.findings())
+			if slices.Contains(own, "n1 "+errUnpatched.Error()+". See "+badgerRunbook) != c.warns {
 				t.Errorf("its own status warns of %q", own)
 			}
 			var info wire.Info

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/tests/configtest"
 	"github.com/dsvault/dsv/tests/memnet"
@@ -163,7 +164,7 @@ func TestADiskThatIsMountedLateKeepsItsKey(t *testing.T) {
 				cancel()
 				n.wg.Wait()
 				n.key.keepers.Close()
-				alarms = n.alarms.all()
+				alarms = health.Messages(n.alarms.All())
 			})
 			return alarms, err
 		}

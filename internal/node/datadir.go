@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/people"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -95,8 +96,8 @@ func (d *dataDir) retiredKey() (*keeper.Check, error) {
 }
 
 // errOtherDisk keeps a node from writing its root key over the only files that open a store.
-var errOtherDisk = errors.New("node.data_dir now has the files of another root key, as when a disk is mounted late. " +
-	"Before you restart this node, see docs/runbooks/disk-not-mounted.md")
+var errOtherDisk = health.OtherDisk.Newf("node.data_dir now has the files of another root key, " +
+	"as when a disk is mounted late. Do not restart this node yet")
 
 // bind tells sameDisk which root key the node uses. It must be called before other goroutines use the key.
 func (d *dataDir) bind(key keeper.Check) { d.key = &key }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 )
@@ -26,7 +27,7 @@ type fileWatcher struct {
 	custodians *custodians
 	members    *membership
 	seal       *seal
-	alarms     *alarms
+	alarms     *health.Alarms
 	log        *slog.Logger
 	// participates reports whether the node takes part in the cluster, which proves that its keys are right.
 	participates func() bool
@@ -69,10 +70,10 @@ func (w *fileWatcher) run(ctx context.Context, root *keeper.Root) {
 		err := w.dir.sameDisk()
 		switch {
 		case err == nil:
-			w.alarms.set(alarmOtherDisk, "")
+			w.alarms.Clear(health.OtherDisk)
 			w.custodians.refresh(root)
 		case errors.Is(err, errOtherDisk):
-			if w.alarms.set(alarmOtherDisk, err.Error()) {
+			if w.alarms.Raise(errOtherDisk) {
 				w.log.Error(err.Error())
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/version"
 )
@@ -42,11 +43,11 @@ func (n *Node) empty() bool {
 		return false
 	}
 	stats := o.rep.Stats()
-	mostlyMissing := stats.Holes > stats.Shards // as in a member that has just become a holder
-	if o.rep.Waits() {
+	mostlyMissing := stats.Missing > stats.Shards // as in a member that has just become a holder
+	if o.rep.Health().Has(health.EmptyDisk) {
 		return true
 	}
-	return !sealed && (o.rep.Filling() || mostlyMissing)
+	return !sealed && (o.rep.Shards().Filling() || mostlyMissing)
 }
 
 // filled returns the other members that serve and have their shards.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -40,7 +41,7 @@ type logFollower struct {
 	dir        *dataDir
 	members    *membership
 	seal       *seal
-	alarms     *alarms
+	alarms     *health.Alarms
 	log        *slog.Logger
 
 	noLog atomic.Bool // the node waits for its topics, or for a rebuilt log
@@ -128,7 +129,11 @@ func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica
 	if err := rep.Start(from, peers.Info); err != nil {
 		return err
 	}
-	for err := rep.Ready(); err != nil; err = rep.Ready() {
+	for {
+		err := rep.Health().Check(health.DelaysStart)
+		if err == nil {
+			break
+		}
 		f.seal.waitFor(err)
 		if rep.Err() != nil || !sleep.For(ctx, 20*time.Millisecond) {
 			return cmp.Or(rep.Err(), ctx.Err())
@@ -143,7 +148,7 @@ func (f *logFollower) follow(ctx context.Context, l *commitlog.Log, rep *replica
 func (f *logFollower) connect(
 	ctx context.Context, l *commitlog.Log, rep *replica.Replica, from map[dsv.Partition]commitlog.Cursor,
 ) error {
-	defer f.alarms.set(alarmLogUnreached, "")
+	defer f.alarms.Clear(health.LogUnreached)
 	for {
 		attempt, cancel := context.WithTimeout(ctx, connectTimeout)
 		err := l.Connect(attempt, from)
@@ -154,25 +159,26 @@ func (f *logFollower) connect(
 
 		switch {
 		case err == nil:
-			f.alarms.set(alarmTopics, "")
+			f.alarms.Clear(health.TopicsUnusable, health.TopicsMissing)
 			return nil
 		case wrongTopics:
 			err = fmt.Errorf("%w; dsvctl init --dir DIR corrects settings, and makes the topics of a new cluster. "+
 				"After a restore or a move, the node waits for the new log", err)
-			readable := rep.Readable() == nil
+			readable := !rep.Health().Has(health.PreventsServing)
 			if !missing && !readable {
 				return err
 			}
-			alarm := err.Error()
 			if missing && readable {
-				alarm = logGoneAlarm(settings.Missing())
+				f.alarms.Raise(health.TopicsMissing.Because(errLogGone(settings.Missing())))
+				f.alarms.Clear(health.TopicsUnusable, health.LogUnreached)
+			} else {
+				f.alarms.Raise(health.TopicsUnusable.Because(err))
+				f.alarms.Clear(health.TopicsMissing, health.LogUnreached)
 			}
-			f.alarms.set(alarmTopics, alarm)
-			f.alarms.set(alarmLogUnreached, "")
 		case ctx.Err() == nil:
-			alarm := "this node has not reached the log since its start: " + err.Error()
-			if f.alarms.set(alarmLogUnreached, alarm) {
-				f.log.Error(alarm) // The cause may be a login, or a certificate of the brokers.
+			alarm := health.LogUnreached.Newf("this node has not reached the log since its start: %w", err)
+			if f.alarms.Raise(alarm) {
+				f.log.Error(alarm.Error()) // The cause may be a login, or a certificate of the brokers.
 			}
 		}
 
@@ -196,11 +202,13 @@ func (f *logFollower) watchTopics(ctx context.Context, l *commitlog.Log) {
 	}
 }
 
-// logGoneAlarm returns the alarm for topics that the node no longer reads, or "" if there are none.
-func logGoneAlarm(topics string) string {
-	if topics == "" {
-		return ""
-	}
-	return "the log is gone, because these topics were deleted, made anew or closed: " + topics +
-		". Writes need a new log (dsvctl log rebuild): see docs/runbooks/log-lost.md"
+// errLogGone returns the cause of the alarm about topics that the node no longer reads.
+func errLogGone(topics string) error {
+	return fmt.Errorf("the log is gone, because these topics were deleted, made anew or closed: %s. "+
+		"Writes need a new log (dsvctl log rebuild)", topics)
+}
+
+// topicsRefused reports whether the node has found the topics missing or unusable at its start, and still does.
+func (f *logFollower) topicsRefused() bool {
+	return f.alarms.Has(health.TopicsUnusable, health.TopicsMissing)
 }

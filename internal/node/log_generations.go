@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
@@ -42,8 +43,8 @@ func (f *logFollower) untilTurn(now time.Time) time.Duration {
 
 // A restarter restarts the node for another log.
 type restarter interface {
-	// restartObstacle returns why the node must not restart now, in words that follow "this node"; "" if it may.
-	restartObstacle() string
+	// restartObstacle returns why the node must not restart now, in words that follow "this node"; nil if it may.
+	restartObstacle() *health.Finding
 	// fail ends the node with a cause.
 	fail(error)
 }
@@ -54,44 +55,52 @@ func (f *logFollower) watchGenerations(ctx context.Context, o *opened, current s
 	var searched time.Time
 	for sleep.For(ctx, f.untilTurn(time.Now())) {
 		goneTopics := o.log.Gone()
-		f.alarms.set(alarmLogGone, logGoneAlarm(goneTopics))
 		gone := goneTopics != ""
+		if gone {
+			f.alarms.Raise(health.TopicsGone.Because(errLogGone(goneTopics)))
+		} else {
+			f.alarms.Clear(health.TopicsGone)
+		}
 		if f.followsWell(o) && !gone && time.Since(searched) < searchAnywayEvery {
 			continue
 		}
 		searched = time.Now()
 		found, listed, err := f.searchOtherLog(ctx, o, current)
 		obstacle := node.restartObstacle()
-		refused := f.alarms.has(alarmTopics) && errors.Is(err, commitlog.ErrRefused)
+		refused := f.topicsRefused() && errors.Is(err, commitlog.ErrRefused)
 
-		alarm := ""
+		var alarm *health.Finding
 		switch {
 		case found && errors.Is(err, recovery.ErrNoState):
-			alarm = "the log was made anew, and this node cannot follow it (" + err.Error() +
-				"): run dsvctl log rebuild again"
+			alarm = health.NewLogUnfollowed.Newf(
+				"the log was made anew, and this node cannot follow it (%w): run dsvctl log rebuild again", err)
 		case ctx.Err() != nil:
 		case found && err != nil, gone && !listed, refused:
-			alarm = "this node looks for a log that was made anew, and cannot read it: " + err.Error()
+			alarm = health.NewLogUnfollowed.Newf(
+				"this node looks for a log that was made anew, and cannot read it: %w", err)
 		case err != nil:
 			continue
-		case found && obstacle != "":
-			alarm = "the log was made anew, or trimmed past what this node has, and this node " + obstacle
+		case found && obstacle != nil:
+			alarm = health.NewLogUnfollowed.Newf(
+				"the log was made anew, or trimmed past what this node has, and this node %w", obstacle)
 		case found:
 			node.fail(errNewLog)
 		}
-		// The alarm is logged too, since the node answers no status request once k others follow the new log.
-		if f.alarms.set(alarmNewLog, alarm) {
-			f.log.Error(alarm)
+		if alarm == nil {
+			f.alarms.Clear(health.NewLogUnfollowed)
+		} else if f.alarms.Raise(alarm) {
+			// The alarm is logged too, since the node answers no status request once k others follow the new log.
+			f.log.Error(alarm.Error())
 		}
 	}
 }
 
 // followsWell reports whether the replica has a CONFIG, and nothing suggests that it reads the wrong log.
 func (f *logFollower) followsWell(o *opened) bool {
-	if o.rep.CheckPartitions() != nil || o.rep.LeftBehind() != nil {
+	if o.rep.Health().Has(health.LogDamaged, health.LeftBehind) {
 		return false
 	}
-	return !f.alarms.has(alarmTopics) && o.rep.Config().Epoch > 0
+	return !f.topicsRefused() && o.rep.Config().Epoch > 0
 }
 
 // searchOtherLog looks for a newer generation of the log, or for a snapshot in the current one that replaces records
@@ -109,7 +118,7 @@ func (f *logFollower) searchOtherLog(
 	case found:
 		client.Generation = newest
 		_, err = recovery.Behind(ctx, o.store, client)
-	case listed && o.rep.CheckPartitions() != nil:
+	case listed && o.rep.Health().Has(health.LogDamaged):
 		found, err = recovery.Behind(ctx, o.store, f.clientFor(current))
 	}
 	return found, listed, err

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/dsvault/dsv/internal/api/v1"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/people"
@@ -152,5 +153,5 @@ func (n *Node) participates() bool {
 		return false
 	}
 	rep := n.Replica()
-	return rep.Readable() == nil || rep.CheckPartitions() != nil
+	return !rep.Health().Has(health.PreventsServing) || rep.Health().Has(health.LogDamaged)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv/internal/api"
 	"github.com/dsvault/dsv/internal/config"
 	"github.com/dsvault/dsv/internal/gossip"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -45,7 +46,7 @@ type Node struct {
 	source atomic.Pointer[recovery.Source] // answers the recovery protocol
 
 	seal     seal
-	alarms   alarms
+	alarms   health.Alarms
 	stopping atomic.Bool // see Drain
 	restarts bool        // Serve starts another Node when this one fails with errNewLog or errNewKey
 
@@ -63,7 +64,7 @@ type Node struct {
 func (n *Node) Start(ctx context.Context) error {
 	ctx, n.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	if n.hasUnpatchedStore() {
-		n.log.Warn("this node " + unpatchedWarning)
+		n.log.Warn(health.BadgerUnpatched.Newf("this node %w", errUnpatched).Error())
 	}
 	opt, err := n.dir.obtainOptions()
 	if err == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
@@ -26,7 +27,7 @@ const pollEvery = time.Second
 type peerMonitor struct {
 	members *membership
 	peers   *peer.Peers
-	alarms  *alarms
+	alarms  *health.Alarms
 
 	answers sync.Map // dsv.NodeID to *wire.Info
 }
@@ -42,7 +43,7 @@ func (p *peerMonitor) run(ctx context.Context, rep *replica.Replica) {
 }
 
 // poll asks every other member once, and passes the answers on to rep. A member may know newer settings, such as the
-// revocation of a token that rep still accepts; see replica.Replica.CanAuthenticate.
+// revocation of a token that rep still accepts; see health.TokensStale.
 func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 	ctx, cancel := context.WithTimeout(ctx, pollEvery)
 	defer cancel()
@@ -63,7 +64,7 @@ func (p *peerMonitor) poll(ctx context.Context, rep *replica.Replica) {
 		defer mu.Unlock()
 		infos[m.ID] = info
 	})
-	rep.HeardOf(infos)
+	rep.Sync().Observe(infos)
 	p.compareDigests(rep)
 }
 
@@ -80,14 +81,18 @@ func (p *peerMonitor) compareDigests(rep *replica.Replica) {
 	var found []string
 	for _, m := range p.members.all() {
 		positions := p.lastAnswer(m.ID).GetPositions()
-		i := slices.IndexFunc(positions, rep.Differs)
+		i := slices.IndexFunc(positions, rep.Sync().Differs)
 		if i >= 0 {
 			partition := state.PartitionName(dsv.Partition(positions[i].Partition))
 			found = append(found,
 				fmt.Sprintf("%s: the state digest differs between %s and %s", partition, p.members.self, m.ID))
 		}
 	}
-	p.alarms.set(alarmDigests, strings.Join(found, "; "))
+	if len(found) == 0 {
+		p.alarms.Clear(health.DigestsDiffer)
+		return
+	}
+	p.alarms.Raise(health.DigestsDiffer.Newf("%s", strings.Join(found, "; ")))
 }
 
 // hint implements coordinator.Config.Hint. It returns the newest change of path that two members report identically,

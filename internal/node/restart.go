@@ -2,8 +2,9 @@ package node
 
 import (
 	"cmp"
-	"errors"
+	"fmt"
 
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/recovery"
 )
 
@@ -33,19 +34,19 @@ func (n *Node) rotate(mustRun func() []string) error {
 }
 
 // restartObstacle implements restarter.
-func (n *Node) restartObstacle() string {
+func (n *Node) restartObstacle() *health.Finding {
 	switch {
 	case n.diskless(): // The open files of this process may have the last shards of some secrets.
-		return "does not start again for it, since it would come back empty: see docs/runbooks/store-deleted.md"
+		return health.StoreDeleted.Newf("does not start again for it, since it would come back empty")
 	case n.key.missingKeepers() > 0:
-		return "follows it once enough keepers hold its root key: start the keepers"
+		return health.RootKeyAtRisk.Newf("follows it once enough keepers hold its root key: start the keepers")
 	case n.dir.isFull(): // The node could store nothing of the new log, and would stop serving reads.
-		return "follows it once its disk has room"
+		return health.DiskFull.Newf("follows it once its disk has room")
 	}
-	return n.refusal()
+	return n.startObstacle()
 }
 
-// nextLog implements recovery.Source.NextLog: it reports where the node would look for a rebuilt log, or returns why
+// nextLog implements recovery.Host.NextLog: it reports where the node would look for a rebuilt log, or returns why
 // it could not restart and follow one.
 func (n *Node) nextLog(generation int) (recovery.Report, error) {
 	client, err := n.follower.nextClient()
@@ -53,11 +54,10 @@ func (n *Node) nextLog(generation int) (recovery.Report, error) {
 		return recovery.Report{}, err
 	}
 	if n.diskless() {
-		return recovery.Report{}, errors.New("its store is gone: see docs/runbooks/store-deleted.md")
+		return recovery.Report{}, health.StoreDeleted.Newf("its store is gone")
 	}
-	refusal := n.refusal()
-	if refusal != "" {
-		return recovery.Report{}, errors.New("it " + refusal)
+	if obstacle := n.startObstacle(); obstacle != nil {
+		return recovery.Report{}, fmt.Errorf("it %w", obstacle)
 	}
 	return reachLog(client, generation)
 }

@@ -114,10 +114,10 @@ func TestEditedKeepers(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.key.setFileKeepers(dsv.KeeperSet{Threshold: 2, Keepers: at("d:1")})
-	if !strings.Contains(n.refusal(), "other keepers") {
-		t.Errorf("it says %q", n.refusal())
+	if f := n.startObstacle(); f == nil || !strings.Contains(f.Error(), "other keepers") {
+		t.Errorf("it says %v", f)
 	}
-	if err := os.WriteFile(n.dir.keepersFile(), nil, 0o600); err != nil || n.refusal() != "" {
-		t.Errorf("after a reshare it says %q, %v", n.refusal(), err)
+	if err := os.WriteFile(n.dir.keepersFile(), nil, 0o600); err != nil || n.startObstacle() != nil {
+		t.Errorf("after a reshare it says %v, %v", n.startObstacle(), err)
 	}
 }

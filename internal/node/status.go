@@ -1,71 +1,95 @@
 package node
 
 import (
-	"slices"
-
 	"github.com/dsvault/dsv"
-	"github.com/dsvault/dsv/internal/gossip"
-	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/lists"
+	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
-	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/version"
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// probe gives the coordinator what Status shows of the rest of the node.
+// describe adds to what the replica reports to other nodes all that the rest of this node knows.
+func (n *Node) describe(info *wire.Info) {
+	info.KeyAtRisk = n.key.atRisk()
+	info.StaleKeepers = n.key.fileDiffers() && n.key.reshared()
+	info.Keepers = n.key.keepersText()
+	info.KeeperAlarm = len(n.key.keepers.Alarms()) > 0
+	info.People = n.custodians.activeGroup()
+	info.DiskFree, info.DiskFloor = n.dir.space()
+	info.Stopping = n.stopping.Load()
+	info.Diskless = n.diskless()
+	if n.creds.id != nil {
+		info.Trusts = n.creds.id.Trusts()
+	}
+	if f := n.startObstacle(); f != nil {
+		info.Warning = f.Error()
+	}
+	if n.hasUnpatchedStore() {
+		addUnpatchedWarning(info)
+	}
+
+	o := n.opened.Load()
+	if o == nil {
+		info.Whole = false
+		return
+	}
+	info.Unreadable = o.repair.Unreadable()
+	// A node that hears too few others does not know what it lacks, so it must also be current.
+	info.Whole = info.Whole && o.rep.Current() && n.settled()
+}
+
+// probe implements status.Probe.
 type probe struct{ n *Node }
 
-func (p probe) Alarms() []string {
-	list := append(p.n.alarms.all(), p.n.key.keepers.Alarms()...)
-	if wait := p.n.aliveMembers(func(m gossip.Member) bool { return m.Sealed && m.Empty }); len(wait) > 0 {
-		list = append(list, replica.EmptyDisk(p.n.cfg.Quorum.K, wait...))
-	}
-	return list
-}
-
-func (p probe) Warnings() (list []string) {
-	list = slices.DeleteFunc(lists.Map(p.n.ends(), identity.End.Warning), func(w string) bool { return w == "" })
-	if w := p.n.refusal(); w != "" {
-		list = append(list, string(p.n.cfg.Node.ID)+" "+w)
-	}
-	if p.n.hasUnpatchedStore() {
-		list = append(list, string(p.n.cfg.Node.ID)+" "+unpatchedWarning)
-	}
-	if o := p.n.opened.Load(); o != nil && o.rep.MayNotTrim() != "" {
-		list = append(list, "this node may not delete old records, so the log grows unless another one may: "+o.rep.MayNotTrim())
-	}
-	return list
-}
+func (p probe) Findings() []*health.Finding { return p.n.findings() }
+func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
 
 func (p probe) Self() dsv.MemberStatus {
-	var i wire.Info
-	p.n.describe(&i)
+	var info wire.Info
+	p.n.describe(&info)
 	m := dsv.MemberStatus{Addr: p.n.cfg.Self().API, Software: version.Software()}
-	peer.SetStatus(&m, &i)
+	peer.SetStatus(&m, &info)
 	return m
 }
 
-func (p probe) Members() (out []dsv.MemberStatus) {
-	for _, c := range p.n.members.all() {
-		if c.ID == p.n.cfg.Node.ID {
-			continue
+func (p probe) Members() []dsv.MemberStatus {
+	var others []dsv.MemberStatus
+	for _, m := range p.n.members.all() {
+		if m.ID != p.n.cfg.Node.ID {
+			others = append(others, p.member(m))
 		}
-		m := p.n.gossip.Member(c.ID)
-		s := dsv.MemberStatus{Node: c.ID, Addr: c.API, State: string(m.Status), LastSeen: dsv.Time{Time: m.LastSeen}, Sealed: m.Sealed, Software: m.Software,
-			RTT: dsv.MillisOf(p.n.pool.RTT(c.ID)), Lag: -1, Shards: -1, Holes: -1, DiskFree: -1}
-		o, said := p.n.opened.Load(), p.n.monitor.lastAnswer(c.ID)
-		if said != nil {
-			s.Position, s.Lag = said.Position, 0
-		}
-		for _, ps := range said.GetPositions() {
-			if o != nil && int(ps.Partition) < o.rep.Partitions() {
-				s.Lag += max(0, o.rep.Applied(dsv.Partition(ps.Partition))-ps.Offset)
-			}
-		}
-		out = append(out, s)
 	}
-	return out
+	return others
 }
 
-func (p probe) Keepers() []dsv.KeeperStatus { return p.n.key.keepers.Status() }
+// member returns what gossip and the last poll know of another member. What they do not know is -1.
+func (p probe) member(m config.Member) dsv.MemberStatus {
+	heard := p.n.gossip.Member(m.ID)
+	s := dsv.MemberStatus{
+		Node:     m.ID,
+		Addr:     m.API,
+		State:    string(heard.Status),
+		LastSeen: dsv.Time{Time: heard.LastSeen},
+		Sealed:   heard.Sealed,
+		Software: heard.Software,
+		RTT:      dsv.MillisOf(p.n.pool.RTT(m.ID)),
+		Lag:      -1,
+		Shards:   -1,
+		Holes:    -1,
+		DiskFree: -1,
+	}
+	answer := p.n.monitor.lastAnswer(m.ID)
+	if answer == nil {
+		return s
+	}
+	s.Position = answer.Position
+	s.Lag = 0
+	o := p.n.opened.Load()
+	for _, at := range answer.Positions {
+		if o != nil && int(at.Partition) < o.rep.Partitions() {
+			s.Lag += max(0, o.rep.Applied(dsv.Partition(at.Partition))-at.Offset)
+		}
+	}
+	return s
+}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +8,8 @@ import (
 
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/keeper"
-	"github.com/dsvault/dsv/internal/recovery"
 	"github.com/dsvault/dsv/internal/repair"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
@@ -20,8 +19,6 @@ import (
 const (
 	// logPatience is how long a starting node waits for the log before it serves what it can without.
 	logPatience = 3 * time.Second
-	// maxBackups is how many backups a node sends at a time.
-	maxBackups = 2
 )
 
 // unseal takes a started node through all steps until it serves: it collects the root key, opens the store and the
@@ -171,43 +168,6 @@ func (n *Node) openCoordinator(o *opened) {
 	})
 }
 
-// storeSource returns what answers the recovery protocol while the node has a store, but no replica.
-func (n *Node) storeSource(o *opened) recovery.Source {
-	return recovery.Source{
-		Store:      o.store,
-		ClusterID:  n.cfg.Cluster.ID,
-		Partitions: n.cfg.Log.Partitions,
-		Follows:    n.follower.hasLog,
-		NextLog:    n.nextLog,
-		Backups:    make(chan struct{}, maxBackups),
-		Backup: recovery.Backup{
-			Cluster: n.cfg.Cluster.Name,
-			Node:    n.cfg.Node.ID,
-			Key:     o.backupKey,
-			Member:  n.creds.memberKey,
-			Shares:  n.custodians.exportShares,
-		},
-	}
-}
-
-// replicaSource returns a copy of s that also answers the questions that need a replica.
-func (n *Node) replicaSource(s recovery.Source, rep *replica.Replica) *recovery.Source {
-	s.LacksKeepers = n.key.missingKeepers
-	s.Leave = rep.Leave
-	s.Damaged = rep.Damaged
-	s.Outvoted = rep.Outvoted
-	s.Config = rep.Config
-	s.Current = rep.Current
-	s.Fresh = rep.Fresh
-	s.JudgeAdmin = rep.VerifyAdmin
-	s.Append = rep.Append
-	s.Stuck = func() error { return cmp.Or(n.tooFull(), rep.Stuck()) }
-	s.Follows = func() bool { return !rep.Lost() && n.follower.hasLog() }
-	// A node that is isolated from all others does not know what it lacks, so it must also be current.
-	s.Whole = func() bool { return n.settled() && rep.Whole() && rep.Current() }
-	return &s
-}
-
 // followLog starts the goroutines that feed the replica and watch the log. It returns a channel that is closed when
 // the replica has joined the cluster.
 func (n *Node) followLog(ctx context.Context, o *opened, generation state.Generation) <-chan struct{} {
@@ -250,19 +210,19 @@ func (n *Node) awaitLog(ctx context.Context, o *opened, followed <-chan struct{}
 			return ctx.Err()
 		case <-time.After(wait):
 		}
-		logDown := o.log.Down() || o.rep.Closed()
-		progressing := o.rep.Stuck() == nil && (!logDown || o.rep.Reading())
+		logDown := o.log.Down() || o.rep.Health().Has(health.LogClosed)
+		progressing := !o.rep.Health().Has(health.StopsApplying) && (!logDown || o.rep.ReadingBacklog())
 		if progressing || o.store.Hangs() { // A disk that hangs may answer in a moment.
 			continue
 		}
 
-		err := o.rep.Readable()
+		err := o.rep.Health().Check(health.PreventsServing)
 		if err != nil && logDown {
 			err = fmt.Errorf("the log does not answer or takes no records, and this node needs it: %w", err)
 		}
 		if err == nil {
 			n.monitor.poll(ctx, o.rep)
-			err = o.rep.CanAuthenticate()
+			err = o.rep.Health().CanAuthenticate()
 		}
 		if err == nil {
 			n.log.Warn("this node serves without the log for now: reads of what it knows, and no writes")
@@ -288,12 +248,12 @@ func (n *Node) beginServing(ctx context.Context, o *opened) error {
 	o.repair.Start()
 	n.wg.Go(func() {
 		if err := n.key.dropRetired(ctx, o.rep); err != nil {
-			n.alarms.set(alarmRetiredStore, fmt.Sprintf("the store under the old root key is still there (%v): "+
+			n.alarms.Raise(health.RetiredStoreRemains.Newf("the store under the old root key is still there (%w): "+
 				"delete it, and restart this node to end this alarm", err))
 		}
 	})
 	n.seal.lift()
-	n.log.Info("open", "store", o.rep.StoreID().String())
+	n.log.Info("open", "store", o.rep.Identity().ID().String())
 	close(n.ready)
 	return nil
 }

@@ -55,8 +55,8 @@ func TestShardOfAnotherPath(t *testing.T) {
 		}
 		synctest.Wait() // until the holders have looked at what was asked for
 		for _, n := range c.Nodes {
-			if st := n.Rep.Stats(); st.Damaged != 0 || st.Holes != 0 {
-				t.Errorf("%s: the attack left %d damaged rows and %d holes", n.ID, st.Damaged, st.Holes)
+			if st := n.Rep.Stats(); st.Damaged != 0 || st.Missing != 0 {
+				t.Errorf("%s: the attack left %d damaged rows and %d holes", n.ID, st.Damaged, st.Missing)
 			}
 		}
 	})

@@ -113,7 +113,7 @@ func (g *Gathering) More(n int) {
 func (g *Gathering) askLocal(rank int) {
 	r := Reply{Node: g.peers.self, Rank: rank}
 	if rep := g.peers.rep.Load(); rep != nil {
-		r.Answer, r.Err = rep.Fetch(g.ctx, g.req)
+		r.Answer, r.Err = rep.Shards().Fetch(g.ctx, g.req)
 	} else {
 		r.Err = errSealed
 	}

@@ -23,7 +23,7 @@ const (
 	kindFetch  = 3
 	kindInfo   = 4
 	kindHelp   = 5
-	kindRemake = 6
+	kindRepair = 6
 )
 
 // MaxLost is how many lost shards one request may name.
@@ -156,7 +156,8 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 	m.People, m.Trusts, m.Keepers = fmt.Sprintf("%.40s", i.People), fmt.Sprintf("%.40s", i.Trusts), fmt.Sprintf("%.1000s", i.Keepers)
 	m.KeeperAlarm, m.Unreadable = i.KeeperAlarm, i.Unreadable
 	for p, at := range i.Positions[:max(len(i.Positions)-1, 0)] { // the last is the control topic
-		if i.Refusing || at.Lost || at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) { // see replica.Positions
+		noVote := at.Offset >= 0 && bytes.Equal(at.HeadDigest, make([]byte, 32)) // See replica.SyncMonitor.Positions.
+		if i.Refusing || at.Lost || noVote {
 			m.Stopped = append(m.Stopped, dsv.Partition(p))
 		}
 	}
@@ -170,6 +171,13 @@ func SetStatus(m *dsv.MemberStatus, i *wire.Info) {
 		m.MustRun = []string{fmt.Sprintf("it says of itself: %#q", i.Warning)}
 	}
 }
+
+// ErrOtherStore is a holder's answer to a proof that was not made for its store. The node that asks may lag behind
+// the log. Test for it with errors.Is.
+var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
+
+// otherStoreDetail must not change: older nodes send this text with the code not_ready, and recognize the cause by it.
+const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
 
 // maxText bounds each text of an error that crosses the wire, in bytes.
 const maxText = 1024
@@ -206,6 +214,9 @@ func decodeError(p []byte) *dsv.Error {
 	kind := dsv.Kind(min(m.Kind, 255))
 	if kind.Status() == dsv.KindInternal.Status() {
 		kind = dsv.KindInternal
+	}
+	if kind == ErrOtherStore.Kind && m.Detail == otherStoreDetail { // An older node has no code for this cause.
+		m.Code = string(ErrOtherStore.Code)
 	}
 	return &dsv.Error{
 		Kind: kind, Code: cmp.Or(passedOn[kind], dsv.Code(m.Code)), Field: clip(m.Field), Detail: clip(m.Detail),

@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"errors"
 	"runtime"
 	"strings"
 	"testing"
@@ -152,4 +153,20 @@ func TestAnAnswerIsNoLargerThanItsQuestionAllows(t *testing.T) {
 
 func encodeStage(q replica.StageRequest, p *wire.Proof) []byte {
 	return wire.Marshal(&wire.Stage{Proof: p, Prepare: q.Bytes, Shards: q.Shards})
+}
+
+// A coordinator recognizes ErrOtherStore by its code, and by its text only if an older node has sent it.
+func TestOtherStoreIsRecognized(t *testing.T) {
+	for _, c := range []struct {
+		sent error
+		want bool
+	}{
+		{dsv.E(ErrOtherStore.Kind, ErrOtherStore.Code, "in other words"), true},
+		{dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, otherStoreDetail), true},
+		{replica.ErrNotJoined, false},
+	} {
+		if got := errors.Is(decodeError(encodeError(c.sent)), ErrOtherStore); got != c.want {
+			t.Errorf("%v: recognized: %v", c.sent, got)
+		}
+	}
 }

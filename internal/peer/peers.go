@@ -21,14 +21,14 @@ type Peers struct {
 	// Describe adds to the answer of Info what the replica does not know. Set it before Open;
 	// nil adds nothing.
 	Describe func(*wire.Info)
-	// Remake makes a shard of this node again if it is lost. Set it before Open.
-	Remake func(context.Context, state.ShardRef) error
+	// Repair makes a shard of this node again if it is lost. Set it before Open.
+	Repair func(context.Context, state.ShardRef) error
 
 	self    dsv.NodeID
 	pool    *Pool
 	owed    limit.Quota // bytes: see maxOwed
 	rep     atomic.Pointer[replica.Replica]
-	reading sync.Map                        // dsv.NodeID -> *sync.Mutex, held while a PREPARE of it is read: a false one takes much time and memory
+	reading limit.Queue                     // by member: see readPrepare
 	lacking sync.Map                        // dsv.NodeID -> true while it says that it lacks shards
 	stores  atomic.Pointer[replica.Replica] // rep, and before that what is not served yet
 }
@@ -46,7 +46,7 @@ func (p *Peers) Connect(rep *replica.Replica) { p.stores.Store(rep) }
 // Stores is the function for PoolConfig.Stores.
 func (p *Peers) Stores() (Stores, error) {
 	if rep := p.stores.Load(); rep != nil {
-		return rep, nil
+		return rep.Identity(), nil
 	}
 	return nil, errSealed
 }
@@ -64,7 +64,7 @@ func (p *Peers) Reachable(n dsv.NodeID) bool { return n == p.self || p.pool.Conn
 func (p *Peers) Stage(ctx context.Context, to dsv.NodeID, q replica.StageRequest, proof Proof, done func(*metapb.Ack, error)) GiveUp {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			done(rep.Stage(ctx, q))
+			done(rep.Shards().Stage(ctx, q))
 		} else {
 			done(nil, errSealed)
 		}
@@ -109,7 +109,7 @@ var errSealed = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeSealed, Deta
 func (p *Peers) Abort(ctx context.Context, to dsv.NodeID, t dsv.TxID) {
 	if to == p.self {
 		if rep := p.rep.Load(); rep != nil {
-			_ = rep.Abort(ctx, p.self, t)
+			_ = rep.Shards().Abort(ctx, p.self, t)
 		}
 		return
 	}
@@ -148,12 +148,12 @@ func (p *Peers) Help(ctx context.Context, to dsv.NodeID, q replica.HelpRequest) 
 	return m.Parts, nil
 }
 
-// AskRemake asks a holder to make its shard of a version again before all others. It returns when
+// AskRepair asks a holder to make its shard of a version again before all others. It returns when
 // that is done.
-func (p *Peers) AskRemake(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
+func (p *Peers) AskRepair(ctx context.Context, to dsv.NodeID, l state.ShardRef) error {
 	if to == p.self {
-		return p.Remake(ctx, l)
+		return p.Repair(ctx, l)
 	}
-	_, err := p.pool.Call(ctx, to, kindRemake, wire.Marshal(encodeLost(l)))
+	_, err := p.pool.Call(ctx, to, kindRepair, wire.Marshal(encodeLost(l)))
 	return err
 }

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/dsvault/dsv"
@@ -24,7 +23,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 	if rep == nil {
 		return nil, errSealed
 	}
-	if kind == kindFetch { // only judge may wait, and it has a limit of its own
+	if kind == kindFetch { // only authorize may wait, and it has a limit of its own
 		return p.serveFetch(ctx, rep, req)
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
@@ -39,18 +38,18 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err1 != nil || err2 != nil {
 			return nil, errMessage
 		}
-		return nil, rep.Abort(ctx, from, t)
+		return nil, rep.Shards().Abort(ctx, from, t)
 	case kindHelp:
 		q, err := decodeHelp(req)
 		if err != nil {
 			return nil, err
 		}
-		parts, err := rep.Help(ctx, from, q)
+		parts, err := rep.Shards().Help(ctx, from, q)
 		if err != nil {
 			return nil, err
 		}
 		return wire.Marshal(&wire.Parts{Parts: parts}), nil
-	case kindRemake:
+	case kindRepair:
 		m := new(wire.Lost)
 		if wire.Unmarshal(req, m, 0) != nil {
 			return nil, errMessage
@@ -59,7 +58,7 @@ func (p *Peers) Serve(ctx context.Context, from dsv.NodeID, kind byte, req []byt
 		if err != nil {
 			return nil, err
 		}
-		return nil, p.Remake(ctx, l)
+		return nil, p.Repair(ctx, l)
 	case kindInfo:
 		return wire.Marshal(p.info(rep)), nil
 	}
@@ -70,18 +69,14 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 	m, err := decodeStage(req)
 	defer crypt.Wipe(m.Shards)
 	if err == nil {
-		err = awaitBook(ctx, rep, m.Proof) // first: a PREPARE takes more memory once it is read
+		err = awaitTokens(ctx, rep, m.Proof) // first: a PREPARE takes more memory once it is read
 	}
 	if err != nil {
 		return nil, err
 	}
 	q := replica.StageRequest{From: from, Shards: m.Shards}
-	turn, _ := p.reading.LoadOrStore(from, new(sync.Mutex))
-	turn.(*sync.Mutex).Lock()
-	if err = ctx.Err(); err == nil { // else nobody waits for it any more
-		q.Prepare, err = rep.ReadPrepare(m.Prepare)
-	}
-	if turn.(*sync.Mutex).Unlock(); err != nil {
+	q.Prepare, err = p.readPrepare(ctx, rep, from, m.Prepare)
+	if err != nil {
 		return nil, err
 	}
 	if q.Msg.GetCaller() != "token:"+m.Proof.GetToken() {
@@ -92,20 +87,33 @@ func (p *Peers) serveStage(ctx context.Context, rep *replica.Replica, from dsv.N
 		if verb == 0 {
 			return nil, dsv.Invalid("kind", "is not one this node knows")
 		}
-		if err := p.judge(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
+		if err := p.authorize(ctx, rep, m.Proof, verb, q.Path(i)); err != nil {
 			return nil, err
 		}
 	}
 	if len(q.Checks) > 0 {
-		if err := p.judge(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
+		if err := p.authorize(ctx, rep, m.Proof, auth.Read, dsv.Path{NS: q.NS}); err != nil {
 			return nil, err
 		}
 	}
-	ack, err := rep.Stage(ctx, q)
+	ack, err := rep.Shards().Stage(ctx, q)
 	if err != nil {
 		return nil, err
 	}
 	return wire.Marshal(ack), nil
+}
+
+// readPrepare decodes one PREPARE of each member at a time, because a forged one takes much time and memory.
+func (p *Peers) readPrepare(ctx context.Context, rep *replica.Replica, from dsv.NodeID, b []byte) (*meta.Prepare, error) {
+	unlock, err := p.reading.Lock(ctx, string(from))
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := ctx.Err(); err != nil { // Nobody waits for the answer any more.
+		return nil, err
+	}
+	return rep.Shards().ReadPrepare(b)
 }
 
 func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte) ([]byte, error) {
@@ -117,10 +125,10 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 	if !q.Set.IsZero() && !q.Probe {
 		verbs |= auth.Read
 	}
-	if err := p.judge(ctx, rep, proof, verbs, q.Path); err != nil {
+	if err := p.authorize(ctx, rep, proof, verbs, q.Path); err != nil {
 		return nil, err
 	}
-	a, err := rep.Fetch(ctx, q)
+	a, err := rep.Shards().Fetch(ctx, q)
 	defer clear(a.Shard)
 	if err != nil {
 		return nil, err
@@ -128,9 +136,9 @@ func (p *Peers) serveFetch(ctx context.Context, rep *replica.Replica, req []byte
 	return encodeAnswer(a), nil
 }
 
-// awaitBook waits until this node knows the tokens that the coordinator has judged by.
-func awaitBook(ctx context.Context, rep *replica.Replica, proof *wire.Proof) error {
-	if err := rep.CanAuthenticate(); err != nil || rep.Tokens().Revision() >= proof.GetRevision() {
+// awaitTokens waits until this node knows the tokens that the coordinator has authorized by.
+func awaitTokens(ctx context.Context, rep *replica.Replica, proof *wire.Proof) error {
+	if err := rep.Health().CanAuthenticate(); err != nil || rep.Tokens().Revision() >= proof.GetRevision() {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, serveTimeout)
@@ -141,31 +149,34 @@ func awaitBook(ctx context.Context, rep *replica.Replica, proof *wire.Proof) err
 	return nil
 }
 
-// judge decides whether a request may be served, by the caller's own proof, at
-// the revision the coordinator judged by or a newer one.
-func (p *Peers) judge(ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path) error {
+// authorize decides whether a request may be served, by the caller's own proof, at
+// the revision the coordinator authorized by or a newer one.
+func (p *Peers) authorize(
+	ctx context.Context, rep *replica.Replica, proof *wire.Proof, verbs auth.Verb, path dsv.Path,
+) error {
 	if verbs == 0 {
 		return auth.ErrDenied
 	}
-	if err := awaitBook(ctx, rep, proof); err != nil {
+	if err := awaitTokens(ctx, rep, proof); err != nil {
 		return err
 	}
-	caller, err := rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), time.Now().UnixMicro(), rep.OwnStores(rep.PartitionOf(path.NS))...)
+	stores := rep.Identity().OwnStores(rep.PartitionOf(path.NS))
+	now := time.Now().UnixMicro()
+	caller, err := rep.Tokens().Judge(rep.ClusterID(), proof.GetToken(), proof.GetStatement(), now, stores...)
+	if err == auth.ErrOtherStore { // errors.Is would match every error with the same code.
+		return ErrOtherStore
+	}
 	if err != nil {
 		return err
 	}
 	return caller.AllowNamespace(verbs, path.NS)
 }
 
+// info returns what this node reports about itself.
 func (p *Peers) info(rep *replica.Replica) *wire.Info {
-	st := rep.Stats()
-	i := &wire.Info{Shards: st.Shards, Holes: st.Holes, Staged: st.Staged, Settings: rep.Tokens().Revision(), Epoch: rep.Config().Epoch, Whole: rep.Whole(), Owners: rep.Owners(), Changes: rep.RecentChanges(),
-		Positions: rep.Positions(), Stalled: rep.Stalled(), Refusing: rep.CanAuthenticate() != nil, Displaced: rep.Displaced(), Level: meta.Level, Clock: time.Now().Unix(), SettingsStopped: rep.Diverged(commitlog.Control) != ""}
+	info := rep.Info()
 	if p.Describe != nil {
-		p.Describe(i)
+		p.Describe(info)
 	}
-	for _, p := range st.Partitions {
-		i.Position += p.Head.Offset + 1
-	}
-	return i
+	return info
 }

@@ -47,7 +47,7 @@ func (s *Source) sendBackup(w io.Writer) error {
 		Node:      s.Backup.Node,
 		Time:      time.Now().UTC(),
 	}
-	h.Behind = s.Fresh != nil && !s.Fresh(true)
+	h.Behind = s.Replica != nil && !s.Replica.Fresh(true)
 	for {
 		retry := false
 		err := store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
@@ -55,8 +55,8 @@ func (s *Source) sendBackup(w io.Writer) error {
 			if err != nil {
 				return err
 			}
-			h.Unsure = s.Whole != nil && !s.Whole()
-			current := s.Current == nil || s.Current()
+			h.Unsure = s.Replica != nil && !s.Replica.Whole()
+			current := s.Replica == nil || s.Replica.Current()
 			complete := h.Lacks == 0 && current && !h.Unsure
 			retry = !complete && patience.Err() == nil
 			switch {

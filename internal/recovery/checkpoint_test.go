@@ -11,6 +11,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -285,11 +286,11 @@ func TestCutLogIsMended(t *testing.T) {
 		write(c, "K", "new", c.Nodes...)
 		c.Must(c.Broker.Fake().DeleteRecords("test.log", 0, c.Tick(0)))
 		c.Must(a.Log.Inspect(ctx))
-		if !a.Rep.LogTruncated() {
+		if !a.Rep.Health().Has(health.LogTruncated) {
 			t.Error("it does not know that the log is cut")
 		}
 		c.Eventually(time.Minute, func() error {
-			if a.Rep.LogTruncated() {
+			if a.Rep.Health().Has(health.LogTruncated) {
 				return errors.New("the log is still cut")
 			}
 			return nil
@@ -365,7 +366,7 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 		var said []*wire.Info
 		for _, n := range behind {
 			c.Eventually(time.Minute, func() error {
-				if n.Rep.Diverged(0) == "" {
+				if !n.Rep.StopOf(0).Stopped() {
 					return errors.New(string(n.ID) + " has not noticed")
 				}
 				info, err := a.Peers.Info(ctx, n.ID)
@@ -373,8 +374,8 @@ func TestTrimmedLogHasLostNothing(t *testing.T) {
 				return err
 			})
 		}
-		if a.Tell(said...); a.Rep.Diverged(0) != "" {
-			t.Errorf("it has stopped: %s", a.Rep.Diverged(0))
+		if a.Tell(said...); a.Rep.StopOf(0).Stopped() {
+			t.Errorf("it has stopped: %s", a.Rep.StopOf(0).Detail)
 		}
 	})
 }

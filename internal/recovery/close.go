@@ -22,10 +22,7 @@ func (s *Source) mayClose() error {
 	if err := s.appendEverywhere(10*time.Second, meta.TickRecord()); err != nil {
 		return err
 	}
-	if s.Stuck != nil {
-		return s.Stuck() // A node that is stuck would not read the log to its end.
-	}
-	return nil
+	return s.Replica.CanApply()
 }
 
 // closeLog reads a CONFIG from conn, and appends it to every partition if all it does is close the log. All nodes
@@ -79,7 +76,7 @@ const maxUnacknowledged = 256
 // appendEverywhere appends records to each partition that this node still reads, and waits for the acknowledgements.
 // timeout bounds each wait.
 func (s *Source) appendEverywhere(timeout time.Duration, records ...*metapb.Record) error {
-	if s.Append == nil {
+	if s.Replica == nil {
 		return ErrNotOpen
 	}
 	acks := make(chan error, (s.Partitions+1)*len(records))
@@ -102,11 +99,11 @@ func (s *Source) appendEverywhere(timeout time.Duration, records ...*metapb.Reco
 	for i := range s.Partitions + 1 {
 		p := PartitionAt(i, s.Partitions)
 		for _, record := range records {
-			err := s.Append(p, record, func(_ int64, err error) { acks <- err })
+			err := s.Replica.Append(p, record, func(_ int64, err error) { acks <- err })
 			if errors.Is(err, commitlog.ErrDiverged) || errors.Is(err, state.ErrEnded) {
 				break // This node no longer reads the partition. If other nodes do, they close it.
 			}
-			if err != nil && !s.Follows() {
+			if err != nil && !s.Host.Follows() {
 				return nil // The node has read the end that another node has appended.
 			}
 			if err != nil {

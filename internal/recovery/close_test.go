@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -36,7 +37,7 @@ func closeLog(c *core.Cluster, n *core.Node, changes ...func(*meta.Config)) erro
 	c.Must(err)
 	var sent bytes.Buffer
 	c.Must(recovery.WriteFrame(&sent, b))
-	s := recovery.Source{Store: n.Store, ClusterID: now.ClusterID, Partitions: now.Partitions, Append: n.Rep.Append, Follows: func() bool { return !n.Rep.Lost() }}
+	s := recovery.Source{Store: n.Store, ClusterID: now.ClusterID, Partitions: now.Partitions, Replica: core.FakeReplica{Replica: n.Rep}, Host: n.AsHost()}
 	return s.CloseLog(&sent)
 }
 
@@ -45,7 +46,7 @@ func lost(c *core.Cluster) {
 	c.T.Helper()
 	c.Eventually(10*time.Second, func() error {
 		for _, n := range c.Nodes {
-			if !n.Rep.Lost() {
+			if !n.Rep.Health().Has(health.LogLost) {
 				return errors.New(string(n.ID) + " reads on")
 			}
 		}
@@ -71,7 +72,7 @@ func TestClosedLog(t *testing.T) {
 		lost(c)
 		var first recovery.Report
 		for i, n := range c.Nodes {
-			s := recovery.Source{Follows: func() bool { return !n.Rep.Lost() }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1}
+			s := recovery.Source{Host: n.AsHost(), Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1}
 			r, err := s.Report()
 			c.Must(err)
 			if i == 0 {
@@ -115,7 +116,7 @@ func TestClosedDamagedLog(t *testing.T) {
 		c.LoseRecords(other)
 		c.Eventually(10*time.Second, func() error {
 			for _, n := range c.Nodes {
-				if n.Rep.Diverged(other) == "" {
+				if !n.Rep.StopOf(other).Stopped() {
 					return errors.New(string(n.ID) + " has not noticed")
 				}
 			}
@@ -140,7 +141,7 @@ func TestClosedDamagedLog(t *testing.T) {
 		}
 		c.Eventually(10*time.Second, func() error {
 			for _, n := range c.Nodes {
-				if !n.Rep.Log().Down() || n.Rep.Readable() != nil {
+				if !n.Rep.Log().Down() || n.Rep.Health().Has(health.PreventsServing) {
 					return errors.New(string(n.ID) + " waits for the log")
 				}
 			}

@@ -39,7 +39,7 @@ func TestBackupForDismissedAdministrator(t *testing.T) {
 	c.Must(err)
 	defer l.Close()
 	backup := func() error {
-		s := &recovery.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, JudgeAdmin: n.Rep.VerifyAdmin, Backups: make(chan struct{}, 2),
+		s := &recovery.Source{Host: core.Follows(true), Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Replica: n.Rep}, Backups: make(chan struct{}, 2),
 			Backup: recovery.Backup{Cluster: "test", Node: n.ID, Key: dsv.SecretOf(make([]byte, 32)), Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		go func() {
 			if conn, err := l.Accept(); err == nil {
@@ -239,7 +239,7 @@ func TestAnOldBackupIsNotSentAgain(t *testing.T) {
 		from := recovery.Node{ID: n.ID, API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: c.Admin.ID, Key: c.Admin.Key()}
 		return from.Backup(ctx, func(r *recovery.Reader) error { return r.Copy(to, nil) })
 	}
-	s := &recovery.Source{Follows: func() bool { return true }, Store: n.Store, ClusterID: id, Partitions: 1, JudgeAdmin: n.Rep.VerifyAdmin, Backups: make(chan struct{}, 1),
+	s := &recovery.Source{Host: core.Follows(true), Store: n.Store, ClusterID: id, Partitions: 1, Replica: core.FakeReplica{Replica: n.Rep}, Backups: make(chan struct{}, 1),
 		Backup: recovery.Backup{Node: n.ID, Key: dsv.SecretOf(make([]byte, 32)), Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return nil, nil }}}
 	c.Must(backup(func(conn *tls.Conn) { recovery.Serve(conn, func() {}, s, slog.New(slog.DiscardHandler)) }, old))
 	replay := func(member dsv.Secret) error {
@@ -268,7 +268,7 @@ func TestAStrangerMakesANodeReadNoRows(t *testing.T) {
 	c.Must(closed.Close())
 	go func() {
 		if conn, err := l.Accept(); err == nil {
-			recovery.Serve(conn.(*tls.Conn), func() {}, &recovery.Source{Store: closed, ClusterID: id, Config: n.Rep.Config, Backup: recovery.Backup{Member: n.Config().MemberKey}}, slog.New(slog.DiscardHandler))
+			recovery.Serve(conn.(*tls.Conn), func() {}, &recovery.Source{Store: closed, ClusterID: id, Replica: core.FakeReplica{Replica: n.Rep}, Backup: recovery.Backup{Member: n.Config().MemberKey}}, slog.New(slog.DiscardHandler))
 		}
 	}()
 	to := recovery.Node{API: l.Addr().String(), TLS: &tls.Config{InsecureSkipVerify: true}, Cluster: id, Author: auth.Operator, Key: c.Admin.Key(), Member: c.Config().KeyOf(n.ID)}

@@ -56,7 +56,7 @@ func alone(t *testing.T) (c meta.Config, signed []byte) {
 
 // sourceOf is a node of alone that has this store.
 func sourceOf(st store.Store, conf meta.Config) recovery.Source {
-	return recovery.Source{Follows: func() bool { return true }, Store: st, ClusterID: conf.ClusterID, Backup: recovery.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
+	return recovery.Source{Host: core.Follows(true), Store: st, ClusterID: conf.ClusterID, Backup: recovery.Backup{Node: "n1", Member: backupKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 }
 
 // twoBackups returns a store and two backups of it. Between them rows came, changed and went.

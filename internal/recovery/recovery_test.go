@@ -312,7 +312,7 @@ func TestPartOfAState(t *testing.T) {
 		begin(c, 0).fill(c, a.Store)
 		c.Must(state.SetGeneration(ctx, b.Store, state.Generation{Number: 1}, true))
 		c.Must(state.DropSnapshot(ctx, b.Store, 0))
-		s := recovery.Source{Follows: func() bool { return false }, Store: b.Store, ClusterID: c.Config().ClusterID, Partitions: 1}
+		s := recovery.Source{Host: core.Follows(false), Store: b.Store, ClusterID: c.Config().ClusterID, Partitions: 1}
 		if r, err := s.Report(); err == nil {
 			t.Errorf("it gives %+v", r)
 		}
@@ -343,7 +343,7 @@ func TestBackup(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		n := c.Nodes[0]
 		key := dsv.SecretOf(bytes.Repeat([]byte{7}, 32))
-		s := recovery.Source{Follows: func() bool { return false }, Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1,
+		s := recovery.Source{Host: core.Follows(false), Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1,
 			Backup: recovery.Backup{Cluster: "test", Node: n.ID, Key: key, Member: n.Config().MemberKey, Shares: func() ([]byte, error) { return []byte("shares"), nil }}}
 		backup := func(key, value string) (string, meta.Place) {
 			write(c, key, value, n)

@@ -11,6 +11,7 @@ import (
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -83,9 +84,10 @@ func printableLine(s string) string {
 
 // Report tells what this node has applied.
 func (s *Source) Report() (Report, error) {
-	r := Report{Level: meta.Level, Follows: s.Follows(), Whole: s.Whole != nil && s.Whole()}
-	if s.LacksKeepers != nil {
-		r.LacksKeepers = s.LacksKeepers()
+	r := Report{Level: meta.Level, Follows: s.Host.Follows()}
+	if s.Replica != nil {
+		r.Whole = s.Replica.Whole()
+		r.LacksKeepers = s.Replica.MissingKeepers()
 	}
 	err := store.View(context.Background(), s.Store, func(tx store.Txn) error {
 		if err := s.reportSummary(tx, &r); err != nil {
@@ -116,8 +118,8 @@ func (s *Source) reportSummary(tx store.Txn, r *Report) error {
 		return err
 	}
 	r.Configs = meta.WriteChain(configs)
-	if r.Whole && s.Config != nil { // tx may show a newer CONFIG, which has made the node a holder of more shards.
-		r.Whole = s.Config().Epoch >= uint64(len(configs)) && s.Whole()
+	if r.Whole { // tx may show a newer CONFIG, which has made the node a holder of more shards.
+		r.Whole = s.Replica.Config().Epoch >= uint64(len(configs)) && s.Replica.Whole()
 	}
 	r.Lacks, err = state.CountMissing(tx)
 	if err != nil {
@@ -151,12 +153,16 @@ func (s *Source) reportPartitions(tx store.Txn, r *Report) (err error) {
 		if err != nil {
 			return err
 		}
-		if s.Outvoted != nil && s.Outvoted(p) {
+		var stop replica.Stop
+		if s.Replica != nil {
+			stop = s.Replica.StopOf(p)
+		}
+		if stop.Reason == replica.Outvoted {
 			r.Outvoted[i] = place
 			place = meta.Place{} // An earlier dsvctl does not know Outvoted, and must not take this snapshot.
 		}
 		r.Places = append(r.Places, place)
-		if s.Damaged != nil && s.Damaged(p) {
+		if stop.Reason == replica.RecordsLost {
 			r.Damaged = append(r.Damaged, i)
 		}
 	}

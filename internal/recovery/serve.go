@@ -69,10 +69,10 @@ func (s *Source) authorize(q *request, fields [][]byte) error {
 		if q.Want != wantBackup {
 			return errors.New("this needs a key of the operator")
 		}
-		if s.JudgeAdmin == nil {
+		if s.Replica == nil {
 			return errors.New("this node does not serve yet: dsvctl status says why")
 		}
-		return s.JudgeAdmin(q.Author, signedBy)
+		return s.Replica.VerifyAdmin(q.Author, signedBy)
 	}
 
 	conf, err := s.newestConfig()
@@ -91,8 +91,8 @@ func (s *Source) authorize(q *request, fields [][]byte) error {
 // newestConfig returns the newest CONFIG of any partition. It avoids the store where it can, since unauthenticated
 // clients cause this call, and the store has a CONFIG for each partition.
 func (s *Source) newestConfig() (conf meta.Config, err error) {
-	if s.Config != nil {
-		return s.Config(), nil
+	if s.Replica != nil {
+		return s.Replica.Config(), nil
 	}
 	err = store.View(context.Background(), s.Store, func(tx store.Txn) (err error) {
 		_, conf, err = readConfigs(tx)
@@ -110,7 +110,7 @@ func (s *Source) answer(conn *tls.Conn, q *request, authorize func() error) erro
 		r, err := s.reportFor(q)
 		return writeReport(conn, r, err)
 	case wantBrokers:
-		r, err := s.NextLog(q.Generation)
+		r, err := s.Host.NextLog(q.Generation)
 		return writeReport(conn, r, err)
 	case wantClose:
 		return writeReport(conn, Report{}, s.closeLog(conn))
@@ -135,12 +135,12 @@ func (s *Source) reportFor(q *request) (Report, error) {
 	if q.Closing {
 		return Report{}, s.mayClose()
 	}
-	if q.Leave && s.Leave != nil {
-		s.Leave(q.Generation)
+	if q.Leave && s.Replica != nil {
+		s.Replica.Leave(q.Generation)
 	}
 	fresh := true
 	if q.Fresh {
-		fresh = s.Whole != nil && s.Whole() && s.Fresh(false)
+		fresh = s.Replica != nil && s.Replica.Whole() && s.Replica.Fresh(false)
 	}
 	r, err := s.Report()
 	r.Whole = r.Whole && fresh

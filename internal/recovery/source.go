@@ -8,6 +8,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/proof"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
@@ -21,21 +22,35 @@ type Source struct {
 	// Backups is a semaphore that bounds the backups under way, since each keeps a transaction of the store open.
 	Backups chan struct{}
 
-	Follows func() bool                          // see Report.Follows
-	NextLog func(generation int) (Report, error) // see Node.NextLog
+	Host Host
+	// Replica is nil while the node has a store, but no replica.
+	Replica Replica
+}
 
-	// The remaining fields are nil while the node has no replica. Unless noted, see the methods of replica.Replica.
-	JudgeAdmin   func(id string, signed func(key []byte) bool) error // VerifyAdmin
-	Append       func(dsv.Partition, *metapb.Record, func(int64, error)) error
-	Whole        func() bool // the node has all its shards
-	Damaged      func(dsv.Partition) bool
-	Outvoted     func(dsv.Partition) bool
-	Config       func() meta.Config // the newest of any partition
-	Current      func() bool
-	Fresh        func(spare bool) bool
-	Stuck        func() error
-	Leave        func(generation int)
-	LacksKeepers func() int // see Report.LacksKeepers; a node without a replica need not restart
+// Host is the node whose store a Source reads.
+type Host interface {
+	// Follows returns the value of Report.Follows.
+	Follows() bool
+	// NextLog answers Node.NextLog.
+	NextLog(generation int) (Report, error)
+}
+
+// Replica is what a Source asks of a node that has a replica. Methods without a comment are those of replica.Replica.
+type Replica interface {
+	Config() meta.Config
+	StopOf(dsv.Partition) replica.Stop
+	Current() bool
+	Fresh(spare bool) bool
+	VerifyAdmin(id string, signed func(key []byte) bool) error
+	Append(dsv.Partition, *metapb.Record, func(int64, error)) error
+	Leave(generation int)
+
+	// Whole reports whether the node has all its shards.
+	Whole() bool
+	// CanApply returns why the node would not read the log to its end now, or nil.
+	CanApply() error
+	// MissingKeepers returns the value of Report.LacksKeepers. A node without a replica need not restart.
+	MissingKeepers() int
 }
 
 // Rows calls each with every chunk of a partition's State, Tail or Shards. All chunks are from one transaction.

@@ -51,7 +51,7 @@ func TestACrashLeavesAWholeState(t *testing.T) {
 			})
 			_, err := recovery.Follow(ctx, &dying{st, steps}, logConfig(c), quiet)
 			crashed = err != nil
-			s := recovery.Source{Follows: func() bool { return false }, Store: st, ClusterID: c.Config().ClusterID, Partitions: 1}
+			s := recovery.Source{Host: core.Follows(false), Store: st, ClusterID: c.Config().ClusterID, Partitions: 1}
 			r, err := s.Report()
 			if err != nil {
 				resumed++

@@ -7,9 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
@@ -18,7 +21,6 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
-	"google.golang.org/protobuf/proto"
 )
 
 // A node gives the state for a new log. With keys of its own in another's store it could take the masks off
@@ -56,7 +58,7 @@ func TestNewKeyEndsTheStore(t *testing.T) {
 		next.MemberKeys = append(next.MemberKeys[:4:4], fresh[:])
 		c.Enforce(next, commitlog.Control, 0)
 		time.Sleep(time.Second)
-		if err := c.Nodes[0].Rep.Admit("n5", binding, stolen.Hello(binding).Stores); err == nil || stolen.Err() == nil {
+		if err := c.Nodes[0].Rep.Identity().Admit("n5", binding, stolen.Identity().Hello(binding).Stores); err == nil || stolen.Err() == nil {
 			t.Errorf("the store is let in (%v), or its node goes on (%v)", err, stolen.Err())
 		}
 		write(c, "K", "v", c.Nodes[:4]...)
@@ -83,7 +85,7 @@ func TestRebuildWithOneOff(t *testing.T) {
 			n.Start()
 		}
 		c.Eventually(time.Minute, func() error {
-			if err := c.Nodes[0].Rep.Ready(); err != nil {
+			if err := c.Nodes[0].Rep.Health().Check(health.DelaysStart); err != nil {
 				return err
 			}
 			_, err := c.Nodes[0].Put(core.Path("app", "K"), "new")
@@ -100,12 +102,12 @@ func TestHelpHasALimit(t *testing.T) {
 		time.Sleep(time.Second)
 		q := replica.HelpRequest{Rank: 4, Stores: map[int]dsv.StoreID{}}
 		for i, n := range c.Nodes[:3] {
-			q.Stores[i] = n.Rep.StoreID()
+			q.Stores[i] = n.Rep.Identity().ID()
 		}
 		for range peer.MaxLost {
 			q.Lost = append(q.Lost, state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		}
-		parts, err := c.Nodes[0].Rep.Help(ctx, "n5", q)
+		parts, err := c.Nodes[0].Rep.Shards().Help(ctx, "n5", q)
 		size := 0
 		for _, p := range parts {
 			size += len(p.GetPart())
@@ -138,7 +140,7 @@ func TestHeirTriesAgain(t *testing.T) {
 		c.Nodes[3].Repair.Start()
 		c.Nodes[4].Repair.Start()
 		time.Sleep(20 * time.Second)
-		if h, _, _ := heir.Rep.Holes(0, nil, 9); len(h) > 0 {
+		if h, _, _ := heir.Rep.Shards().Missing(0, nil, 9); len(h) > 0 {
 			t.Errorf("others whole %v %v; the heir tries in %v", c.Nodes[3].Rep.Whole(), c.Nodes[4].Rep.Whole(), time.Until(h[0].Due))
 		}
 	})
@@ -175,7 +177,7 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 func TestNoStaleBackup(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		backup := func(n *core.Node) error {
-			s := recovery.Source{Store: n.Store, Partitions: 1, Current: n.Rep.Current, Follows: func() bool { return true },
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{IsCurrent: n.Rep.Current}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
@@ -16,6 +17,9 @@ import (
 
 // maxChoices bounds the choices of helpers for one page.
 const maxChoices = 64
+
+var msgUnrepairable = health.Unreadable.Newf("a lost shard cannot be made again: too few other holders have good " +
+	"ones that belong together. This node tries again later, and at its next start").Error()
 
 // job is a lost shard that is made again.
 type job struct {
@@ -27,27 +31,28 @@ type job struct {
 	unreadable bool // all that answer were asked, and too few have a shard
 }
 
-// remake makes shards of this node in one partition again. It returns how many, and of how many too few holders that answer have one.
-func (r *Repairer) remake(ctx context.Context, holes []state.MissingShard) (made, unreadable int) {
-	ctx, cancel := context.WithTimeout(ctx, remakeFor)
+// repair makes shards of this node in one partition again. It returns how many it has repaired, and for how
+// many too few of the holders that answer have a good shard.
+func (r *Repairer) repair(ctx context.Context, missing []state.MissingShard) (made, unreadable int) {
+	ctx, cancel := context.WithTimeout(ctx, repairFor)
 	defer cancel()
-	jobs := lists.Map(holes, func(h state.MissingShard) *job { return &job{MissingShard: h} })
-	p := holes[0].Set.Tx.Partition
+	jobs := lists.Map(missing, func(h state.MissingShard) *job { return &job{MissingShard: h} })
+	p := missing[0].Set.Tx.Partition
 	for conf := r.rep.ConfigOf(p); conf.Epoch > 0 && len(jobs) > 0; {
 		n := 0 // how many go into one question
 		for size := 0; n < len(jobs) && size <= replica.HelpBytes>>r.slow.Load(); n++ {
 			size += shard.EncodedSize(jobs[n].PaddedSize, r.rep.Quorum().K)
 		}
-		made += r.remakeGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
+		made += r.repairGroup(ctx, slices.Concat(conf.Owners[p], conf.Heirs(p)), jobs[:n])
 		unreadable += lists.Count(jobs[:n], func(j *job) bool { return j.unreadable })
 		jobs = jobs[n:]
 	}
 	return made, unreadable
 }
 
-// remakeGroup tries one choice of helpers after the other, until all shards are made again. A helper is an index of holders:
-// the n owners by rank, and then their heirs, who may have the k-th shard.
-func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
+// repairGroup tries one choice of helpers after the other, until all shards are made again. A helper is an index
+// of holders: the n owners by rank, and then their learners, who may have the k-th shard.
+func (r *Repairer) repairGroup(ctx context.Context, holders []dsv.NodeID, jobs []*job) (made int) {
 	own, err := r.rep.Rank(jobs[0].Path.NS)
 	if err != nil {
 		return 0
@@ -108,12 +113,11 @@ func (r *Repairer) remakeGroup(ctx context.Context, holders []dsv.NodeID, jobs [
 	for _, j := range jobs {
 		if !j.later && (owner || len(j.wrong) > 0 && !slices.ContainsFunc(j.lacks, func(i int) bool { return i < q.N && i != own })) { // else the owner of this rank can still help those who lack theirs
 			lost = append(lost, j.MissingShard)
-			r.cfg.Logger.Error("a lost shard cannot be made again: too few other holders have good ones that belong together; this node asks again later, and at its next start. "+
-				"If nobody can read that version, and no disk can come back, nor a store that was put aside or lies under a mount point, see \"A new machine, or a new disk\" in docs/OPERATIONS.md, and destroy it", "secret", j.Path, "version", j.Version, "again_in", wait)
+			r.cfg.Logger.Error(msgUnrepairable, "secret", j.Path, "version", j.Version, "again_in", wait)
 		}
 	}
 	if len(lost) > 0 {
-		if err := r.rep.PutOff(ctx, wait, lost...); err != nil {
+		if err := r.rep.Shards().Postpone(ctx, wait, lost...); err != nil {
 			r.cfg.Logger.Error("lost shards could not be put off", "err", err)
 		}
 	}
@@ -170,7 +174,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		return jobs
 	}
 	answers, refused := make([][]*replica.Part, len(choice)), make([]bool, len(choice))
-	asking, cancel := context.WithTimeout(ctx, remakeFor/4) // so that there is time for others if one is silent
+	asking, cancel := context.WithTimeout(ctx, repairFor/4) // so that there is time for others if one is silent
 	defer cancel()
 	began, took := time.Now(), make([]time.Duration, len(choice))
 	lists.AtOnce(choice, func(i, helper int) {
@@ -189,7 +193,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 		}
 	})
 	r.pace(holders, choice, took)
-	var remade []replica.Remade
+	var remade []replica.Repaired
 	for i, j := range jobs {
 		sleep.Yield(i)
 		parts, lacks := map[int][]byte{}, len(j.lacks)
@@ -210,7 +214,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 			if err == nil {
 				defer clear(b)
 				r.blame(holders, choice, j)
-				remade, j.unreadable = append(remade, replica.Remade{ShardRef: j.ShardRef, Shard: b}), false
+				remade, j.unreadable = append(remade, replica.Repaired{ShardRef: j.ShardRef, Shard: b}), false
 				continue
 			}
 		}
@@ -222,7 +226,7 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 	if len(remade) == 0 {
 		return left
 	}
-	if err := r.rep.Refill(ctx, remade); err != nil {
+	if err := r.rep.Shards().StoreRepaired(ctx, remade); err != nil {
 		r.cfg.Logger.Warn("shards that were made again could not be stored", "err", err)
 		for _, j := range jobs {
 			j.later, j.lacks = true, append(j.lacks, choice...)
@@ -237,13 +241,13 @@ func (r *Repairer) try(ctx context.Context, holders []dsv.NodeID, own int, choic
 func (r *Repairer) pace(holders []dsv.NodeID, choice []int, took []time.Duration) {
 	fastest, slowest := slices.Min(took), slices.Max(took)
 	for i, helper := range choice {
-		if took[i] > 4*fastest+remakeFor/100 {
+		if took[i] > 4*fastest+repairFor/100 {
 			r.doubted.Store(holders[helper], nil)
 		}
 	}
-	if slow := r.slow.Load(); slowest > remakeFor/8 {
+	if slow := r.slow.Load(); slowest > repairFor/8 {
 		r.slow.Store(min(slow+1, 10))
-	} else if slowest < remakeFor/20 {
+	} else if slowest < repairFor/20 {
 		r.slow.Store(max(slow-1, 0))
 	}
 }

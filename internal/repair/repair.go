@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
@@ -20,7 +21,7 @@ import (
 // Config of a repairer.
 type Config struct {
 	Replica       *replica.Replica
-	Peers         *peer.Peers   // New sets its Remake
+	Peers         *peer.Peers   // New sets its Repair
 	TriggerBuffer int           // see the package comment
 	Deadline      time.Duration // how long a read waits for the repair that it began; 0 is 50 ms
 	Logger        *slog.Logger
@@ -39,12 +40,12 @@ type Repairer struct {
 	slow atomic.Int32 // how often the size of a question is halved: see pace
 
 	Done, Failed atomic.Int64   // shards of this node, since its start
-	unreadable   []atomic.Int64 // holes that no helpers could fill, by partition, as of its last scan
+	unreadable   []atomic.Int64 // shards that no helpers could repair, by partition, as of its last scan
 }
 
 const (
 	readWait  = 50 * time.Millisecond // the default of Config.Deadline
-	remakeFor = 10 * time.Second      // bounds the work for one page of shards
+	repairFor = 10 * time.Second      // bounds the work for one page of shards
 	maxFirst  = 8
 	onItsWay  = 2 * time.Second  // after its COMMIT a missing shard may still arrive
 	unfixable = 24 * time.Hour   // until a shard is tried again that no helpers could make
@@ -56,17 +57,18 @@ func New(cfg Config) *Repairer {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	r := &Repairer{cfg: cfg, rep: cfg.Replica, tasks: replica.NewTasks(), started: time.Now().Truncate(time.Microsecond), first: make(chan struct{}, maxFirst)}
 	r.unreadable = make([]atomic.Int64, r.rep.Partitions())
-	cfg.Peers.Remake = r.remakeFirst
+	cfg.Peers.Repair = r.repairForRead
 	return r
 }
 
-// Start begins to fill holes.
+// Start begins to repair the missing shards.
 func (r *Repairer) Start() { r.tasks.Go(r.loop) }
 
 // Close ends all work.
 func (r *Repairer) Close() { r.tasks.Close() }
 
-// Unreadable counts the holes that all holders which answer could not fill together: nobody can read these versions now.
+// Unreadable counts the shards that all holders which answer could not repair together. Nobody can read these
+// versions now.
 func (r *Repairer) Unreadable() (n int64) {
 	for p := range r.unreadable {
 		n += r.unreadable[p].Load()
@@ -82,9 +84,9 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]s
 	answers := make(chan error, len(others))
 	for _, n := range others {
 		began := r.tasks.Go(func() {
-			ctx, cancel := context.WithTimeout(r.tasks.Ctx, remakeFor)
+			ctx, cancel := context.WithTimeout(r.tasks.Ctx, repairFor)
 			defer cancel()
-			answers <- r.cfg.Peers.AskRemake(ctx, n, state.ShardRef{Path: v.Path, Version: v.Number}) // its loop tries again
+			answers <- r.cfg.Peers.AskRepair(ctx, n, state.ShardRef{Path: v.Path, Version: v.Number}) // its loop tries again
 		})
 		if !began {
 			return
@@ -110,8 +112,8 @@ func (r *Repairer) Observe(ctx context.Context, v meta.Version, states map[int]s
 // doubtful returns the holders that did not show a good shard, and how many holders did. It
 // returns none if nothing is lost or the repair is not urgent.
 func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (others []dsv.NodeID, good int) {
-	lost := func(s state.ShardState) bool { return s == state.ShardMissing || s == state.ShardDamaged }
-	if !slices.ContainsFunc(slices.Collect(maps.Values(states)), lost) || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
+	anyLost := slices.ContainsFunc(slices.Collect(maps.Values(states)), state.ShardState.Lost)
+	if !anyLost || r.rep.Age(r.rep.PartitionOf(v.Path.NS), v.ShareSetE) < onItsWay {
 		return nil, 0
 	}
 	holders, err := r.rep.Holders(v.Path.NS)
@@ -123,7 +125,7 @@ func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (ot
 		if !r.cfg.Peers.Reachable(h) {
 			continue
 		}
-		if !lost(states[rank]) {
+		if !states[rank].Lost() {
 			left++
 		}
 		if states[rank] == state.ShardGood {
@@ -138,22 +140,22 @@ func (r *Repairer) doubtful(v meta.Version, states map[int]state.ShardState) (ot
 	return others, good
 }
 
-// remakeFirst makes one shard of this node again for a read, if it is lost.
-func (r *Repairer) remakeFirst(ctx context.Context, l state.ShardRef) error {
+// repairForRead makes one shard of this node again for a read, if it is lost.
+func (r *Repairer) repairForRead(ctx context.Context, l state.ShardRef) error {
 	select {
 	case r.first <- struct{}{}:
 		defer func() { <-r.first }()
 	case <-time.After(readWait): // the read has ended, and requests that wait here would fill the link
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, "this node is busy with other lost shards")
 	}
-	if err := r.rep.Room(); err != nil {
+	if err := r.rep.Health().Refusal(health.StopsApplying, health.DiskLow); err != nil {
 		return err
 	}
-	h, ok, err := r.rep.DueHole(l)
+	h, ok, err := r.rep.Shards().DueForRepair(l)
 	if err != nil || !ok {
 		return err
 	}
-	if made, _ := r.remake(ctx, []state.MissingShard{h}); made == 0 {
+	if made, _ := r.repair(ctx, []state.MissingShard{h}); made == 0 {
 		return dsv.E(dsv.KindUnavailable, dsv.CodeNotEnoughShards, "too few other holders have a good shard of this version")
 	}
 	return nil

@@ -9,83 +9,105 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/sleep"
+	"github.com/dsvault/dsv/internal/state"
 )
 
 const (
 	scanEvery   = time.Second
 	longestRest = 30 * time.Second // between two scans
-	pageSize    = 256              // holes
-	// fillFor is how long a new disk with most of its shards may get no fuller before it counts as
-	// filled. A holder that restarts is back by then. One that is dead, or a part of the log that is
-	// damaged, must not keep this node from its work.
+	pageSize    = 256              // missing shards
+	// fillFor is how long a new disk with most of its shards may get no fuller before it counts as filled. A holder
+	// that restarts is back by then. One that is dead, or a damaged part of the log, must not keep this node from
+	// its work.
 	fillFor = 5 * time.Minute
 )
 
-// loop fills the holes that are due. While the disk is full it does not try.
+// loop repairs the missing shards that are due, and ends the filling of a new store.
 func (r *Repairer) loop() {
-	wait := rand.N(scanEvery)                        // the nodes of a cluster that starts as a whole take turns
-	least, since := int64(math.MaxInt64), time.Now() // the fewest holes so far
+	wait := rand.N(scanEvery) // The nodes of a cluster that starts as a whole take turns.
+	fewest, fewestSince := int64(math.MaxInt64), time.Now()
 	for sleep.For(r.tasks.Ctx, wait) {
-		began, made := time.Now(), 0
-		if r.rep.Ready() == nil && r.rep.Room() == nil && (r.rep.Stats().Holes > 0 || r.rep.Filling() || r.Unreadable() > 0) {
-			found := 0
+		began := time.Now()
+		var found, made int
+		if r.shouldScan() {
 			found, made = r.scanAll()
-			st := r.rep.Stats()
-			if st.Holes < least {
-				least, since = st.Holes, time.Now()
+			stats := r.rep.Stats()
+			if stats.Missing < fewest {
+				fewest, fewestSince = stats.Missing, time.Now()
 			}
-			if (found == 0 || st.Holes <= st.Shards && time.Since(since) > fillFor) && r.tasks.Ctx.Err() == nil {
-				if err := r.rep.EndFilling(); err != nil {
-					r.cfg.Logger.Warn("this node has its shards and could not note it; it tries again", "err", err)
-				}
+			stagnant := stats.Missing <= stats.Shards && time.Since(fewestSince) > fillFor
+			if found == 0 || stagnant {
+				r.endFilling()
 			}
 		}
 		wait = scanEvery
-		if made == 0 {
-			wait = min(max(wait, 10*time.Since(began)), longestRest) // there may be many that cannot be helped now
+		if made == 0 { // There may be many shards that cannot be repaired now.
+			wait = min(max(wait, 10*time.Since(began)), longestRest)
 		}
 	}
 }
 
-// scanAll is scan for all partitions. It works on two at a time: while this node stores one page, the helpers read the next one.
+// shouldScan reports whether there may be work, and the node has started and can store shards.
+func (r *Repairer) shouldScan() bool {
+	if r.rep.Health().Has(health.DelaysStart, health.StopsApplying, health.DiskLow) {
+		return false
+	}
+	return r.rep.Stats().Missing > 0 || r.rep.Shards().Filling() || r.Unreadable() > 0
+}
+
+func (r *Repairer) endFilling() {
+	if r.tasks.Ctx.Err() != nil { // The scan was cut short.
+		return
+	}
+	if err := r.rep.Shards().EndFilling(r.tasks.Ctx); err != nil {
+		r.cfg.Logger.Warn("this node has its shards and could not note it; it tries again", "err", err)
+	}
+}
+
+// scanAll is scan for all partitions. It works on two at a time, so that the helpers read the next page while this
+// node stores one.
 func (r *Repairer) scanAll() (found, made int) {
 	var f, m atomic.Int64
 	var group errgroup.Group
 	group.SetLimit(2)
 	for p := range dsv.Partition(r.rep.Partitions()) {
-		group.Go(func() error { r.scan(p, &f, &m); return nil })
+		group.Go(func() error {
+			r.scan(p, &f, &m)
+			return nil
+		})
 	}
 	_ = group.Wait()
 	return int(f.Load()), int(m.Load())
 }
 
-// scan fills the due holes of one partition. It counts how many it found and how many it made.
+// scan repairs the due shards of one partition. It counts how many it found, and how many it repaired.
 func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 	var after []byte
 	var unreadable int64
 	for {
-		holes, next, err := r.rep.Holes(p, after, pageSize)
+		page, next, err := r.rep.Shards().Missing(p, after, pageSize)
 		if err != nil {
 			r.cfg.Logger.Error("the list of lost shards could not be read", "partition", p, "err", err)
 			found.Add(1)
 			return
 		}
-		due := holes[:0]
-		for _, h := range holes {
-			wait := time.Until(h.Due)
-			earlier := h.Due.Before(r.started.Add(storeless)) || wait > storeless && h.Due.Before(r.started.Add(unfixable)) // another process has put it off
-			if wait > time.Minute && wait <= unfixable && !earlier {                                                        // more than unfixable: the clock was set back
+		due := page[:0]
+		for _, m := range page {
+			wait := time.Until(m.Due)
+			switch {
+			case r.postponed(m, wait):
 				unreadable++
-			} else if wait <= 0 || wait > onItsWay { // also in its last minute, in which it would not be counted
-				due = append(due, h)
+			case wait <= 0 || wait > onItsWay:
+				due = append(due, m)
 			}
 		}
 		found.Add(int64(len(due)))
 		if len(due) > 0 {
-			m, u := r.remake(r.tasks.Ctx, due)
-			made.Add(int64(m))
-			unreadable += int64(u)
+			repaired, failed := r.repair(r.tasks.Ctx, due)
+			made.Add(int64(repaired))
+			unreadable += int64(failed)
 		}
 		if next == nil || r.tasks.Ctx.Err() != nil {
 			r.unreadable[p].Store(unreadable)
@@ -93,4 +115,11 @@ func (r *Repairer) scan(p dsv.Partition, found, made *atomic.Int64) {
 		}
 		after = next
 	}
+}
+
+// postponed reports whether this process has put off the repair of a shard, which is due after wait. In the last
+// minute it says no, so that the shard is tried, and counted if that fails. It also says no if the clock was set back.
+func (r *Repairer) postponed(m state.MissingShard, wait time.Duration) bool {
+	byEarlierProcess := m.Due.Before(r.started.Add(storeless)) || wait > storeless && m.Due.Before(r.started.Add(unfixable))
+	return time.Minute < wait && wait <= unfixable && !byEarlierProcess
 }

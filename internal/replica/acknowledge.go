@@ -12,26 +12,26 @@ import (
 )
 
 const (
-	// signAtOnce is how many stages one signature acknowledges. Every node checks each
-	// signature, which costs more than anything else of a write.
+	// signAtOnce is how many stages one signature acknowledges. Every node verifies each signature, which costs
+	// more than any other step of a write.
 	signAtOnce = 8
-	// signWait is how long a stage on the disk waits for others at most.
+	// signWait is how long a stage that is on the disk waits for others at most.
 	signWait = 25 * time.Millisecond
 )
 
-// signer signs acknowledgements, many at once: the root of a tree of them.
+// signer acknowledges several stages with one signature, over the root of a Merkle tree of their PREPAREs.
 type signer struct {
 	keys  proof.Store
-	roots *roots // need not check what is signed here
+	roots *roots // is told what is signed here, so that it need not verify it
 
 	mu     sync.Mutex
-	stages int // under way, those that wait for a signature too
+	stages int // under way, including those that wait for a signature
 	leaves [][32]byte
 	waits  []chan *metapb.Ack
-	timer  *time.Timer // of the oldest that waits
+	timer  *time.Timer // of the oldest stage that waits
 }
 
-// begin notes that a stage is under way. Every one ends with acknowledge or giveUp.
+// begin notes that a stage is under way. The caller must end it with acknowledge or giveUp.
 func (s *signer) begin() {
 	s.mu.Lock()
 	s.stages++
@@ -46,34 +46,35 @@ func (s *signer) giveUp() {
 	s.signIfReady()
 }
 
-// acknowledge ends a stage whose rows are on the disk. A lone one is signed at once; others wait
-// for each other.
+// acknowledge ends a stage whose rows are on the disk. A lone stage is signed at once, and concurrent
+// ones wait for each other.
 func (s *signer) acknowledge(prepare [32]byte) *metapb.Ack {
 	c := make(chan *metapb.Ack, 1)
 	s.mu.Lock()
-	s.leaves, s.waits = append(s.leaves, prepare), append(s.waits, c)
+	s.leaves = append(s.leaves, prepare)
+	s.waits = append(s.waits, c)
 	if len(s.waits) == 1 {
-		s.timer = time.AfterFunc(signWait, s.late)
+		s.timer = time.AfterFunc(signWait, s.signOverdue)
 	}
 	s.signIfReady()
 	s.mu.Unlock()
 	return <-c
 }
 
-func (s *signer) late() {
+func (s *signer) signOverdue() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.sign()
 }
 
-// signIfReady signs if enough wait, or all that are under way. Called locked.
+// signIfReady signs if enough stages wait, or all that are under way. The caller holds s.mu.
 func (s *signer) signIfReady() {
 	if len(s.waits) >= min(signAtOnce, s.stages) {
 		s.sign()
 	}
 }
 
-// sign acknowledges all that wait. Called locked.
+// sign acknowledges all stages that wait. The caller holds s.mu.
 func (s *signer) sign() {
 	if len(s.waits) == 0 {
 		return
@@ -92,13 +93,19 @@ func (s *signer) sign() {
 // rememberedRoots is how many checked signatures are remembered.
 const rememberedRoots = 8192
 
-// roots remembers which signatures of acknowledgements are good, so that each is checked once:
-// by the coordinator as it comes, and by the apply loop before its store transaction begins.
+// roots remembers which signatures of acknowledgements are valid. The coordinator and the applier both need to know,
+// and so each signature is verified only once.
 type roots struct {
 	cluster string
 	good    *lru.Cache[meta.Root, bool]
 }
 
+func newRoots(cluster string) *roots {
+	good, _ := lru.New[meta.Root, bool](rememberedRoots) // It refuses only a size below 1.
+	return &roots{cluster: cluster, good: good}
+}
+
+// signed reports whether a root is validly signed.
 func (r *roots) signed(root meta.Root) bool {
 	good, known := r.good.Get(root)
 	if !known {
@@ -106,10 +113,4 @@ func (r *roots) signed(root meta.Root) bool {
 		r.good.Add(root, good)
 	}
 	return good
-}
-
-// Acknowledged reports whether an acknowledgement is well signed.
-func (r *Replica) Acknowledged(a *metapb.Ack, prepare [32]byte) bool {
-	root, ok := meta.RootOf(a, prepare)
-	return ok && r.roots.signed(root)
 }

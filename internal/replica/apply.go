@@ -7,11 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -19,36 +22,64 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-const (
-	// digestEvery is the distance of the offsets at which nodes that are far apart compare their
-	// state digests. As many of the newest digests are kept for nodes that are near.
-	digestEvery = 256
-	// keepDigests is how many digests of a partition are remembered, so that a node that
-	// is behind can still be compared.
-	keepDigests = 16
-	// logEvery is after how many attempts the reason why no record is applied is logged
-	// again.
-	logEvery = 60
-)
+// logEvery is after how many attempts the applier logs again why it applies no record.
+const logEvery = 60
 
-// applyLoop reads the log and applies it, many records in one store transaction. It does
-// not wait for the disk. After a crash of the machine the store can have an earlier
-// position, and the records from there are read from the log again.
-func (r *Replica) applyLoop(ctx context.Context) {
-	f := &feed{r: r}
+// applier reads the log, applies its records to the store, and publishes their effects to the other parts.
+type applier struct {
+	*env
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+	shards   *Shards
+	owners   *ownerTracker
+	notifier *notifier
+
+	fail     func(error)
+	onTick   func(p dsv.Partition, nonce uint64) // is called inside the transaction
+	onMark   func(context.Context, entry) error  // is called before any later record is applied
+	onConfig func(meta.Config)                   // may be nil
+
+	announced uint64                // the epoch that onConfig was last called with
+	blocked   atomic.Pointer[error] // why no record is applied for now, or nil
+}
+
+// entry is a record of the log and what it says.
+type entry struct {
+	commitlog.Record
+	m      *metapb.Record // nil if the record cannot be decoded, which makes it void
+	commit *meta.Commit   // nil unless it is a COMMIT
+}
+
+// applied collects what one store transaction changes. publish makes it visible after the commit.
+type applied struct {
+	shards   shardChanges
+	confs    map[dsv.Partition]meta.Config
+	heads    []meta.Head     // after each record
+	joins    []dsv.Partition // where the current stores may have changed
+	newRanks []dsv.Partition // where this node has got a rank
+	events   []Event
+	fatal    error // stops the replica once the rest is published
+
+	settings bool   // the settings have changed
+	revision uint64 // of the settings, or 0 if it stays
+	granted  []auth.Grant
+	revoked  []string // token ids
+}
+
+// run applies the log until ctx ends or the replica fails. It does not wait for the disk, except after a setting. So
+// after a crash of the machine the store can have an earlier position, and the log is read again from there.
+func (a *applier) run(ctx context.Context) {
+	f := &feed{log: a.log, decode: a.decode, onDiverged: a.stopDiverged}
 	for ctx.Err() == nil {
 		records, err := f.next(ctx)
 		began := time.Now()
 		if err == nil {
-			if err = r.applySome(ctx, records); err != nil {
-				err = fmt.Errorf("apply: %w", err)
-			} else if last := records[len(records)-1]; last.m.GetMark() != nil && last.Partition != commitlog.Control {
-				err = r.marked(ctx, last)
-			}
+			err = a.applyBatch(ctx, records)
 		}
 		if err != nil {
 			if ctx.Err() == nil {
-				r.fail(err)
+				a.fail(err)
 			}
 			return
 		}
@@ -57,35 +88,71 @@ func (r *Replica) applyLoop(ctx context.Context) {
 	}
 }
 
-// applySome applies records in one transaction, or in several if one is too big or takes
-// too long, or up to a record that this version does not understand.
-func (r *Replica) applySome(ctx context.Context, records []entry) error {
-	err := r.applyWithRetry(ctx, records)
-	if len(records) > 1 && (errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)) {
-		half := len(records) / 2
-		if err := r.applySome(ctx, records[:half]); err != nil {
-			return err
-		}
-		return r.applySome(ctx, records[half:])
+// decode also verifies the signatures in a COMMIT, so that the store transaction does not wait for that.
+func (a *applier) decode(rec commitlog.Record) entry {
+	e := entry{Record: rec, m: meta.Decode(rec.Body)}
+	if c := e.m.GetCommit(); c != nil && rec.Partition != commitlog.Control {
+		e.commit = meta.ReadCommit(c, a.quorum.N, a.shards.roots.signed)
 	}
-	return err
+	return e
 }
 
-// applyWithRetry tries again every second while the disk is full, or if the transaction of a
-// single record has expired because the process was stopped for a while. It never gets past a
-// record that only a later version understands.
-func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
+// stopDiverged stops a partition whose log does not continue what this node has applied.
+func (a *applier) stopDiverged(d commitlog.Divergence) {
+	p := a.parts.part(d.Partition)
+	stop := Stop{Reason: RecordsLost, Detail: d.Reason}
+	if d.Begin > max(p.headNow().Offset+1, a.log.First()) {
+		stop = stopTrimmed
+	}
+	p.stop.Store(&stop)
+	a.parts.leaveIfClosed()
+	a.logger.Error("the log no longer matches what this node has applied; the partition stops",
+		"partition", d.Partition, "reason", d.Reason)
+}
+
+func (a *applier) applyBatch(ctx context.Context, records []entry) error {
+	if err := a.applySome(ctx, records); err != nil {
+		return fmt.Errorf("apply: %w", err)
+	}
+	last := records[len(records)-1]
+	if last.m.GetMark() != nil && last.Partition != commitlog.Control {
+		return a.onMark(ctx, last)
+	}
+	return nil
+}
+
+// applySome applies records in one transaction. It halves them if that is too big, takes too long, or has a record
+// that this version does not understand.
+func (a *applier) applySome(ctx context.Context, records []entry) error {
+	err := a.applyWithRetry(ctx, records)
+	fewerMayPass := errors.Is(err, store.ErrTxnTooBig) || errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
+	if len(records) <= 1 || !fewerMayPass {
+		return err
+	}
+	half := len(records) / 2
+	if err := a.applySome(ctx, records[:half]); err != nil {
+		return err
+	}
+	return a.applySome(ctx, records[half:])
+}
+
+// applyWithRetry tries again every second while the disk is full, or if the transaction of a single record has
+// expired because the process was paused. It never gets past a record that only a later version understands.
+func (a *applier) applyWithRetry(ctx context.Context, records []entry) error {
 	for tries := 0; ; tries++ {
-		err := r.applyLatched(ctx, records)
-		if !errors.Is(err, store.ErrDiskFull) && (len(records) > 1 || !errors.Is(err, store.ErrExpired) && !errors.Is(err, meta.ErrTooOld)) {
-			if r.stuck.Swap(nil) != nil && err == nil {
-				r.cfg.Logger.Info("the log is applied again")
+		err := a.applyLatched(ctx, records)
+		blocksAlone := errors.Is(err, store.ErrExpired) || errors.Is(err, meta.ErrTooOld)
+		retry := errors.Is(err, store.ErrDiskFull) || len(records) <= 1 && blocksAlone
+		if !retry {
+			wasBlocked := a.blocked.Swap(nil) != nil
+			if wasBlocked && err == nil {
+				a.logger.Info("the log is applied again")
 			}
 			return err
 		}
-		r.stuck.Store(&err)
+		a.blocked.Store(&err)
 		if tries%logEvery == 0 {
-			r.cfg.Logger.Error("the log is not applied for now; this node tries again every second", "err", err)
+			a.logger.Error("the log is not applied for now; this node tries again every second", "err", err)
 		}
 		if !sleep.For(ctx, time.Second) {
 			return ctx.Err()
@@ -93,108 +160,51 @@ func (r *Replica) applyWithRetry(ctx context.Context, records []entry) error {
 	}
 }
 
-// hangs returns an error while the disk does.
-func (r *Replica) hangs() error {
-	if r.cfg.Hangs == nil || !r.cfg.Hangs() {
+// isBlocked reports whether the applier is waiting to try a record again.
+func (a *applier) isBlocked() bool { return a.blocked.Load() != nil }
+
+// detectBlocked reports why no record is applied for now. Another node can serve the request, so each cause is of
+// KindUnavailable, on which clients try the next node.
+func (a *applier) detectBlocked() *health.Finding {
+	blocked := a.blocked.Load()
+	if blocked == nil {
 		return nil
 	}
-	return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the disk of %s hangs, or is far too slow; use another node", r.cfg.Node))
-}
-
-// HangsAlone reports whether the disk hangs while k others take writes. So it is not true of all nodes at once.
-func (r *Replica) HangsAlone() bool {
-	return r.hangs() != nil && cmp.Or(r.behind.Load(), &behind{}).alone
-}
-
-// Stuck returns why this node applies no records for now, nil if it does. It tries again
-// by itself. Until then it can answer reads from what it has applied. It refuses all that
-// needs newer records: it would not learn the outcome of a write, for example. Another node
-// can do that, so the error is KindUnavailable, and clients try the next node.
-func (r *Replica) Stuck() error {
-	err := r.stuck.Load()
-	switch {
-	case err == nil:
-		return r.hangs()
-	case errors.Is(*err, store.ErrGone):
-		return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf("the store of %s was deleted or moved, so it cannot follow the log; use another node", r.cfg.Node))
-	case errors.Is(*err, store.ErrDiskFull):
-		return r.errFull()
-	case errors.Is(*err, meta.ErrTooOld):
-		return dsv.AsError(*err)
+	switch err := *blocked; {
+	case errors.Is(err, store.ErrGone):
+		return health.StoreGone.Because(dsv.E(dsv.KindUnavailable, dsv.CodeNotReady,
+			fmt.Sprintf("the store of %s was deleted or moved, so it cannot follow the log; use another node", a.node)))
+	case errors.Is(err, store.ErrDiskFull):
+		return health.DiskFull.Because(errDiskFull(a.node))
+	case errors.Is(err, meta.ErrTooOld):
+		return health.VersionTooOld.Because(dsv.AsError(err))
+	default:
+		refusal := retryLater("this node cannot follow the log for now; use another node")
+		refusal.Err = err
+		return health.ApplyRetrying.Because(refusal)
 	}
-	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second, Err: *err,
-		Detail: "this node cannot follow the log for now; use another node"}
 }
 
-// Room returns an error if the disk fills up: this node may soon not learn the outcome of a
-// write that it begins.
-func (r *Replica) Room() error {
-	if err := r.Stuck(); err != nil || r.cfg.Room == nil || r.cfg.Room() {
-		return err
-	}
-	return r.errFull()
-}
-
-func (r *Replica) errFull() error {
-	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeDiskFull, RetryAfter: time.Second,
-		Detail: fmt.Sprintf("the disk of %s is full: use another node, or make room", r.cfg.Node)}
-}
-
-func (r *Replica) applyLatched(ctx context.Context, records []entry) error {
+// applyLatched applies and publishes records while it holds the latches of the transactions that they commit.
+func (a *applier) applyLatched(ctx context.Context, records []entry) error {
 	var latched []dsv.TxID
 	for _, rec := range records {
 		if rec.commit != nil && !slices.Contains(latched, rec.commit.Tx) {
 			latched = append(latched, rec.commit.Tx)
 		}
 	}
-	defer r.latch.lock(latched...)()
-	out, err := r.applyTxn(ctx, records)
+	defer a.shards.latch.lock(latched...)()
+	out, err := a.applyTxn(ctx, records)
 	if err != nil {
 		return err
 	}
-	r.publish(out)
+	a.publish(out)
 	return out.fatal
 }
 
-// entry is a record of the log and what it says.
-type entry struct {
-	commitlog.Record
-	m      *metapb.Record // nil: it cannot be read
-	commit *meta.Commit
-}
-
-func (r *Replica) decode(rec commitlog.Record) entry {
-	e := entry{Record: rec, m: meta.Decode(rec.Body)} // a record that cannot be read is void
-	if c := e.m.GetCommit(); c != nil && rec.Partition != commitlog.Control {
-		e.commit = meta.ReadCommit(c, r.cfg.Quorum.N, r.roots.signed)
-	}
-	return e
-}
-
-// applied collects what one store transaction changes. publish makes it visible after
-// the commit.
-type applied struct {
-	confs    map[dsv.Partition]meta.Config
-	heads    []meta.Head     // after each record
-	joins    []dsv.Partition // where the stores in force may have changed
-	walks    []dsv.Partition // where this node has got a rank
-	unstaged []dsv.TxID      // whose row is removed
-	freed    []*state.Staged // whose shards are removed or kept for good
-	events   []Event
-	settings bool
-	granted  []auth.Grant
-	revoked  []string // token ids
-	revision uint64   // of the settings, 0 if it is the one before
-	clearing bool     // versions are destroyed whose shards are still here
-	delta    deltas
-	fatal    error
-}
-
-// deltas are changes of the counters in Stats.
-type deltas struct{ shards, holes, staged, damaged int64 }
-
-func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, error) {
-	tx, err := r.cfg.Store.Begin(ctx, store.ReadWriteReserve)
+// applyTxn applies records, and stores their positions, in one store transaction.
+func (a *applier) applyTxn(ctx context.Context, records []entry) (*applied, error) {
+	tx, err := a.db.store.Begin(ctx, store.ReadWriteReserve)
 	if err != nil {
 		return nil, err
 	}
@@ -203,14 +213,14 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	run := meta.NewRun(tx)
 	newest := map[dsv.Partition]commitlog.Record{}
 	for _, rec := range records {
-		if r.part(rec.Partition).diverged.Load() != nil || r.ended(rec.Partition, out.confs) {
+		if a.parts.part(rec.Partition).stopped() || a.ended(rec.Partition, out) {
 			continue
 		}
 		newest[rec.Partition] = rec.Record
 		if rec.Partition == commitlog.Control {
-			err = r.applySetting(tx, rec.Record, rec.m, out)
+			err = a.applySetting(tx, rec, out)
 		} else {
-			err = r.applyRecord(tx, run, rec, out)
+			err = a.applyRecord(tx, run, rec, out)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("partition %d offset %d: %w", rec.Partition, rec.Offset, err)
@@ -221,10 +231,10 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	}
 	commit := tx.CommitNoSync
 	if out.settings {
-		commit = tx.Commit // a node that starts without the log must know what was revoked
+		commit = tx.Commit // A node that starts without the log must know what was revoked.
 	}
 	for p, rec := range newest {
-		topic := r.cfg.Log.TopicID(p)
+		topic := a.log.TopicID(p)
 		row := append(binary.BigEndian.AppendUint32(nil, uint32(rec.Epoch)), topic[:]...)
 		if err := tx.Put(state.EpochKey(p), row); err != nil {
 			return nil, err
@@ -236,17 +246,29 @@ func (r *Replica) applyTxn(ctx context.Context, records []entry) (*applied, erro
 	return out, nil
 }
 
+// ended is partitions.Ended with the CONFIGs in out, which are applied but not published yet.
+func (a *applier) ended(p dsv.Partition, out *applied) bool {
+	if conf, ok := out.confs[p]; ok {
+		return a.parts.closesLog(&conf)
+	}
+	return a.parts.Ended(p)
+}
+
+// epochRowSize is the size of the row under state.EpochKey: a leader epoch and a topic id.
+const epochRowSize = 4 + 16
+
 // Cursors returns where to continue reading each partition.
 func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	from := map[dsv.Partition]commitlog.Cursor{}
 	err := r.View(func(tx store.Txn) error {
-		for _, p := range r.all() {
-			c := commitlog.Cursor{Next: p.headNow().Offset + 1, Time: p.headNow().At, Epoch: -1}
+		for _, p := range r.all {
+			head := p.headNow()
+			c := commitlog.Cursor{Next: head.Offset + 1, Time: head.At, Epoch: -1}
 			row, err := store.Value(tx, state.EpochKey(p.id))
 			if err != nil {
 				return err
 			}
-			if len(row) == 20 { // else the state came from a checkpoint
+			if len(row) == epochRowSize { // There is no row if the state came from a checkpoint.
 				c.Epoch = int32(binary.BigEndian.Uint32(row))
 				copy(c.TopicID[:], row[4:])
 			}
@@ -257,16 +279,38 @@ func (r *Replica) Cursors() (map[dsv.Partition]commitlog.Cursor, error) {
 	return from, err
 }
 
-func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *applied) error {
+// applySetting applies one record of the control topic.
+func (a *applier) applySetting(tx store.Txn, rec entry, out *applied) error {
+	setting, err := control.Apply(tx, a.log.Scope, rec.Record, rec.m)
+	if err != nil {
+		return err
+	}
+	if setting.Config != nil {
+		out.confs[commitlog.Control] = *setting.Config
+	}
+	out.heads = append(out.heads, setting.Head)
+	out.settings = out.settings || setting.Changed
+	out.revision = cmp.Or(setting.Revision, out.revision)
+	out.granted = append(out.granted, setting.Granted...)
+	out.revoked = append(out.revoked, setting.Revoked...)
+	return nil
+}
+
+// applyRecord applies one record of any other partition.
+func (a *applier) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *applied) error {
 	eff, err := run.Apply(meta.Input{
-		Partition: rec.Partition, Offset: rec.Offset, AppendTime: rec.AppendTime, Record: rec.m, Commit: rec.commit,
+		Partition:  rec.Partition,
+		Offset:     rec.Offset,
+		AppendTime: rec.AppendTime,
+		Record:     rec.m,
+		Commit:     rec.commit,
 	})
 	if err != nil {
 		return err
 	}
 	pos := dsv.Position{Partition: rec.Partition, Offset: rec.Offset}
 	if d := eff.Decided; d != nil {
-		if err := r.decide(tx, d, rec.commit.Msg.GetOps(), out); err != nil {
+		if err := a.shards.decide(tx, d, rec.commit.Msg.GetOps(), &out.shards); err != nil {
 			return err
 		}
 		out.events = append(out.events, Event{Tx: d.Tx, Decided: d, Position: pos})
@@ -274,83 +318,116 @@ func (r *Replica) applyRecord(tx store.Txn, run *meta.Run, rec entry, out *appli
 		out.events = append(out.events, Event{Tx: rec.commit.Tx, Void: eff.Void, Digest: rec.commit.Digest, Position: pos})
 	}
 	if tick := rec.m.GetTick(); tick != nil {
-		r.part(rec.Partition).barNonce.CompareAndSwap(tick.GetNonce(), 0)
+		a.onTick(rec.Partition, tick.GetNonce())
 	}
 	if eff.Config != nil {
-		if err := r.configured(tx, rec, eff, out); err != nil {
+		if err := a.followConfig(tx, rec, eff, out); err != nil {
 			return err
 		}
 	}
-	if j := eff.Join; j != nil {
-		out.joins = append(out.joins, rec.Partition)
-		if j.Node != r.cfg.Node && eff.Head.OwnersChangedAt == rec.Offset && r.part(rec.Partition).complete.Load() {
-			r.cfg.Logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen", "member", j.Node, "partition", rec.Partition)
-		}
-		if j.Node == r.cfg.Node && j.Replaces == r.keys.ID {
-			r.part(rec.Partition).replaced.Store(true) // joinLoop may still run
-			if err := tx.Put(state.SeedsKey(), nil); err != nil {
-				return err
-			}
-			out.fatal = fmt.Errorf("store %s of this node was replaced by %s: another process runs as %s, or has run with another data directory. If that was you, and it is off, start this node again", r.keys.ID, j.StoreID, j.Node)
+	if eff.Join != nil {
+		if err := a.followJoin(tx, rec, eff, out); err != nil {
+			return err
 		}
 	}
 	out.heads = append(out.heads, eff.Head)
 	return state.KeepInTail(tx, rec.Record, eff.Void != "")
 }
 
-// publish updates the state in memory and informs those who wait, after the commit.
-func (r *Replica) publish(out *applied) {
-	for _, t := range out.unstaged {
-		r.part(t.Partition).index.remove(t)
+// followConfig acts on a CONFIG that has taken effect in a partition.
+func (a *applier) followConfig(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+	p, conf := rec.Partition, *eff.Config
+	if err := a.parts.checkConfig(conf); err != nil {
+		return err
 	}
-	if out.clearing {
-		r.clearing.Store(true)
+	// An old CONFIG may name an old key. Only a change while this node follows the log stops it.
+	mismatch := a.identity.checkMemberKey(conf)
+	if mismatch != nil && a.parts.part(p).complete.Load() && conf.Epoch >= a.parts.Config().Epoch {
+		out.fatal = mismatch
 	}
-	r.stats.shards.Add(out.delta.shards)
-	r.stats.holes.Add(out.delta.holes)
-	r.stats.staged.Add(out.delta.staged)
-	r.stats.damaged.Add(out.delta.damaged)
-	for _, st := range out.freed {
-		r.stats.stagedBytes.Release(st.Coordinator, int64(st.Bytes))
+	out.confs[p] = conf
+	out.joins = append(out.joins, p)
+
+	// A partition that had no CONFIG has no versions, so no shards can be missing there.
+	gotRank := eff.Before.Epoch > 0 && eff.Before.Rank(p, a.node) < 0 && conf.Rank(p, a.node) >= 0
+	if gotRank {
+		out.newRanks = append(out.newRanks, p)
+		if err := tx.Put(state.NewRankKey(p), nil); err != nil {
+			return err
+		}
 	}
-	for _, p := range out.walks {
-		r.part(p).walk.Store(true)
+	return control.NoteConfig(tx, conf.Epoch, rec.m.GetConfig())
+}
+
+// followJoin acts on a JOIN that has taken effect.
+func (a *applier) followJoin(tx store.Txn, rec entry, eff meta.Effects, out *applied) error {
+	join := eff.Join
+	out.joins = append(out.joins, rec.Partition)
+	if join.Node != a.node {
+		if eff.Head.OwnersChangedAt == rec.Offset && a.parts.part(rec.Partition).complete.Load() {
+			a.logger.Warn("a member has a new data directory: if nobody has replaced its disk, its folder was stolen",
+				"member", join.Node, "partition", rec.Partition)
+		}
+		return nil
+	}
+	if join.Replaces != a.identity.ID() {
+		return nil
+	}
+	if err := a.identity.retire(tx, rec.Partition); err != nil {
+		return err
+	}
+	out.fatal = health.StoreReplaced.Newf("store %s of this node was replaced by %s: another process runs as %s, "+
+		"or has run. If that was you and it is off, start this node again", a.identity.ID(), join.StoreID, join.Node)
+	return nil
+}
+
+// publish updates the state in memory after the commit, and wakes those who wait.
+func (a *applier) publish(out *applied) {
+	a.shards.publish(&out.shards)
+	for _, p := range out.newRanks {
+		a.parts.part(p).newRank.Store(true)
 	}
 	if out.revision > 0 {
-		r.book.Store(r.Tokens().With(out.revision, out.granted, out.revoked))
+		a.parts.tokens.Store(a.parts.Tokens().With(out.revision, out.granted, out.revoked))
 	}
+
+	// The stores come first, then the CONFIGs, then the heads. ownerTracker.poll reads them in reverse order.
 	for _, p := range out.joins {
-		err := store.ErrExpired
-		for errors.Is(err, store.ErrExpired) { // again if the process was stopped meanwhile
-			err = r.View(func(tx store.Txn) error { return r.loadStores(tx, p) })
-		}
-		out.fatal = cmp.Or(err, out.fatal)
+		out.fatal = cmp.Or(a.reloadStores(p), out.fatal)
 	}
-	// Publish the stores, then CONFIG, then the head: learnOwners reads them in reverse order.
 	for p, c := range out.confs {
-		r.part(p).conf.Store(&c)
+		a.parts.part(p).conf.Store(&c)
 	}
 	if len(out.confs) > 0 {
-		r.tellMembers()
+		a.announceConfig()
 	}
-	for _, e := range out.events { // before the heads: whoever has seen one may ask Touched
-		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
-			r.noteChanges(e)
-			r.touched(e.Decided.NS).Store(e.Position.Offset)
-		}
-	}
+	a.notifier.noteCommits(out.events) // Whoever has seen a head may ask Touched.
 	for _, h := range out.heads {
-		p := r.part(h.Partition)
-		p.setHead(h)
-		if h.OwnersChangedAt > p.ownersConfirmedAt.Load() {
-			select {
-			case r.ownersChanged <- struct{}{}:
-			default:
-			}
+		a.parts.part(h.Partition).setHead(h)
+		a.owners.headApplied(h)
+	}
+
+	a.notifier.deliver(out.events)
+	if len(out.confs) > 0 {
+		a.parts.leaveIfClosed()
+	}
+}
+
+// reloadStores reads the stores of a partition, again if the transaction expires because the process was paused.
+func (a *applier) reloadStores(p dsv.Partition) error {
+	for {
+		err := a.db.View(func(tx store.Txn) error { return a.identity.loadStores(tx, p) })
+		if !errors.Is(err, store.ErrExpired) {
+			return err
 		}
 	}
-	r.wait.publish(out.events)
-	if len(out.confs) > 0 {
-		r.leaveEnded()
+}
+
+// announceConfig calls onConfig if there is a newer CONFIG than at its last call.
+func (a *applier) announceConfig() {
+	conf := a.parts.Config()
+	if a.onConfig != nil && conf.Epoch > a.announced {
+		a.announced = conf.Epoch
+		a.onConfig(conf)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/store"
@@ -67,7 +68,7 @@ func TestMoreRecordsThanOneTransaction(t *testing.T) {
 			if err := n.Rep.Err(); err != nil {
 				return err
 			}
-			return n.Rep.Ready()
+			return n.Rep.Health().Check(health.DelaysStart)
 		})
 		n.Applied(0, off)
 		if s.full.Load() == 0 {
@@ -97,7 +98,7 @@ func TestPauseWhileApplying(t *testing.T) {
 		if time.Since(began) < 45*time.Second {
 			t.Error("it was not stopped: this shows nothing")
 		}
-		if err := errors.Join(n.Rep.Err(), n.Rep.Stuck()); err != nil || h.Status(0).State != meta.TxCommitted {
+		if err := errors.Join(n.Rep.Err(), n.Rep.Health().Refusal(health.StopsApplying)); err != nil || h.Status(0).State != meta.TxCommitted {
 			t.Errorf("%v, %v", err, h.Status(0).State)
 		}
 		quiet(t, n, 1, 0)
@@ -121,7 +122,7 @@ func TestFullDiskWhileApplying(t *testing.T) {
 		if err := n.Rep.Err(); err != nil || n.Rep.Applied(0) != before {
 			t.Fatalf("after five minutes: %v, applied %d", err, n.Rep.Applied(0)-before)
 		}
-		if err := n.Rep.Stuck(); dsv.CodeOf(err) != dsv.CodeDiskFull {
+		if err := n.Rep.Health().Refusal(health.StopsApplying); dsv.CodeOf(err) != dsv.CodeDiskFull {
 			t.Errorf("the node says %v", err)
 		}
 		if late := c.Nodes[1].Rep.Applied(0) - off; late > 5 {
@@ -129,7 +130,7 @@ func TestFullDiskWhileApplying(t *testing.T) {
 		}
 		st.full.Store(false)
 		n.Applied(0, off)
-		if err := n.Rep.Stuck(); err != nil || h.Status(0).State != meta.TxCommitted {
+		if err := n.Rep.Health().Refusal(health.StopsApplying); err != nil || h.Status(0).State != meta.TxCommitted {
 			t.Errorf("with room again: %v, %v", err, h.Status(0).State)
 		}
 	})

@@ -88,8 +88,8 @@ func TestAStoppedPartitionDoesNotStopTheAudit(t *testing.T) {
 		time.Sleep(time.Minute)
 		n.Start()
 		time.Sleep(2 * time.Minute)
-		if n.Rep.Diverged(0) == "" || n.Rep.Stats().Shards != 1 {
-			t.Errorf("partition 0 has stopped: %q; %d shards", n.Rep.Diverged(0), n.Rep.Stats().Shards)
+		if !n.Rep.StopOf(0).Stopped() || n.Rep.Stats().Shards != 1 {
+			t.Errorf("partition 0 has stopped: %q; %d shards", n.Rep.StopOf(0).Detail, n.Rep.Stats().Shards)
 		}
 	})
 }

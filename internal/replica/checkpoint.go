@@ -8,10 +8,13 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/sleep"
@@ -19,208 +22,288 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// Members keep the log short. One asks for a checkpoint with a MARK. Each confirms the sum of its state at
-// the MARK, and the member that asked writes the pieces into the log (see package meta). Once the
-// checkpoint is older than KeepLog, they delete the records before the MARK and make the next checkpoint.
-// Each goes by its own clock: by a broker's that jumps, records would go at once, or never.
-
 const (
 	// trimEvery is the longest pause between two looks at the partitions.
 	trimEvery = time.Minute
+	// trimFor bounds one request to delete records.
+	trimFor = 5 * time.Second
 	// minNewRecords is how many new records it takes to justify a checkpoint.
 	minNewRecords = 100
 	// markAgain is how long a checkpoint may stall before it is given up because its writer is away.
 	markAgain = 5 * time.Minute
-	// pieceRest is the pause after a piece, as a multiple of the time that the piece took.
-	pieceRest = 4
+	// chunkRest is the pause after a chunk, as a multiple of the time that the chunk took.
+	chunkRest = 4
 )
 
-// trimLoop trims the log, and makes one checkpoint at a time.
-func (r *Replica) trimLoop(ctx context.Context) {
-	if r.cfg.KeepLog == 0 {
+// checkpointer keeps the log short: it writes snapshots into the log, and deletes the records before them.
+//
+// One member asks for a checkpoint with a MARK. Each owner confirms the sum of its snapshot at the MARK, and the
+// member that asked appends the chunks. Once the checkpoint is older than keepLog, the members delete the records
+// before the MARK, and make the next checkpoint. Each goes by its own clock: by a broker's clock that jumps, records
+// would be deleted at once, or never.
+type checkpointer struct {
+	*env
+	tasks    *Tasks
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+	appender *appender
+	health   *health.Monitor
+
+	keepLog     time.Duration
+	incarnation dsv.Incarnation
+
+	progress    []checkpointProgress  // by partition
+	summing     sync.Mutex            // is held while a snapshot is summed, so that only one is at a time
+	trimRefusal atomic.Pointer[error] // why Kafka last refused to delete records, or nil
+}
+
+// checkpointProgress is what the checkpointer knows of one partition. Only run uses the fields besides busy.
+type checkpointProgress struct {
+	busy    atomic.Bool // this node is taking part in a checkpoint
+	moved   int64       // the offset at which the checkpoint last made progress
+	movedAt time.Time   // when run first saw that offset
+	begin   int64       // the first offset of the log, as run last saw it
+}
+
+// run trims the log, and asks for one checkpoint in each round at most.
+func (c *checkpointer) run(ctx context.Context) {
+	if c.keepLog == 0 {
 		return
 	}
-	for wait := time.Second; sleep.For(ctx, wait); wait = min(max(r.cfg.KeepLog/4, time.Second), trimEvery) {
+	every := min(max(c.keepLog/4, time.Second), trimEvery)
+	for wait := time.Second; sleep.For(ctx, wait); wait = every {
 		marked := false
-		for _, p := range r.parts {
-			if !p.complete.Load() || !r.joined(p.id) || p.diverged.Load() != nil || r.Stuck() != nil || r.cfg.Log.Silent(p.id) {
+		for _, p := range c.parts.data {
+			if !c.follows(p) {
 				continue
 			}
-			row, err := r.checkpoint(p.id)
-			old := false
-			if err == nil {
-				old, err = r.old(ctx, p.id, row)
-			}
-			if err == nil {
-				err = r.trim(ctx, p, row, old)
-			}
-			if err == nil && !marked && r.witness(p.id) && r.markDue(p, row, old) {
+			row, expired, err := c.trim(ctx, p.id)
+			if err == nil && !marked && c.isWitness(p.id) && c.markDue(p, row, expired) {
 				marked = true
-				err = r.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: meta.NewMark(r.cfg.ClusterID, p.id, r.cfg.Node, cmp.Or(row.GetMark(), -1), r.member)}}, nil)
+				mark := meta.NewMark(c.clusterID, p.id, c.node, cmp.Or(row.GetMark(), -1), c.identity.member)
+				err = c.appender.Append(p.id, &metapb.Record{Body: &metapb.Record_Mark{Mark: mark}}, nil)
 			}
 			if err != nil && ctx.Err() == nil {
-				r.cfg.Logger.Warn("the log could not be trimmed; this node tries again", "partition", p.id, "err", err)
+				c.logger.Warn("the log could not be trimmed; this node tries again", "partition", p.id, "err", err)
 			}
 		}
 	}
 }
 
-func (r *Replica) checkpoint(p dsv.Partition) (*metapb.CheckpointRow, error) {
-	return Read(r, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
+// follows reports whether this store has joined a partition, and applies its records as they come.
+func (c *checkpointer) follows(p *part) bool {
+	joined := p.complete.Load() && c.identity.joined(p.id) && !p.stopped()
+	return joined && !c.health.Has(health.StopsApplying) && !c.log.Silent(p.id)
 }
 
-// old reports whether this store has known of the newest whole checkpoint for KeepLog, or there is none.
-func (r *Replica) old(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow) (bool, error) {
+// isWitness reports whether this node takes part in the checkpoints of a partition: it is an owner, and has its
+// shards. The brokers could show any past to a new disk. And writes go on without a node that owns nothing, so the
+// brokers could hold back any number of those.
+func (c *checkpointer) isWitness(p dsv.Partition) bool {
+	return c.parts.Config().Owns(int(p), c.node) && c.identity.joined(p) && !c.health.Has(health.StoreFilling)
+}
+
+func (c *checkpointer) readRow(p dsv.Partition) (*metapb.CheckpointRow, error) {
+	return read(c.db, func(tx store.Txn) (*metapb.CheckpointRow, error) { return meta.ReadCheckpoint(tx, p) })
+}
+
+// trim deletes the records before the newest complete checkpoint, if keepLog has expired for that checkpoint. It
+// returns the partition's checkpoint row, and whether keepLog has expired.
+func (c *checkpointer) trim(ctx context.Context, p dsv.Partition) (row *metapb.CheckpointRow, expired bool, err error) {
+	row, err = c.readRow(p)
+	if err != nil {
+		return nil, false, err
+	}
+	expired, err = c.expired(ctx, p, row)
+	if err != nil {
+		return nil, false, err
+	}
+	return row, expired, c.deleteRecords(ctx, p, row, expired)
+}
+
+// expired reports whether this store has known of the newest complete checkpoint for keepLog, or there is none.
+func (c *checkpointer) expired(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow) (bool, error) {
 	if row.GetWhole() <= 0 {
 		return true, nil
 	}
-	seen, err := Read(r, func(tx store.Txn) ([]byte, error) { return store.Value(tx, state.CheckpointSeenKey(p)) })
+	key := state.CheckpointSeenKey(p)
+	seen, err := read(c.db, func(tx store.Txn) ([]byte, error) { return store.Value(tx, key) })
 	if err != nil {
 		return false, err
 	}
-	place := binary.BigEndian.AppendUint64(nil, uint64(row.GetWhole()))
-	if len(seen) == 16 && bytes.HasPrefix(seen, place) {
-		if age := time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(seen[8:])))); age >= 0 { // else this clock was set back
-			return age >= r.cfg.KeepLog, nil
+	offset := binary.BigEndian.AppendUint64(nil, uint64(row.GetWhole()))
+	if len(seen) == 16 && bytes.HasPrefix(seen, offset) {
+		age := time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(seen[8:]))))
+		if age >= 0 { // Otherwise the clock was set back, and the wait begins again.
+			return age >= c.keepLog, nil
 		}
 	}
-	return false, r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-		return tx.Put(state.CheckpointSeenKey(p), binary.BigEndian.AppendUint64(place, uint64(time.Now().UnixMicro())))
+	return false, c.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		return tx.Put(key, binary.BigEndian.AppendUint64(offset, uint64(time.Now().UnixMicro())))
 	})
 }
 
-// trim deletes the records before the newest whole checkpoint if that is old.
-func (r *Replica) trim(ctx context.Context, p *part, row *metapb.CheckpointRow, old bool) error {
+func (c *checkpointer) deleteRecords(ctx context.Context, p dsv.Partition, row *metapb.CheckpointRow, expired bool) error {
 	ctx, cancel := context.WithTimeout(ctx, trimFor)
 	defer cancel()
-	spans, err := r.cfg.Log.Spans(ctx, p.id)
+	spans, err := c.log.Spans(ctx, p)
 	if err != nil {
 		return err
 	}
 	begin := spans[0].Begin
-	if begin > p.begin { // somebody has the right, and one node is enough
-		r.mayNotTrim.Store("")
+	if begin > c.progress[p].begin { // Some node may delete records, and one is enough.
+		c.trimRefusal.Store(nil)
 	}
-	if p.begin = begin; row.GetWhole() <= begin || row.GetDue() || !old {
+	c.progress[p].begin = begin
+	if row.GetWhole() <= begin || row.GetDue() || !expired {
 		return nil
 	}
-	err = r.cfg.Log.Trim(ctx, p.id, row.GetWhole())
+	err = c.log.Trim(ctx, p, row.GetWhole())
 	if !errors.Is(err, commitlog.ErrRefused) {
 		return err
 	}
-	if was, _ := r.mayNotTrim.Swap(err.Error()).(string); was == "" {
-		r.cfg.Logger.Warn("this node may not delete old records, so the log grows unless another one may", "err", err)
+	if c.trimRefusal.Swap(&err) == nil {
+		c.logger.Warn(msgTrimRefused, "err", err)
 	}
 	return nil
 }
 
-// trimFor bounds one request to delete records.
-const trimFor = 5 * time.Second
+const msgTrimRefused = "this node may not delete old records, so the log grows unless another one may"
 
-// MayNotTrim returns why Kafka does not let this node delete old records, "" if it does or was not asked.
-func (r *Replica) MayNotTrim() string {
-	reason, _ := r.mayNotTrim.Load().(string)
-	return reason
-}
-
-// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so
-// that not all nodes ask at once. It ignores the MARKs of earlier logs, and waits for the trim: maybe only another node has the right to it.
-func (r *Replica) markDue(p *part, row *metapb.CheckpointRow, old bool) bool {
-	if p.moved != row.GetMoved() {
-		p.moved, p.movedAt = row.GetMoved(), time.Now()
+func (c *checkpointer) detectTrimRefused() *health.Finding {
+	refusal := c.trimRefusal.Load()
+	if refusal == nil {
+		return nil
 	}
-	first := r.cfg.Log.First()
-	making := row.GetMark() > max(row.GetWhole(), first) && p.moved > 0 && time.Since(p.movedAt) < markAgain
-	due := old && row.GetWhole() <= r.cfg.Log.LastBegin(p.id) && p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
-	return !making && (due || row.GetDue() || r.cut(p.id, row)) && rand.IntN(3) == 0
+	return health.TrimRefused.Newf("%s: %w", msgTrimRefused, *refusal)
 }
 
-// cut reports whether a partition lacks its first records, and has no state in their place.
-func (r *Replica) cut(p dsv.Partition, row *metapb.CheckpointRow) bool {
-	begin := r.cfg.Log.LastBegin(p)
-	return begin > r.cfg.Log.First() && row.GetWhole() < begin
+// markDue reports whether this node should ask for a checkpoint. It says so one time in three, so that not all nodes
+// ask at once. It ignores the MARKs of earlier logs.
+func (c *checkpointer) markDue(p *part, row *metapb.CheckpointRow, expired bool) bool {
+	progress := &c.progress[p.id]
+	if progress.moved != row.GetMoved() {
+		progress.moved = row.GetMoved()
+		progress.movedAt = time.Now()
+	}
+	first := c.log.First()
+	advancing := progress.moved > 0 && time.Since(progress.movedAt) < markAgain
+	if row.GetMark() > max(row.GetWhole(), first) && advancing {
+		return false
+	}
+	// The next checkpoint waits until the log is trimmed, which maybe only another node has the right to do.
+	trimmed := expired && row.GetWhole() <= c.log.LastBegin(p.id)
+	grown := p.headNow().Offset-max(row.GetWholeEnd(), first) >= minNewRecords
+	due := trimmed && grown || row.GetDue() || c.truncated(p.id, row)
+	return due && rand.IntN(3) == 0
 }
 
-// LogTruncated reports whether any partition is cut. Nodes that have read the lost records go on, but a node
+// truncated reports whether a partition lacks its first records, and has no checkpoint in their place.
+func (c *checkpointer) truncated(p dsv.Partition, row *metapb.CheckpointRow) bool {
+	begin := c.log.LastBegin(p)
+	return begin > c.log.First() && row.GetWhole() < begin
+}
+
+// logTruncated reports whether any partition is truncated. Nodes that have read the lost records go on, but a node
 // with an empty disk cannot start.
-func (r *Replica) LogTruncated() bool {
-	return slices.ContainsFunc(r.all(), func(p *part) bool {
-		row, err := r.checkpoint(p.id)
-		return err == nil && r.cut(p.id, row)
+func (c *checkpointer) logTruncated() bool {
+	return slices.ContainsFunc(c.parts.all, func(p *part) bool {
+		row, err := c.readRow(p.id)
+		return err == nil && c.truncated(p.id, row)
 	})
 }
 
-// witness reports whether this node takes part in the checkpoints of a partition: it is an owner, and has its shards. The brokers
-// could show a new disk any past. And writes go on without a node that owns nothing, so they could keep any number of those behind.
-func (r *Replica) witness(p dsv.Partition) bool {
-	return r.Config().Owns(int(p), r.cfg.Node) && r.joined(p) && !r.Filling()
-}
-
-// marked begins the checkpoint of a MARK that was just applied. Only the apply loop calls it, so no later
-// record of the partition is applied yet.
-func (r *Replica) marked(ctx context.Context, rec entry) error {
-	p := r.part(rec.Partition)
-	if !p.complete.Load() || !r.witness(p.id) || !p.marked.CompareAndSwap(false, true) {
-		return nil // it reads old records, or still sums up an earlier state
+// markApplied begins this node's part in the checkpoint of a MARK. No later record of the partition may be applied
+// before it returns.
+func (c *checkpointer) markApplied(ctx context.Context, mark entry) error {
+	p := mark.Partition
+	if !c.parts.part(p).complete.Load() || !c.isWitness(p) {
+		return nil
 	}
-	tx, err := r.cfg.Store.Begin(ctx, store.ReadOnly)
+	busy := &c.progress[p].busy
+	if !busy.CompareAndSwap(false, true) {
+		return nil
+	}
+	tx, err := c.db.store.Begin(ctx, store.ReadOnly)
 	if err != nil {
-		p.marked.Store(false)
+		busy.Store(false)
 		return err
 	}
-	end := func() {
+	release := func() {
 		_ = tx.Abort()
-		p.marked.Store(false)
+		busy.Store(false)
 	}
-	row, err := meta.ReadCheckpoint(tx, p.id)
-	if err != nil || row.GetMark() != rec.Offset || !r.tasks.Go(func() {
-		defer end()
-		if err := r.keepState(r.tasks.Ctx, tx, p, rec); err != nil && r.tasks.Ctx.Err() == nil {
-			r.cfg.Logger.Warn("this node took no part in a checkpoint of the log", "partition", p.id, "err", err)
+	row, err := meta.ReadCheckpoint(tx, p)
+	if err != nil || row.GetMark() != mark.Offset { // The MARK was void.
+		release()
+		return err
+	}
+	started := c.tasks.Go(func() {
+		defer release()
+		if err := c.takePart(c.tasks.Ctx, tx, mark); err != nil && c.tasks.Ctx.Err() == nil {
+			c.logger.Warn("this node took no part in a checkpoint of the log", "partition", p, "err", err)
 		}
-	}) {
-		end()
+	})
+	if !started {
+		release()
 	}
-	return err
+	return nil
 }
 
-// keepState confirms the state that tx sees, and writes it into the log if this node has asked for that.
-func (r *Replica) keepState(ctx context.Context, tx store.Txn, p *part, mark entry) error {
-	r.summing.Lock() // one partition at a time; the wait for that is no work, and earns no rest
+// takePart confirms the snapshot that tx sees, and writes it into the log if this process has asked for it.
+func (c *checkpointer) takePart(ctx context.Context, tx store.Txn, mark entry) error {
+	p := mark.Partition
+	sums, err := c.sum(ctx, tx, p)
+	if err != nil {
+		return err
+	}
+	if err := c.db.sync(ctx); err != nil { // What others are told of must be on the disk.
+		return err
+	}
+	confirm := meta.NewConfirm(c.clusterID, p, c.node, mark.Offset, sums[0], c.identity.member)
+	if err := c.appendWithRetry(ctx, p, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}}); err != nil {
+		return err
+	}
+
+	// The incarnation alone does not identify the author, because only the node's name is signed.
+	own := mark.Incarnation == c.incarnation && mark.m.GetMark().GetNode() == string(c.node)
+	if !own {
+		return nil
+	}
+	if err := c.awaitConfirmed(ctx, p, mark.Offset, sums[0]); err != nil {
+		return err
+	}
+	rest := pacer(ctx)
+	return state.EachChunk(tx, p, sums, func(chunk *metapb.State) error {
+		if err := c.appendWithRetry(ctx, p, &metapb.Record{Body: &metapb.Record_State{State: chunk}}); err != nil {
+			return err
+		}
+		return rest()
+	})
+}
+
+func (c *checkpointer) sum(ctx context.Context, tx store.Txn, p dsv.Partition) ([][]byte, error) {
+	c.summing.Lock()
+	defer c.summing.Unlock()
+	return state.SnapshotSums(tx, p, pacer(ctx)) // The wait for the lock is no work, and earns no rest.
+}
+
+// pacer returns a function that rests chunkRest times as long as has passed since its last call.
+func pacer(ctx context.Context) (rest func() error) {
 	began := time.Now()
-	pause := func() error {
-		sleep.For(ctx, pieceRest*time.Since(began))
+	return func() error {
+		sleep.For(ctx, chunkRest*time.Since(began))
 		began = time.Now()
 		return ctx.Err()
 	}
-	sums, err := state.SnapshotSums(tx, p.id, pause)
-	r.summing.Unlock()
-	if err != nil {
-		return err
-	}
-	if err = r.sync(ctx); err == nil { // what others are told of must be on the disk
-		confirm := meta.NewConfirm(r.cfg.ClusterID, p.id, r.cfg.Node, mark.Offset, sums[0], r.member)
-		err = r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_Confirm{Confirm: confirm}})
-	}
-	if err != nil || mark.Incarnation != r.cfg.Incarnation || mark.m.GetMark().GetNode() != string(r.cfg.Node) { // only the name is signed
-		return err
-	}
-	if err := r.awaitConfirmed(ctx, p.id, mark.Offset, sums[0]); err != nil {
-		return err
-	}
-	began = time.Now()
-	return state.EachChunk(tx, p.id, sums, func(piece *metapb.State) error {
-		if err := r.appendWait(ctx, p.id, &metapb.Record{Body: &metapb.Record_State{State: piece}}); err != nil {
-			return err
-		}
-		return pause()
-	})
 }
 
-// awaitConfirmed waits until enough members have the same state.
-func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int64, sum []byte) error {
-	for end := time.Now().Add(markAgain); time.Now().Before(end); {
-		row, err := r.checkpoint(p)
+// awaitConfirmed waits until enough members have confirmed the same snapshot.
+func (c *checkpointer) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int64, sum []byte) error {
+	deadline := time.Now().Add(markAgain)
+	for time.Now().Before(deadline) {
+		row, err := c.readRow(p)
 		switch {
 		case err != nil:
 			return err
@@ -238,12 +321,14 @@ func (r *Replica) awaitConfirmed(ctx context.Context, p dsv.Partition, mark int6
 	return errors.New("too few members have confirmed the state")
 }
 
-// appendWait returns once a record is in the log. It tries again while the log does not answer. So the record may be there
-// twice.
-func (r *Replica) appendWait(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
-	for end := time.Now().Add(markAgain); ; {
-		_, _, err := r.send(ctx, p, rec)
-		if err == nil || r.Diverged(p) != "" || time.Now().After(end) || !sleep.For(ctx, time.Second) {
+// appendWithRetry returns once a record is in the log. It tries again while the log does not answer, so the record
+// may be there twice.
+func (c *checkpointer) appendWithRetry(ctx context.Context, p dsv.Partition, rec *metapb.Record) error {
+	deadline := time.Now().Add(markAgain)
+	for {
+		_, _, err := c.appender.send(ctx, p, rec)
+		done := err == nil || c.parts.part(p).stopped() || time.Now().After(deadline)
+		if done || !sleep.For(ctx, time.Second) {
 			return errors.Join(err, ctx.Err())
 		}
 	}

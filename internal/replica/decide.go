@@ -2,7 +2,7 @@ package replica
 
 import (
 	"context"
-	"encoding/binary"
+	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -11,43 +11,70 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// decide changes this node's rows for a decided transaction. Staged shards stay if it
-// committed and are removed if not. Shards of replaced and destroyed share sets are
-// removed. A shard that this node should hold now and has not staged is a hole.
-func (r *Replica) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *applied) error {
+// sweepAtOnce is how many staged transactions one store transaction removes at most.
+const sweepAtOnce = 64
+
+// clearAtOnce is how many versions one store transaction removes the shards of, at most.
+const clearAtOnce = 1000
+
+// lateShardGrace is how long after its COMMIT a shard may still be on its way.
+const lateShardGrace = 2 * time.Second
+
+// decide changes this node's rows for a decided transaction. Its staged shards stay if it committed, and are removed
+// otherwise. The shards of the versions that it destroys are removed. A shard that this node should hold now, and
+// has not staged, is noted as missing.
+func (s *Shards) decide(tx store.Txn, d *meta.Decision, ops []*metapb.Op, out *shardChanges) error {
 	committed := d.Status.State == meta.TxCommitted
-	st, err := r.dropStaged(tx, d.Tx, out)
+	st, err := dropStagedRow(tx, d.Tx, out)
 	if err != nil {
 		return err
 	}
-	have := committed && st != nil && !st.Revoked && [32]byte(st.Prepare) == d.Digest
-	if st != nil && !have {
-		if err := r.unstageShards(tx, d.Tx, st, out); err != nil {
+	staged := st != nil && !st.Revoked && [32]byte(st.Prepare) == d.Digest
+	keep := committed && staged
+	if st != nil && !keep {
+		if err := dropStagedShards(tx, d.Tx, st, out); err != nil {
 			return err
 		}
 	}
 	if !committed {
 		return nil
 	}
-	rank, left := d.Config.Rank(d.Tx.Partition, r.cfg.Node), clearAtOnce
+
+	rank := d.Config.Rank(d.Tx.Partition, s.node)
+	budget := clearAtOnce
 	for i, o := range d.Ops {
-		if err := r.dropGone(tx, o, out, &left); err != nil {
+		if err := dropDestroyedBy(tx, o, &budget, out); err != nil {
 			return err
 		}
-		if rank < 0 || !meta.HasShards(o.Kind) || have {
+		if rank < 0 || !meta.HasShards(o.Kind) || keep {
 			continue
 		}
-		h := state.MissingShard{state.ShardRef{o.Path, o.Version, o.ShareSet}, int(ops[i].GetPaddedSize()), ops[i].GetDigests()[rank], state.ShardMissing, r.due(d.Tx.Partition)}
-		if err := r.putHole(tx, h, out); err != nil {
+		missing := state.MissingShard{
+			ShardRef:   state.ShardRef{Path: o.Path, Version: o.Version, Set: o.ShareSet},
+			PaddedSize: int(ops[i].GetPaddedSize()),
+			Digest:     ops[i].GetDigests()[rank],
+			State:      state.ShardMissing,
+			Due:        s.repairDue(d.Tx.Partition),
+		}
+		if err := s.putMissing(tx, missing, out); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// dropStaged removes the row of a staged transaction, but not its shards. It returns
-// that row, nil if there was none.
-func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*state.Staged, error) {
+// repairDue returns when to repair a shard that did not come with its COMMIT. While this node reads what it missed,
+// no shard is on its way.
+func (s *Shards) repairDue(p dsv.Partition) time.Time {
+	if !s.parts.part(p).complete.Load() {
+		return time.Now()
+	}
+	return time.Now().Add(lateShardGrace)
+}
+
+// dropStagedRow removes the row of a staged transaction, but not its shards. It returns that row, or nil if there
+// was none.
+func dropStagedRow(tx store.Txn, t dsv.TxID, out *shardChanges) (*state.Staged, error) {
 	st, err := state.ReadStaged(tx, t)
 	if err != nil || st == nil {
 		return nil, err
@@ -56,72 +83,13 @@ func (r *Replica) dropStaged(tx store.Txn, t dsv.TxID, out *applied) (*state.Sta
 		return nil, err
 	}
 	out.unstaged = append(out.unstaged, t)
-	out.delta.staged--
-	out.freed = append(out.freed, st)
+	out.staged--
+	out.freed = append(out.freed, freedRoom{st.Coordinator, st.Bytes})
 	return st, nil
 }
 
-// dropShards removes the shards of share sets, where there are any.
-func dropShards(tx store.Txn, out *applied, sets ...dsv.ShareSet) error {
-	for _, s := range sets {
-		n, err := tx.Delete(state.ShardKey(s))
-		if err != nil {
-			return err
-		}
-		out.delta.shards -= int64(n)
-	}
-	return nil
-}
-
-func (r *Replica) putHole(tx store.Txn, h state.MissingShard, out *applied) error {
-	if r.cfg.Clean || state.Absent(tx, state.MissingKey(h.Set)) { // a store that has lost rows may apply a record again
-		out.delta.holes++
-	}
-	return tx.Put(state.MissingKey(h.Set), h.Encode())
-}
-
-// sweepAtOnce is how many staged transactions one store transaction removes at most.
-const sweepAtOnce = 64
-
-// sweep removes staged transactions that can commit no more. If the outcome is too old to be
-// kept, a version may have the shards, so they stay. It waits for the word of other members: k of them
-// may have applied a COMMIT that the brokers have lost, or keep from this node.
-func (r *Replica) sweep(ctx context.Context, p *part) error {
-	for {
-		late := p.index.older(p.confirmedE.Load()-meta.MaxSkew, sweepAtOnce)
-		if len(late) == 0 {
-			return nil
-		}
-		err := r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error { return r.sweepSome(tx, late, out) })
-		if err != nil {
-			return err
-		}
-	}
-}
-
-func (r *Replica) sweepSome(tx store.Txn, late []dsv.TxID, out *applied) error {
-	out.unstaged = late // also those of which a failed write left no row
-	for _, t := range late {
-		st, err := r.dropStaged(tx, t, out)
-		if err != nil {
-			return err
-		}
-		status, err := meta.LookupTx(tx, t)
-		if err != nil {
-			return err
-		}
-		if st == nil || status.State == meta.TxCommitted || status.State == meta.TxForgotten {
-			continue
-		}
-		if err := r.unstageShards(tx, t, st, out); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// unstageShards removes the shards of a staged transaction.
-func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *state.Staged, out *applied) error {
+// dropStagedShards removes the shards of a staged transaction.
+func dropStagedShards(tx store.Txn, t dsv.TxID, st *state.Staged, out *shardChanges) error {
 	var sets []dsv.ShareSet
 	for i, o := range st.Ops {
 		if meta.HasShards(metapb.OpKind(o.Kind)) && !st.Revoked {
@@ -131,78 +99,128 @@ func (r *Replica) unstageShards(tx store.Txn, t dsv.TxID, st *state.Staged, out 
 	return dropShards(tx, out, sets...)
 }
 
-// clearAtOnce is how many versions one store transaction removes the shards of, at most.
-const clearAtOnce = 1000
+// dropShards removes this node's shards of share sets, where it has any.
+func dropShards(tx store.Txn, out *shardChanges, sets ...dsv.ShareSet) error {
+	for _, set := range sets {
+		n, err := tx.Delete(state.ShardKey(set))
+		if err != nil {
+			return err
+		}
+		out.shards -= int64(n)
+	}
+	return nil
+}
 
-// dropGone removes the shards and holes of versions that an operation destroyed. Of a DESTROY
-// of all it removes no more than left; clearDestroyed does the rest.
-func (r *Replica) dropGone(tx store.Txn, o meta.DecidedOp, out *applied, left *int) error {
+// sweep removes the staged transactions that can no longer commit. It goes by a clock that other members have
+// confirmed, because k of them may have applied a COMMIT that the brokers have lost, or withhold from this node.
+func (s *Shards) sweep(ctx context.Context, p *part) error {
+	for {
+		late := s.staged[p.id].older(p.confirmedE.Load()-meta.MaxSkew, sweepAtOnce)
+		if len(late) == 0 {
+			return nil
+		}
+		err := s.change(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *shardChanges) error {
+			return sweepSome(tx, late, out)
+		})
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func sweepSome(tx store.Txn, late []dsv.TxID, out *shardChanges) error {
+	out.unstaged = late // This includes those of which a failed write has left no row.
+	for _, t := range late {
+		st, err := dropStagedRow(tx, t, out)
+		if err != nil {
+			return err
+		}
+		status, err := meta.LookupTx(tx, t)
+		if err != nil {
+			return err
+		}
+		// If the outcome is too old to be known, a version may have the shards, so they stay.
+		mayHaveCommitted := status.State == meta.TxCommitted || status.State == meta.TxForgotten
+		if st == nil || mayHaveCommitted {
+			continue
+		}
+		if err := dropStagedShards(tx, t, st, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// dropDestroyedBy removes the shards of the versions that an operation has destroyed. Of a DESTROY of all versions it
+// removes no more than budget allows, and clearDestroyed does the rest.
+func dropDestroyedBy(tx store.Txn, o meta.DecidedOp, budget *int, out *shardChanges) error {
 	for _, set := range o.Gone {
-		if err := r.dropDestroyed(tx, set, out); err != nil {
+		if err := dropDestroyed(tx, set, out); err != nil {
 			return err
 		}
 	}
 	if !o.AllGone {
 		return nil
 	}
-	return r.clearSome(tx, o.ShareSet.Tx.Partition, o.Path, o.GoneAfter, o.Version, left, out)
+	versions := state.Destroyed{Partition: o.ShareSet.Tx.Partition, Path: o.Path, After: o.GoneAfter, Through: o.Version}
+	return clearSome(tx, versions, budget, out)
 }
 
-func (r *Replica) dropDestroyed(tx store.Txn, set dsv.ShareSet, out *applied) error {
+// dropDestroyed removes the shard of a destroyed version, or the note that it is missing.
+func dropDestroyed(tx store.Txn, set dsv.ShareSet, out *shardChanges) error {
 	if err := dropShards(tx, out, set); err != nil {
 		return err
 	}
 	n, err := tx.Delete(state.MissingKey(set))
-	out.delta.holes -= int64(n)
+	out.missing -= int64(n)
 	return err
 }
 
-// clearSome removes the shards of the versions above after, up to to. Where it stops, a row tells
-// how to go on.
-func (r *Replica) clearSome(tx store.Txn, p dsv.Partition, path dsv.Path, after, to uint64, left *int, out *applied) error {
-	d, err := state.Destroyed{Partition: p, Path: path, After: after}.Resume(tx)
+// clearSome removes the shards of destroyed versions, and of those that an earlier DESTROY of the secret has left. It
+// takes one from budget for each version, and stores the range that remains.
+func clearSome(tx store.Txn, versions state.Destroyed, budget *int, out *shardChanges) error {
+	versions, err := versions.Resume(tx)
 	if err != nil {
 		return err
 	}
-	key, after := d.Key(), d.After
-	if n := int(min(uint64(*left), to-after)); n > 0 {
-		sets, err := meta.ShareSets(tx, p, path, after, n)
-		if err == nil && len(sets) < n {
-			err = state.ErrRow
-		}
+	if n := int(min(uint64(*budget), versions.Through-versions.After)); n > 0 {
+		sets, err := meta.ShareSets(tx, versions.Partition, versions.Path, versions.After, n)
 		if err != nil {
 			return err
 		}
+		if len(sets) < n {
+			return state.ErrRow
+		}
 		for _, set := range sets {
-			after++
-			if err := r.dropDestroyed(tx, set, out); err != nil {
+			versions.After++
+			if err := dropDestroyed(tx, set, out); err != nil {
 				return err
 			}
 		}
-		*left -= n
+		*budget -= n
 	}
-	if after == to {
-		_, err := tx.Delete(key)
+	if versions.After == versions.Through {
+		_, err := tx.Delete(versions.Key())
 		return err
 	}
 	out.clearing = true
-	return tx.Put(key, binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, after), to))
+	return tx.Put(versions.Key(), versions.Encode())
 }
 
-// clearDestroyed removes the shards of destroyed versions that dropGone has left.
-func (r *Replica) clearDestroyed(ctx context.Context) error {
-	for r.clearing.Swap(false) {
-		err := r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error {
-			d, more, err := state.FirstDestroyed(tx)
-			if d == nil {
+// clearDestroyed removes the shards of destroyed versions that decide has left.
+func (s *Shards) clearDestroyed(ctx context.Context) error {
+	for s.clearing.Swap(false) {
+		err := s.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+			versions, more, err := state.FirstDestroyed(tx)
+			if err != nil || versions == nil {
 				return err
 			}
-			left := clearAtOnce
+			budget := clearAtOnce
 			out.clearing = more
-			return r.clearSome(tx, d.Partition, d.Path, 0, d.Through, &left, out)
+			return clearSome(tx, *versions, &budget, out)
 		})
 		if err != nil {
-			r.clearing.Store(true)
+			s.clearing.Store(true)
 			return err
 		}
 	}

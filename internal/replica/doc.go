@@ -1,19 +1,39 @@
-// Package replica keeps this node's copy of the cluster's data. It applies the records of
-// the log to the store, stores and returns this node's shards, and tells callers when a
-// record is applied. Start with New and Replica.Start. Stage and Fetch serve other nodes,
-// View reads the metadata.
+// Package replica keeps this node's copy of the cluster's data. It applies the records of the log to the store,
+// stores and returns this node's shards, and tells callers when a record is applied. It never dials another node.
+//
+// Begin with [New] and [Replica.Start]. Package state lists the rows of the store.
+//
+// # Parts
+//
+// A [Replica] assembles these parts, each of which owns its fields:
+//
+//	lifecycle      ends the goroutines, and remembers why the replica failed
+//	database       runs store transactions, and turns their errors into those for clients
+//	partitions     holds what is applied in memory: heads, CONFIGs, stores and tokens
+//	applier        reads the log and applies it (feed.go, apply.go)
+//	appender       appends records, and runs barriers (append.go, tick.go)
+//	notifier       tells coordinators and watchers what was applied
+//	Shards         stages, serves and removes shards, and knows which are missing
+//	scrubber       compares the stored shards with the versions
+//	StoreIdentity  holds the keys by which peers know this store
+//	joiner         makes this store the current one of its node
+//	ownerTracker   learns when enough peers have applied a change of owners
+//	SyncMonitor    compares this copy with those of the peers
+//	checkpointer   writes checkpoints into the log, and trims it
+//
+// findings.go lists the detectors behind [Replica.Health].
 //
 // # Applying the log
 //
-// feed.go reads the log, and apply.go applies many records in one store transaction, which
-// also stores their positions.
+// One store transaction applies many records, and stores their positions too. Its effects become visible in memory
+// only after the commit.
 //
-// Stage and the apply loop can meet at one transaction: a shard must not be staged after
-// its transaction was decided. So both hold the transaction's latch (latch.go). Only
-// transactions that expire are decided without it; a loop removes what is left of them
-// within a second (sweep in decide.go).
+// A shard must not be staged after its transaction was decided. So [Shards.Stage] and the applier both hold the
+// transaction's latch. Only transactions that expire are decided without the latch, and a sweep removes what is left
+// of them within a second.
 //
 // # After an unclean close
 //
-// The store gets a new id (docs/PROTOCOL.md). The metadata are checked (verify.go), and then all shards (audit.go).
+// The store gets a new id, because it may have lost what it acknowledged. New verifies the metadata, and the scrubber
+// then looks for every shard. See docs/design/protocol-recovery.md.
 package replica

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
 )
@@ -20,7 +21,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
 		n.Applied(0, c.Begin("app", create("K", "v")).All())
-		before := n.Rep.StoreID()
+		before := n.Rep.Identity().ID()
 		filled := []dsv.NodeID{"n4", "n5"}
 		config := func() replica.Config {
 			rc := n.Config()
@@ -30,7 +31,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		waits := func(what string) {
 			t.Helper()
 			time.Sleep(time.Minute)
-			if err := n.Rep.Ready(); !n.Rep.Waits() || err == nil || !strings.Contains(err.Error(), "is it mounted?") || n.Rep.Readable() == nil {
+			if err := n.Rep.Health().Check(health.DelaysStart); !n.Rep.Health().Has(health.EmptyDisk) || err == nil || !strings.Contains(err.Error(), "is it mounted?") || !n.Rep.Health().Has(health.PreventsServing) {
 				t.Errorf("%s: %v", what, err)
 			}
 			if !c.Nodes[1].Rep.CurrentStore(0, n.ID, before) {
@@ -50,7 +51,7 @@ func TestEmptyDirectoryWaits(t *testing.T) {
 		c.Must(n.Open(config()))
 		n.Ready() // this directory was in force
 
-		before = n.Rep.StoreID()
+		before = n.Rep.Identity().ID()
 		n.Wipe()
 		c.Must(n.Open(config()))
 		waits("alone")

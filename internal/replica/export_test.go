@@ -10,23 +10,26 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// JoinAgain is what joinLoop does for a partition where this store is not in force.
+// JoinAgain does what the joiner does for a partition where this store is not the current one.
 func (r *Replica) JoinAgain(p dsv.Partition) {
-	r.joinOne(r.part(p), (*r.part(p).stores.Load())[r.cfg.Node])
+	r.joiner.join(r.part(p), r.StoreOf(p, r.Node()))
 }
 
-// Walk is the look at all shards that comes once a week.
-func (r *Replica) Walk(ctx context.Context) bool { return r.audit(ctx, 1) }
+// Scrub runs the scrub that comes once a week.
+func (r *Replica) Scrub(ctx context.Context) bool { return r.scrubber.scrub(ctx, 1) }
 
-// AwaitAudit returns when the check of all shards after an unclean close has ended.
-func (r *Replica) AwaitAudit() {
-	for !r.checked.Load() {
+// AwaitScrub returns when the scrub after an unclean close has ended. It needs simulated time.
+func (r *Replica) AwaitScrub() {
+	for !r.shards.checked.Load() {
 		time.Sleep(time.Millisecond)
 	}
 }
 
-// Tokens returns the tokens in force.
+// Tokens returns the active tokens.
 func Tokens(tx store.Txn) (list []*metapb.Token, err error) {
-	err = control.EachActiveToken(tx, func(t *metapb.Token) error { list = append(list, t); return nil })
+	err = control.EachActiveToken(tx, func(t *metapb.Token) error {
+		list = append(list, t)
+		return nil
+	})
 	return list, err
 }

@@ -10,33 +10,33 @@ import (
 )
 
 const (
-	// applyAtOnce is how many records one store transaction applies at most. As many are
-	// applied without a pause.
+	// applyAtOnce is how many records one store transaction applies at most.
 	applyAtOnce = 1024
-	// decodeAtOnce is how many bytes of records are decoded at a time, beside the last record. Whoever
-	// has the log key can write records that take seventy times as much memory once decoded.
+	// decodeAtOnce is how many bytes of records are decoded at a time, besides the last record. Whoever has the
+	// log key can write records that take seventy times as much memory once they are decoded.
 	decodeAtOnce = 1 << 20
-	// maxPause is the longest pause between two transactions. A pause is as long as the
-	// transaction before it took. So a busy machine makes fewer and larger transactions,
-	// which cost less.
+	// maxPause is the longest pause between two transactions. A pause is as long as the transaction before it
+	// took, so a busy machine makes fewer and larger transactions, which cost less.
 	maxPause = 10 * time.Millisecond
 	// lastPoll is how long the end of a pause waits for a fetch that is under way.
 	lastPoll = time.Millisecond
 )
 
-// feed reads the log and holds the records that are not applied yet. Only the apply loop
-// uses it.
+// feed reads the log, and groups the records into batches for the applier. It is not safe for concurrent use.
 type feed struct {
-	r          *Replica
+	log        *commitlog.Log
+	decode     func(commitlog.Record) entry
+	onDiverged func(commitlog.Divergence)
+
 	records    []commitlog.Record // not decoded yet
-	entries    []entry            // for the next transaction
-	size       int                // bytes of entries, before they were decoded
-	pauseUntil time.Time          // the next transaction begins no earlier
+	entries    []entry            // the next batch
+	size       int                // the bytes of entries, before they were decoded
+	pauseUntil time.Time          // a batch that has room left is held back until then
 }
 
-// next returns the records for the next transaction. It waits until there are some.
+// next returns the records for the next transaction. It waits until there is at least one.
 func (f *feed) next(ctx context.Context) ([]entry, error) {
-	f.decode()
+	f.fillBatch()
 	for len(f.entries) == 0 {
 		if err := f.poll(ctx, 0); err != nil {
 			return nil, err
@@ -46,39 +46,46 @@ func (f *feed) next(ctx context.Context) ([]entry, error) {
 		if !sleep.For(ctx, left) {
 			return nil, ctx.Err()
 		}
-		for range 2 { // what came meanwhile: the answer of the fetch that was under way, and that of the next one
+		// Two fetches have what came meanwhile: the one that was under way, and the next one.
+		for range 2 {
 			if err := f.poll(ctx, lastPoll); err != nil {
 				return nil, err
 			}
 		}
 	}
-	out := f.entries
-	f.entries, f.size = nil, 0
-	return out, nil
+	batch := f.entries
+	f.entries = nil
+	f.size = 0
+	return batch, nil
 }
 
-// decode decodes records for the next transaction, as long as there is room in it. A MARK is the last
-// one: nodes keep the state as of there.
-func (f *feed) decode() {
+// fillBatch decodes records until the batch is full.
+func (f *feed) fillBatch() {
 	n := 0
-	ends := func() bool { return len(f.entries) > 0 && f.entries[len(f.entries)-1].m.GetMark() != nil }
-	for ; n < len(f.records) && len(f.entries) < applyAtOnce && f.size < decodeAtOnce && !ends(); n++ {
+	for ; n < len(f.records) && !f.batchFull(); n++ {
 		f.size += len(f.records[n].Body)
-		f.entries = append(f.entries, f.r.decode(f.records[n]))
+		f.entries = append(f.entries, f.decode(f.records[n]))
 	}
 	clear(f.records[:n])
 	f.records = f.records[n:]
 }
 
-// poll adds the records of one fetch. It waits at most d, or without limit if d is 0.
-func (f *feed) poll(ctx context.Context, d time.Duration) error {
+// batchFull reports whether the batch takes no more records. A MARK ends a batch, because a checkpoint needs the
+// state as of that record.
+func (f *feed) batchFull() bool {
+	endsWithMark := len(f.entries) > 0 && f.entries[len(f.entries)-1].m.GetMark() != nil
+	return endsWithMark || len(f.entries) >= applyAtOnce || f.size >= decodeAtOnce
+}
+
+// poll adds the records of one fetch. It waits at most limit, or without a limit if that is 0.
+func (f *feed) poll(ctx context.Context, limit time.Duration) error {
 	wait := ctx
-	if d > 0 {
+	if limit > 0 {
 		var cancel context.CancelFunc
-		wait, cancel = context.WithTimeout(ctx, d)
+		wait, cancel = context.WithTimeout(ctx, limit)
 		defer cancel()
 	}
-	batch, err := f.r.cfg.Log.Poll(wait)
+	batch, err := f.log.Poll(wait)
 	if err != nil {
 		if ctx.Err() == nil && wait.Err() != nil {
 			return nil
@@ -86,15 +93,9 @@ func (f *feed) poll(ctx context.Context, d time.Duration) error {
 		return fmt.Errorf("read the log: %w", err)
 	}
 	for _, d := range batch.Diverged {
-		p, reason := f.r.part(d.Partition), &d.Reason
-		if d.Begin > max(p.headNow().Offset+1, f.r.cfg.Log.First()) {
-			reason = &trimmed
-		}
-		p.diverged.Store(reason)
-		f.r.leaveEnded()
-		f.r.cfg.Logger.Error("the log no longer matches what this node has applied; the partition stops", "partition", d.Partition, "reason", d.Reason)
+		f.onDiverged(d)
 	}
 	f.records = append(f.records, batch.Records...)
-	f.decode()
+	f.fillBatch()
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 // However much one fetch brings, a transaction holds no more than it may, and every record
 // leaves once, in its order.
 func TestNextIsBounded(t *testing.T) {
-	f := &feed{r: &Replica{}}
+	f := &feed{decode: new(applier).decode}
 	const all = 6003
 	large := make([]byte, decodeAtOnce/10)
 	for i := range int64(all) {

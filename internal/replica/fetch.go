@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
@@ -10,70 +11,79 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// FetchRequest asks a holder about one key, and for its shard of Set if that is not
-// zero. Without a key it asks about the whole namespace.
+// FetchRequest asks a holder about one secret, or about a whole namespace if Path has no key.
 type FetchRequest struct {
-	Path    dsv.Path
-	Set     dsv.ShareSet
-	Version uint64 // that has Set, as the asker knows it
-	// Probe asks for the shard's state only, not its bytes.
+	Path dsv.Path
+	// Set, unless it is zero, asks for the holder's shard of that share set too.
+	Set dsv.ShareSet
+	// Version is the version that has Set, as the asker knows it.
+	Version uint64
+	// Probe asks only for the state of the shard, and not for its bytes.
 	Probe bool
-	// Local says that only the shard counts, since the asker knows the version already or may give an
-	// older one. Then even a store that has not joined answers.
+	// Local says that only the shard counts, because the asker knows the version already or may return an older
+	// one. Then even a store that has not joined answers.
 	Local bool
 }
 
-// MaxStaged is how many transactions an answer names at most.
+// MaxStaged is how many transactions an Answer names at most.
 const MaxStaged = 256
 
-// Answer of a holder. All of it is from one snapshot, taken after the request came.
+// Answer is a holder's answer to a FetchRequest. All of it is as of a time after the request came.
 type Answer struct {
-	Store           dsv.StoreID
-	Decided         int64      // log offset of the newest change of the key that the holder has applied, -1 if none; of a namespace, of the newest record
-	OwnersChangedAt int64      // log offset of the newest change of owners that the holder has applied, 0 if none
-	Staged          []dsv.TxID // transactions that are staged for the key and not decided there; with MaxStaged there may be more
-	State           state.ShardState
-	Shard           []byte
+	Store dsv.StoreID
+	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
+	// none. For a namespace it is the offset of the newest applied record.
+	Decided int64
+	// OwnersChangedAt is the offset of the newest change of owners that the holder has applied, or 0.
+	OwnersChangedAt int64
+	// Staged are the undecided transactions that would change the secret. With MaxStaged there may be more.
+	Staged []dsv.TxID
+	State  state.ShardState
+	Shard  []byte
 }
 
-// Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but local
-// ones: it may have lost what this node acknowledged before.
-func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
-	p := r.PartitionOf(q.Path.NS)
-	if err := r.Usable(p); err != nil {
+// Fetch answers a FetchRequest. A store whose JOIN is not applied yet refuses all but local requests, because it may
+// have lost what this node acknowledged before.
+//
+// The caller must have authorized the request.
+func (s *Shards) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
+	p := s.parts.PartitionOf(q.Path.NS)
+	if err := s.health.CanRead(p); err != nil {
 		return Answer{}, err
 	}
-	rank, err := r.Rank(q.Path.NS)
+	rank, err := s.parts.Rank(q.Path.NS)
 	if err != nil {
 		return Answer{}, err
 	}
-	if !q.Local && !r.joined(p) {
+	if !q.Local && !s.identity.joined(p) {
 		return Answer{}, ErrNotJoined
 	}
-	a := Answer{Store: r.keys.ID, Decided: -1, OwnersChangedAt: r.part(p).headNow().OwnersChangedAt}
-	a.Staged = r.part(p).index.of(q.Path) // before the snapshot is taken: see stagedIndex
-	err = r.View(func(tx store.Txn) error {
+	a := Answer{Store: s.identity.ID(), Decided: -1, OwnersChangedAt: s.parts.Head(p).OwnersChangedAt}
+	a.Staged = s.staged[p].of(q.Path) // The index must be read before the snapshot is taken. See stagedIndex.
+	err = s.db.View(func(tx store.Txn) error {
 		if q.Path.Key.IsZero() {
-			h, err := meta.ReadHead(tx, p)
-			a.Decided = h.Offset
+			head, err := meta.ReadHead(tx, p)
+			a.Decided = head.Offset
 			return err
 		}
-		s, ok, err := meta.LookupSecret(tx, p, q.Path)
+		secret, ok, err := meta.LookupSecret(tx, p, q.Path)
 		if err != nil {
 			return err
 		}
 		if ok {
-			a.Decided = s.ChangedOffset
+			a.Decided = secret.ChangedOffset
 		}
 		if q.Set.IsZero() {
 			return nil
 		}
-		if a.State, a.Shard, err = r.readShard(tx, q.Path, q.Set, rank); err != nil || a.State == state.ShardGood {
+		a.State, a.Shard, err = s.readShard(tx, q.Path, q.Set, rank)
+		if err != nil || a.State == state.ShardGood {
 			return err
 		}
+		// Only the shard of a true version is reported, or anybody could fill the queue of reports.
 		v, ok, err := meta.LookupVersion(tx, p, q.Path, q.Version)
-		if ok && !v.Destroyed && v.ShareSet == q.Set { // else anybody could fill the queue
-			r.reportLost(tx, v)
+		if ok && !v.Destroyed && v.ShareSet == q.Set {
+			s.reportLost(tx, v)
 		}
 		return err
 	})
@@ -84,9 +94,9 @@ func (r *Replica) Fetch(_ context.Context, q FetchRequest) (Answer, error) {
 	return a, err
 }
 
-// readShard reads this node's shard of a share set that was made for path. A shard of another path
-// counts as damaged and is not handed out.
-func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (state.ShardState, []byte, error) {
+// readShard reads this node's shard of a share set. A shard that was made for another path counts as damaged, and is
+// not handed out.
+func (s *Shards) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank int) (state.ShardState, []byte, error) {
 	row, err := store.Value(tx, state.ShardKey(set))
 	if err != nil {
 		return state.ShardNotAsked, nil, err
@@ -94,12 +104,36 @@ func (r *Replica) readShard(tx store.Txn, path dsv.Path, set dsv.ShareSet, rank 
 	if row == nil {
 		return state.ShardMissing, nil, nil
 	}
-	b, err := r.seal.open(path, set, rank, row)
+	b, err := s.seal.open(path, set, rank, row)
 	if err != nil {
 		return state.ShardDamaged, nil, nil
 	}
-	if s, err := shard.Parse(b); err != nil || s.Set != set || s.Rank != rank {
+	if parsed, err := shard.Parse(b); err != nil || parsed.Set != set || parsed.Rank != rank {
 		return state.ShardDamaged, nil, nil
 	}
 	return state.ShardGood, b, nil
+}
+
+// readVerified reads this node's shard of a version, and checks it against its digest. The state is ShardNotAsked if
+// this node should have no shard.
+//
+// It is also ShardNotAsked if the shard is as it was stored, but differs from a digest out of an earlier log. That
+// digest may come from a forged snapshot, and a repair would then put a forged shard in the place of the true one.
+func (s *Shards) readVerified(tx store.Txn, v meta.Version) (state.ShardState, []byte, error) {
+	rank, err := s.parts.Rank(v.Path.NS)
+	if errors.Is(err, ErrNotHolder) || rank >= len(v.Digests) {
+		return state.ShardNotAsked, nil, nil
+	}
+	if err != nil {
+		return state.ShardNotAsked, nil, err
+	}
+	found, b, err := s.readShard(tx, v.Path, v.ShareSet, rank)
+	if found != state.ShardGood || shard.Check(s.quorum, b, v.ShareSet, rank, v.Digests[rank]) == nil {
+		return found, b, err
+	}
+	clear(b)
+	if v.CommittedOffset < s.log.First() {
+		return state.ShardNotAsked, nil, nil
+	}
+	return state.ShardDamaged, nil, nil
 }

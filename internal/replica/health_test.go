@@ -5,10 +5,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -31,36 +33,29 @@ func symptoms(n *core.Node) string {
 		}
 	}
 	r := n.Rep
-	canWrite := func(p dsv.Partition) error {
-		err := cmp.Or(r.Usable(p), r.Room())
-		if err == nil && (r.Log().Silent(p) || r.Log().Blocked(p) || r.Ended(p)) {
-			return replica.ErrLogSilent
-		}
-		return err
-	}
-	refusal("authenticate", r.CanAuthenticate())
-	refusal("read0", r.Usable(0))
-	refusal("read1", r.Usable(1))
-	refusal("write0", canWrite(0))
-	refusal("write1", canWrite(1))
-	refusal("apply", r.Stuck())
-	refusal("room", r.Room())
-	flag("not-serving", r.Readable() != nil)
-	flag("not-started", r.Ready() != nil)
-	flag("stalled", r.Stalled())
-	flag("log-damaged", r.CheckPartitions() != nil)
-	flag("left-behind", r.LeftBehind() != nil)
-	flag("hangs-alone", r.HangsAlone())
-	flag("empty-disk", r.Waits())
-	flag("tokens-unread", r.UnknownToken() != nil)
-	flag("log-lost", r.Lost())
-	flag("log-closed", r.Closed())
-	flag("log-truncated", r.LogTruncated())
-	flag("filling", r.Filling())
+	refusal("authenticate", r.Health().CanAuthenticate())
+	refusal("read0", r.Health().CanRead(0))
+	refusal("read1", r.Health().CanRead(1))
+	refusal("write0", r.Health().CanWrite(0))
+	refusal("write1", r.Health().CanWrite(1))
+	refusal("apply", r.Health().Refusal(health.StopsApplying))
+	refusal("room", r.Health().Refusal(health.StopsApplying, health.DiskLow))
+	flag("not-serving", r.Health().Has(health.PreventsServing))
+	flag("not-started", r.Health().Has(health.DelaysStart))
+	flag("stalled", r.Health().Has(health.StallsWrites))
+	flag("log-damaged", r.Health().Has(health.LogDamaged))
+	flag("left-behind", r.Health().Has(health.LeftBehind))
+	flag("hangs-alone", r.Health().Has(health.DiskHangsAlone))
+	flag("empty-disk", r.Health().Has(health.EmptyDisk))
+	flag("tokens-unread", r.Health().Has(health.TokensUnread))
+	flag("log-lost", r.Health().Has(health.LogLost))
+	flag("log-closed", r.Health().Has(health.LogClosed))
+	flag("log-truncated", r.Health().Has(health.LogTruncated))
+	flag("filling", r.Shards().Filling())
 	flag("not-whole", !r.Whole())
-	flag("stopped0", r.Diverged(0) != "")
-	flag("records-lost0", r.Damaged(0))
-	flag("outvoted0", r.Outvoted(0))
+	flag("stopped0", r.StopOf(0).Stopped())
+	flag("records-lost0", r.StopOf(0).Reason == replica.RecordsLost)
+	flag("outvoted0", r.StopOf(0).Reason == replica.Outvoted)
 	return strings.Join(list, " ")
 }
 
@@ -81,6 +76,13 @@ func hangDisk(c *core.Cluster, n *core.Node) {
 	reopen(c, n, func(rc *replica.Config) { rc.Hangs = hangs.Load })
 	n.Ready()
 	hangs.Store(true)
+}
+
+// startUnread starts the first node, and cuts it off from the log before the first record can arrive.
+func startUnread(c *core.Cluster, n *core.Node) {
+	c.DelayLog(0, 10*time.Millisecond)
+	n.Start()
+	c.CutLog(0)
 }
 
 // appendConfig signs a changed CONFIG and appends it to some partitions.
@@ -184,7 +186,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have another state",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Positions()
+				at := n.Rep.Sync().Positions()
 				at[0].HeadDigest[0] ^= 1
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -193,7 +195,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have other settings",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Positions()
+				at := n.Rep.Sync().Positions()
 				at[len(at)-1].HeadDigest[0] ^= 1
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -202,7 +204,7 @@ func TestHealthTruthTable(t *testing.T) {
 		{
 			name: "others have records that the log has lost",
 			enter: func(_ *core.Cluster, n *core.Node) {
-				at := n.Rep.Positions()
+				at := n.Rep.Sync().Positions()
 				at[0].Lost = true
 				tellAll(n, &wire.Info{Positions: at})
 			},
@@ -247,8 +249,7 @@ func TestHealthTruthTable(t *testing.T) {
 			name: "the disk is new, and the log is not read yet",
 			enter: func(c *core.Cluster, n *core.Node) {
 				n.Wipe()
-				n.Start()
-				c.CutLog(0)
+				startUnread(c, n)
 			},
 			want: "authenticate=not_ready write0=log_unavailable write1=log_unavailable not-serving " +
 				"not-started stalled tokens-unread filling not-whole",
@@ -257,8 +258,7 @@ func TestHealthTruthTable(t *testing.T) {
 			name: "the node has restarted, and the log is not read yet",
 			enter: func(c *core.Cluster, n *core.Node) {
 				n.Stop()
-				n.Start()
-				c.CutLog(0)
+				startUnread(c, n)
 			},
 			want: "write0=log_unavailable write1=log_unavailable not-started stalled tokens-unread not-whole",
 		},
@@ -275,4 +275,22 @@ func TestHealthTruthTable(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Every request passes the gates.
+func TestOpenGatesAllocateNothing(t *testing.T) {
+	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
+		c.Hear(1)
+		gates := c.Nodes[0].Rep.Health()
+		synctest.Wait()
+		allocations := testing.AllocsPerRun(100, func() {
+			err := cmp.Or(gates.CanAuthenticate(), gates.CanRead(0), gates.CanWrite(0), gates.Refusal(health.StopsApplying))
+			if err != nil {
+				t.Fatal(err)
+			}
+		})
+		if allocations != 0 {
+			t.Errorf("%v allocations", allocations)
+		}
+	})
 }

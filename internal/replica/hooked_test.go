@@ -118,11 +118,11 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 			return ctx
 		}
 		h := c.Begin("app", create("K", "v"))
-		_, _ = n.Rep.Stage(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards().Stage(leave(), h.StageRequest(0))
 		if s := n.Rep.Stats(); s.Staged != 1 || s.Shards != 1 || s.StagedBytes <= 0 {
 			t.Errorf("after a stage: %+v", s)
 		}
-		_ = n.Rep.Abort(leave(), core.Coordinator, h.Tx)
+		_ = n.Rep.Shards().Abort(leave(), core.Coordinator, h.Tx)
 		c.Settled(time.Minute)
 		quiet(t, n, 0, 0)
 
@@ -130,10 +130,10 @@ func TestCallerLeavesDuringTheWrite(t *testing.T) {
 		h.Stage(1, 2, 3, 4)
 		n.Applied(0, h.Commit())
 		quiet(t, n, 0, 1)
-		_, _ = n.Rep.Stage(leave(), h.StageRequest(0))
+		_, _ = n.Rep.Shards().Stage(leave(), h.StageRequest(0))
 		quiet(t, n, 1, 0)
 		change(c, n, func(tx store.Txn) error { return tx.Put(shardKey(h.Set(0)), []byte("x")) })
-		_ = n.Rep.NoteHoles(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
+		_ = n.Rep.Shards().NoteMissing(leave(), state.ShardRef{Path: core.Path("app", "K"), Version: 1})
 		quiet(t, n, 1, 1)
 	})
 }
@@ -208,7 +208,7 @@ func TestFailedAuditIsMadeAgain(t *testing.T) {
 			if n.Rep.Whole() {
 				t.Fatal("it says that it has all its shards")
 			}
-			if n.Rep.Stats().Holes != 1 {
+			if n.Rep.Stats().Missing != 1 {
 				return errors.New("the lost shard is not noticed")
 			}
 			return nil

@@ -18,7 +18,7 @@ import (
 type stagedIndex struct {
 	mu     sync.Mutex
 	txs    map[dsv.TxID]*stagedEntry
-	byPath map[dsv.Path][]dsv.TxID // without those that change no value
+	byPath map[dsv.Path][]dsv.TxID // without the operations that change no value
 }
 
 type stagedEntry struct {
@@ -27,11 +27,15 @@ type stagedEntry struct {
 	writing bool // its rows are being written
 }
 
+func newStagedIndex() *stagedIndex {
+	return &stagedIndex{txs: map[dsv.TxID]*stagedEntry{}, byPath: map[dsv.Path][]dsv.TxID{}}
+}
+
 // begin adds a transaction whose rows are about to be written.
 func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path, since time.Time) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if _, ok := x.txs[t]; ok { // from a write that failed
+	if _, ok := x.txs[t]; ok { // It is left over from a write that failed.
 		x.removeLocked(t)
 	}
 	x.txs[t] = &stagedEntry{paths: paths, since: since, writing: true}
@@ -40,14 +44,13 @@ func (x *stagedIndex) begin(t dsv.TxID, paths []dsv.Path, since time.Time) {
 	}
 }
 
-// written ends what begin began. rows is false if the write failed: the transaction is
-// then removed.
-func (x *stagedIndex) written(t dsv.TxID, rows bool) {
+// written ends the write that begin has announced. If that has failed, the transaction is removed.
+func (x *stagedIndex) written(t dsv.TxID, succeeded bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if e := x.txs[t]; e != nil {
 		e.writing = false
-		if !rows {
+		if !succeeded {
 			x.removeLocked(t)
 		}
 	}
@@ -72,12 +75,14 @@ func (x *stagedIndex) removeLocked(t dsv.TxID) {
 	delete(x.txs, t)
 }
 
-// empty reports whether nothing is staged.
-func (x *stagedIndex) empty() bool {
+// len returns how many transactions are staged.
+func (x *stagedIndex) len() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return len(x.txs) == 0
+	return len(x.txs)
 }
+
+func (x *stagedIndex) empty() bool { return x.len() == 0 }
 
 // of returns transactions that are staged for a key, or for a namespace if p has no key:
 // all, or MaxStaged of them.
@@ -90,8 +95,9 @@ func (x *stagedIndex) of(p dsv.Path) []dsv.TxID {
 	}
 	var out []dsv.TxID
 	for t, e := range x.txs {
-		if len(e.paths) > 0 && e.paths[0].NS == p.NS { // all its paths are in one namespace
-			if out = append(out, t); len(out) == MaxStaged {
+		if len(e.paths) > 0 && e.paths[0].NS == p.NS { // All its paths are in one namespace.
+			out = append(out, t)
+			if len(out) == MaxStaged {
 				break
 			}
 		}
@@ -106,7 +112,8 @@ func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
 	defer x.mu.Unlock()
 	for t, e := range x.txs {
 		if t.T0 < t0 && !e.writing {
-			if out = append(out, t); len(out) == limit {
+			out = append(out, t)
+			if len(out) == limit {
 				break
 			}
 		}
@@ -115,7 +122,7 @@ func (x *stagedIndex) older(t0 int64, limit int) (out []dsv.TxID) {
 }
 
 // overdue reports whether a change has been undecided for a minute by this node's clock. Only the log's clock
-// ends a transaction. So brokers could stop that clock, keep a COMMIT back, and append it after later writes.
+// expires a transaction, so the brokers could stop that clock, withhold a COMMIT, and append it after later writes.
 func (e *stagedEntry) overdue() bool { return len(e.paths) > 0 && time.Since(e.since) > time.Minute }
 
 // blocked reports whether a change of a key is overdue.
@@ -125,16 +132,14 @@ func (x *stagedIndex) blocked(p dsv.Path) bool {
 	return slices.ContainsFunc(x.byPath[p], func(t dsv.TxID) bool { return x.txs[t].overdue() })
 }
 
-// Overdue returns a transaction for which Stage refuses others with ErrOverdue, if there is one.
-func (r *Replica) Overdue() (one dsv.TxID, ok bool) {
-	for _, p := range r.parts {
-		p.index.mu.Lock()
-		for t, e := range p.index.txs {
-			if e.overdue() {
-				one, ok = t, true
-			}
+// anyOverdue returns an overdue transaction, if there is one.
+func (x *stagedIndex) anyOverdue() (dsv.TxID, bool) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for t, e := range x.txs {
+		if e.overdue() {
+			return t, true
 		}
-		p.index.mu.Unlock()
 	}
-	return one, ok
+	return dsv.TxID{}, false
 }

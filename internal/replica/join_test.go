@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -26,11 +27,11 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		live.All()
 		h := c.Begin("app", create("K", "v"))
 		h.Stage(0, 1, 2, 3)
-		old := n.Rep.StoreID()
+		old := n.Rep.Identity().ID()
 		n.Crash()
 		n.Start()
 		n.Ready()
-		if n.Rep.StoreID() == old {
+		if n.Rep.Identity().ID() == old {
 			t.Fatal("an unclean store kept its id")
 		}
 		if a, err := live.Answer(0, 0); err != nil || a.State != state.ShardGood || a.Store == old {
@@ -38,7 +39,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		}
 		for _, m := range c.Nodes {
 			m.Applied(0, n.Rep.Applied(0))
-			if m.Rep.CurrentStore(0, n.ID, old) || !m.Rep.CurrentStore(0, n.ID, n.Rep.StoreID()) {
+			if m.Rep.CurrentStore(0, n.ID, old) || !m.Rep.CurrentStore(0, n.ID, n.Rep.Identity().ID()) {
 				t.Errorf("%s does not know the new store of %s", m.ID, n.ID)
 			}
 		}
@@ -59,7 +60,7 @@ func TestUncleanStartTakesANewID(t *testing.T) {
 		n.Stop()
 		n.Start()
 		n.Ready()
-		if id := n.Rep.StoreID(); !n.Rep.CurrentStore(0, n.ID, id) {
+		if id := n.Rep.Identity().ID(); !n.Rep.CurrentStore(0, n.ID, id) {
 			t.Error("a clean restart took a new id")
 		}
 	})
@@ -127,7 +128,7 @@ func TestHelloOfAnEarlierStore(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		time.Sleep(10 * time.Second)
-		if n.Rep.Ready() != nil || connected() == nil {
+		if n.Rep.Health().Has(health.DelaysStart) || connected() == nil {
 			t.Error("connected with a store that the other node does not know")
 		}
 		c.HealLog(0)
@@ -188,9 +189,9 @@ func TestEmptyStoreReplays(t *testing.T) {
 		n.Wipe()
 		n.Start()
 		asked := 0
-		for n.Rep.Ready() != nil {
+		for n.Rep.Health().Has(health.DelaysStart) {
 			if _, err := d.Answer(0, 0); err == nil {
-				if n.Rep.Ready() != nil {
+				if n.Rep.Health().Has(health.DelaysStart) {
 					t.Fatal("it answered before its own JOIN")
 				}
 			} else {
@@ -213,7 +214,7 @@ func TestEmptyStoreReplays(t *testing.T) {
 func TestReplacedStoreStops(t *testing.T) {
 	bubble(t, core.Options{Partitions: 2}, func(t *testing.T, c *core.Cluster) {
 		n := c.Nodes[0]
-		id := n.Rep.StoreID()
+		id := n.Rep.Identity().ID()
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(h.Tx.Partition, h.All())
 		other, _ := c.Replace(n)
@@ -244,10 +245,10 @@ func TestReplacedStoreStops(t *testing.T) {
 		at := c.Nodes[1].Rep.Applied(0)
 		n.Start()
 		n.Ready()
-		if now := n.Rep.StoreID(); now == id || now == other.ID {
+		if now := n.Rep.Identity().ID(); now == id || now == other.ID {
 			t.Error("it came back under an old id")
 		}
-		n.Rep.AwaitAudit()
+		n.Rep.AwaitScrub()
 		quiet(t, n, 1, 0)
 		if joins := n.Rep.Applied(0) - at; joins > 2 {
 			t.Errorf("%d records to come back", joins)
@@ -275,7 +276,7 @@ func TestConfigDiffers(t *testing.T) {
 				if err := n.Rep.Err(); err == nil || !strings.Contains(err.Error(), "configuration differs from") {
 					t.Errorf("%v", err)
 				}
-				if n.Rep.Ready() == nil {
+				if !n.Rep.Health().Has(health.DelaysStart) {
 					t.Error("it is ready")
 				}
 				n.Stop()

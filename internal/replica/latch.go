@@ -6,16 +6,15 @@ import (
 	"github.com/dsvault/dsv"
 )
 
-// latches are locks, one for each transaction. A stage, a revoke and the apply of the
-// decision hold the one of their transaction while they change its rows. Callers get them in the
-// order in which they came, so no flood of requests keeps the apply loop waiting. That loop
-// queues for all that it needs in one step, so there is no deadlock.
+// latches are locks, one for each transaction. Stage, Abort and the applier hold the latch of a transaction while they
+// change its rows. Callers get a latch in the order in which they came, so no flood of requests keeps the applier
+// waiting. The applier queues for all its latches in one step, so there is no deadlock.
 type latches struct {
 	mu   sync.Mutex
 	last map[dsv.TxID]chan struct{} // closed when the last caller in the queue has unlocked
 }
 
-// lock takes the latches of transactions, which are distinct.
+// lock takes the latches of transactions, which must be distinct.
 func (l *latches) lock(ts ...dsv.TxID) (unlock func()) {
 	done := make(chan struct{})
 	var before []chan struct{}

@@ -14,13 +14,13 @@ import (
 func TestANodeOnAnOldLogRefuses(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		rep, later := c.Nodes[0].Rep, &wire.Info{Positions: []*wire.Position{{Offset: dsv.LogPlaces + 7}}}
-		if c.Nodes[0].Tell(later, later); rep.CanAuthenticate() != nil {
-			t.Errorf("on the word of two: %v", rep.CanAuthenticate())
+		if c.Nodes[0].Tell(later, later); rep.Health().CanAuthenticate() != nil {
+			t.Errorf("on the word of two: %v", rep.Health().CanAuthenticate())
 		}
 		c.Nodes[0].Tell(later, later, later)
-		rep.HeardOf(nil) // it is cut off again
-		if dsv.CodeOf(rep.CanAuthenticate()) != dsv.CodeLogDiverged {
-			t.Errorf("it goes on: %v", rep.CanAuthenticate())
+		rep.Sync().Observe(nil) // it is cut off again
+		if dsv.CodeOf(rep.Health().CanAuthenticate()) != dsv.CodeLogDiverged {
+			t.Errorf("it goes on: %v", rep.Health().CanAuthenticate())
 		}
 		if _, _, err := rep.PutSetting(t.Context(), c.Signed(auth.Revocation(c.Signer(c.Token).ID)).GetSetting()); dsv.CodeOf(err) != dsv.CodeLogDiverged {
 			t.Errorf("it takes a revocation: %v", err)

@@ -4,9 +4,12 @@ import (
 	"context"
 	"encoding/binary"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
@@ -14,56 +17,118 @@ import (
 	"github.com/dsvault/dsv/internal/wire"
 )
 
-// The process of a replaced store may run on for a while, and answer readers that have not seen
-// the replacement either. So after a change of owners a store acknowledges nothing until the
-// change is known. "Known" means that at most k-1 of the stores that were in force before the
-// change have not applied it. Any k answers then include one that names the change.
-
 // Ask asks another member about its copy.
 type Ask func(context.Context, dsv.NodeID) (*wire.Info, error)
 
 const (
-	askAgain   = 50 * time.Millisecond  // while too few others have applied a change: after twice as long each time,
-	askRarely  = time.Second            // up to this
-	askFor     = 300 * time.Millisecond // one may take this long to answer, and that pause on top: it may be far
-	ownersWait = time.Second            // how long a stage waits for it at most
+	// While a change is not confirmed, the pause between two polls doubles from askAgain up to askRarely.
+	askAgain  = 50 * time.Millisecond
+	askRarely = time.Second
+	// askFor is how long a member may take to answer. That pause is added, because the member may be far away.
+	askFor = 300 * time.Millisecond
+	// ownersWait is how long a stage waits for the confirmation at most.
+	ownersWait = time.Second
 )
 
-// ErrOwners refuses to acknowledge a stage.
-var ErrOwners = &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeNotReady, RetryAfter: time.Second,
-	Detail: "a disk, a member or a key has changed, and too few nodes say that they have read that: dsvctl status shows which are off or slow. Start those, or replace them"}
+// ErrOwners refuses to acknowledge a stage while a change of owners is not confirmed.
+var ErrOwners = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
+	"dsvctl status shows which are off or slow. Start those, or replace them")
 
-func (r *Replica) ownersUnknown() bool {
-	return slices.ContainsFunc(r.parts, func(p *part) bool { return p.headNow().OwnersChangedAt > p.ownersConfirmedAt.Load() })
+// ownerTracker learns when enough members have applied a change of a partition's owners or of their stores.
+//
+// The process of a replaced store may run on for a while, and answer readers that have not seen the replacement
+// either. So after a change a store acknowledges nothing until the change is confirmed: at most k-1 of the stores
+// that were current before the change have not applied it. Any k answers then include one that names the change.
+type ownerTracker struct {
+	*env
+	tasks    *Tasks
+	db       *database
+	parts    *partitions
+	identity *StoreIdentity
+
+	confirmed []atomic.Int64 // by partition: all changes up to this offset are confirmed
+	changed   chan struct{}  // has an element after a change
 }
 
-// awaitOwners waits until every change of owners that is applied here is known. It does not wait for
-// later ones, or a node that joins again and again would keep all others from writing: what is
-// staged is on the disk before this store applies them.
-func (r *Replica) awaitOwners(ctx context.Context, p *part) error {
-	newest := p.headNow().OwnersChangedAt
-	for end := time.Now().Add(ownersWait); newest > p.ownersConfirmedAt.Load(); {
-		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(end) {
+func newOwnerTracker(e *env, tasks *Tasks, db *database, parts *partitions, identity *StoreIdentity) *ownerTracker {
+	return &ownerTracker{
+		env:       e,
+		tasks:     tasks,
+		db:        db,
+		parts:     parts,
+		identity:  identity,
+		confirmed: make([]atomic.Int64, len(parts.data)),
+		changed:   make(chan struct{}, 1),
+	}
+}
+
+// load reads what was confirmed in the partition p, which has the given head.
+func (o *ownerTracker) load(tx store.Txn, head meta.Head, p dsv.Partition) error {
+	row, err := store.Value(tx, state.OwnersConfirmedKey(p))
+	if err != nil || row == nil {
+		return err
+	}
+	if len(row) != 8 {
+		return state.ErrRow
+	}
+	// The row may be ahead, if it belongs to a snapshot that was dropped since.
+	o.confirmed[p].Store(min(int64(binary.BigEndian.Uint64(row)), head.OwnersChangedAt))
+	return nil
+}
+
+// headApplied wakes run if a head has a change that is not confirmed. It does not block.
+func (o *ownerTracker) headApplied(h meta.Head) {
+	if h.Partition == commitlog.Control || h.OwnersChangedAt <= o.confirmed[h.Partition].Load() {
+		return
+	}
+	select {
+	case o.changed <- struct{}{}:
+	default:
+	}
+}
+
+func (o *ownerTracker) anyUnconfirmed() bool {
+	return slices.ContainsFunc(o.parts.data, func(p *part) bool {
+		return p.headNow().OwnersChangedAt > o.confirmed[p.id].Load()
+	})
+}
+
+func (o *ownerTracker) detectUnconfirmed() *health.Finding {
+	if !o.anyUnconfirmed() {
+		return nil
+	}
+	return health.OwnersUnconfirmed.Because(ErrOwners)
+}
+
+// await waits until every change that is applied here now is confirmed. It does not wait for later changes, or a
+// node that joins again and again would keep all others from writing. That is safe, because what is staged is on
+// the disk before this store applies them.
+func (o *ownerTracker) await(ctx context.Context, p dsv.Partition) error {
+	newest := o.parts.Head(p).OwnersChangedAt
+	deadline := time.Now().Add(ownersWait)
+	for newest > o.confirmed[p].Load() {
+		if !sleep.For(ctx, 5*time.Millisecond) || time.Now().After(deadline) {
 			return ErrOwners
 		}
 	}
 	return nil
 }
 
-// ownersLoop asks the other members after each change of owners, until it is known.
-func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
-	for pause := askAgain; ; {
+// run polls the other members after each change, until the change is confirmed.
+func (o *ownerTracker) run(ctx context.Context, ask Ask) {
+	pause := askAgain
+	for {
 		var again <-chan time.Time
-		if r.ownersUnknown() {
-			if err := r.learnOwners(ctx, ask, askFor+pause); err != nil && ctx.Err() == nil {
-				r.cfg.Logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
+		if o.anyUnconfirmed() {
+			if err := o.poll(ctx, ask, askFor+pause); err != nil && ctx.Err() == nil {
+				o.logger.Warn("what is known of new stores could not be stored; this node tries again", "err", err)
 			}
 			again = time.After(pause)
 		}
 		select {
 		case <-ctx.Done():
 			return
-		case <-r.ownersChanged:
+		case <-o.changed:
 			pause = askAgain
 		case <-again:
 			pause = min(2*pause, askRarely)
@@ -71,145 +136,151 @@ func (r *Replica) ownersLoop(ctx context.Context, ask Ask) {
 	}
 }
 
-// asked is what the others are asked about in one partition: the newest change of owners, and who owns
-// the partition and which stores are in force after it. An owner that leaves during the question
-// still counts in it.
-type asked struct {
-	newest int64
-	owners []dsv.NodeID
-	stores map[dsv.NodeID]meta.Store
-	said   map[dsv.NodeID]*wire.Owners // the answers so far
+// ownersPoll is the question about one partition: its newest change, and the owners and stores after that change.
+// An owner that leaves during the poll still counts in it.
+type ownersPoll struct {
+	newest  int64
+	owners  []dsv.NodeID
+	stores  map[dsv.NodeID]meta.Store
+	answers map[dsv.NodeID]*wire.Owners // so far
 }
 
-// learnOwners asks all members once, and judges as the answers come.
-func (r *Replica) learnOwners(ctx context.Context, ask Ask, limit time.Duration) error {
+// poll asks all members once, and stores what is confirmed as their answers come.
+func (o *ownerTracker) poll(ctx context.Context, ask Ask, limit time.Duration) error {
 	asking, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	about := make([]asked, len(r.parts))
-	for i, p := range r.parts {
-		about[i].newest = p.headNow().OwnersChangedAt // in this order: see publish
+	polls := make([]ownersPoll, len(o.parts.data))
+	for i, p := range o.parts.data {
+		// The head, the CONFIG and the stores are read in this order. See applier.publish.
+		polls[i].newest = p.headNow().OwnersChangedAt
 		if conf := p.conf.Load(); conf != nil {
-			about[i].owners = conf.Owners[p.id]
+			polls[i].owners = conf.Owners[p.id]
 		}
-		about[i].stores, about[i].said = *p.stores.Load(), map[dsv.NodeID]*wire.Owners{}
+		polls[i].stores = *p.stores.Load()
+		polls[i].answers = map[dsv.NodeID]*wire.Owners{}
 	}
+
 	type answer struct {
 		node   dsv.NodeID
-		owners []*wire.Owners
+		owners []*wire.Owners // nil, or one for each partition
 	}
-	members := r.Members()
+	members := o.parts.Config().Members
 	answers := make(chan answer, len(members))
 	for _, m := range members {
-		if m == r.cfg.Node {
-			answers <- answer{m, r.Owners()}
+		if m == o.node {
+			answers <- answer{m, o.report()}
 			continue
 		}
-		r.tasks.Go(func() {
+		o.tasks.Go(func() {
 			info, err := ask(asking, m)
-			if err != nil || len(info.GetOwners()) != len(r.parts) {
+			if err != nil || len(info.GetOwners()) != len(polls) {
 				info = nil
 			}
 			answers <- answer{m, info.GetOwners()}
 		})
 	}
+
 	for range members {
 		select {
 		case a := <-answers:
-			for i, o := range a.owners {
-				about[i].said[a.node] = o
+			for i, owners := range a.owners {
+				polls[i].answers[a.node] = owners
 			}
 		case <-asking.Done():
 			return nil
 		}
-		if err := r.judgeOwners(ctx, about); err != nil || !r.ownersUnknown() {
+		if err := o.storeConfirmed(ctx, polls); err != nil || !o.anyUnconfirmed() {
 			return err
 		}
 	}
 	return nil
 }
 
-// Owners returns what this node tells others, for each partition.
-func (r *Replica) Owners() (out []*wire.Owners) {
-	for _, p := range r.parts {
-		o := &wire.Owners{Applied: -1, Known: p.ownersConfirmedAt.Load()}
-		head := p.headNow() // first: the stores are then as new
-		if s := r.StoreOf(p.id, r.cfg.Node); s.ID == r.keys.ID {
-			o.Applied, o.Since = head.OwnersChangedAt, s.Since
+// report returns this node's answer to a poll, for each partition.
+func (o *ownerTracker) report() []*wire.Owners {
+	var report []*wire.Owners
+	for _, p := range o.parts.data {
+		owners := &wire.Owners{Applied: -1, Known: o.confirmed[p.id].Load()}
+		head := p.headNow() // The stores, which are read afterwards, are then at least as new.
+		if s := o.parts.StoreOf(p.id, o.node); s.ID == o.identity.ID() {
+			owners.Applied = head.OwnersChangedAt
+			owners.Since = s.Since
 		}
-		out = append(out, o)
+		report = append(report, owners)
 	}
-	return out
+	return report
 }
 
-// judgeOwners stores up to which place all changes of owners are known.
-func (r *Replica) judgeOwners(ctx context.Context, about []asked) error {
-	news := map[*part]int64{}
-	for i, p := range r.parts {
-		if at := r.knownOwners(p, about[i]); at > p.ownersConfirmedAt.Load() {
-			news[p] = at
+// storeConfirmed durably notes what the answers so far confirm, and then publishes it.
+func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) error {
+	advanced := map[dsv.Partition]int64{}
+	members := o.parts.Config().Members
+	for _, p := range o.parts.data {
+		before := o.confirmed[p.id].Load()
+		if at := polls[p.id].confirmedUpTo(before, members, o.quorum.K); at > before {
+			advanced[p.id] = at
 		}
 	}
-	if len(news) == 0 {
+	if len(advanced) == 0 {
 		return nil
 	}
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
-		for p, at := range news {
-			if err := tx.Put(state.OwnersConfirmedKey(p.id), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
+	err := o.db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		for p, at := range advanced {
+			if err := tx.Put(state.OwnersConfirmedKey(p), binary.BigEndian.AppendUint64(nil, uint64(at))); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
-	if err == nil {
-		for p, at := range news {
-			p.ownersConfirmedAt.Store(at)
-		}
+	if err != nil {
+		return err
 	}
-	return err
+	for p, at := range advanced {
+		o.confirmed[p].Store(at)
+	}
+	return nil
 }
 
-// knownOwners returns the place up to which all changes of owners in a partition are known. If any
-// member reports the newest change as known, that is enough. Otherwise it counts the stores that
-// could still answer a read without naming the change:
+// confirmedUpTo returns the offset up to which all changes are confirmed, given that those up to known are. If any
+// member reports the newest change as confirmed, that is enough. Otherwise it counts the stores that could still
+// answer a read without naming the change:
 //
-// An owner is "behind" if it has not confirmed the newest change. A store is "replaced" if it was
-// ended or replaced after the last known change: its process may still run and cannot be asked,
-// and its successor cannot speak for it. While that successor has not confirmed later changes, the
-// owner counts as behind instead.
+// An owner is "behind" if it has not reported the newest change. A store is "replaced" if it was ended or replaced
+// after the last confirmed change: its process may still run and cannot be asked, and its successor cannot speak for
+// it. While that successor has not reported later changes, the owner counts as behind instead.
 //
-// The change is known if the two counts add up to less than k. It is also known if no owner is
-// behind, or replacing k stores at once would block writes for ever.
-func (r *Replica) knownOwners(p *part, about asked) int64 {
-	known := p.ownersConfirmedAt.Load()
-	for _, m := range r.Members() {
-		known = max(known, about.said[m].GetKnown())
+// The change is confirmed if the two counts add up to less than k. It is also confirmed if no owner is behind, or
+// replacing k stores at once would block writes for ever.
+func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
+	for _, m := range members {
+		known = max(known, q.answers[m].GetKnown())
 	}
-	if known >= about.newest { // no more than this node has applied: a lying member could name any place
-		return about.newest
+	if known >= q.newest {
+		return q.newest // No more than this node has applied, because a lying member could name any offset.
 	}
 	behind, replaced := 0, 0
-	for m, s := range about.stores { // a node that has not joined answers no read
-		if s.Ended { // its process may go on, and cannot be asked any more
+	for m, s := range q.stores { // A node without a store answers no read.
+		if s.Ended {
 			if s.Since > known {
 				replaced++
 			}
 			continue
 		}
-		if !slices.Contains(about.owners, m) { // readers ask only owners, not even heirs
+		if !slices.Contains(q.owners, m) { // Readers ask only owners, and no learners.
 			continue
 		}
-		o := about.said[m]
-		applied := o != nil && o.Applied >= about.newest
+		answer := q.answers[m]
+		applied := answer != nil && answer.Applied >= q.newest
 		switch {
-		case applied && o.Since <= known:
-		case s.Since > known && (applied || s.Since == about.newest):
+		case applied && answer.Since <= known:
+		case s.Since > known && (applied || s.Since == q.newest):
 			replaced++
 		default:
 			behind++
 		}
 	}
-	if behind > 0 && behind+replaced >= r.cfg.Quorum.K {
+	if behind > 0 && behind+replaced >= k {
 		return known
 	}
-	return about.newest
+	return q.newest
 }

@@ -2,64 +2,105 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"time"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/shard"
 	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// auditEvery is how often all shards are read although nothing has happened: disks lose data
-// silently.
-const auditEvery = 7 * 24 * time.Hour
+const (
+	// scrubEvery is how often all shards are read although nothing has happened, because disks lose data silently.
+	scrubEvery = 7 * 24 * time.Hour
+	// scrubAgain is the pause after a failed scrub at the start, for example because the disk was full.
+	scrubAgain = 10 * time.Second
+	// scrubAtOnce is how many versions are checked in one store transaction.
+	scrubAtOnce = 256
+)
 
-// auditAgain is the pause after a check that failed, for example because the disk was full.
-const auditAgain = 10 * time.Second
+// pace is how many times as long as a page took a scrub rests after it.
+type pace int
 
-// auditLoop compares the shards of this node with the versions: at once and at full speed after an
-// unclean close, and else once in auditEvery, with rests.
-func (r *Replica) auditLoop(ctx context.Context) {
-	for !r.cfg.Clean && !(r.audit(ctx, 0) && r.noteChecked(ctx)) && ctx.Err() == nil { // till then nobody knows what is lost
-		sleep.For(ctx, auditAgain)
+const (
+	fullSpeed  pace = 0 // A scrub at full speed also skips the search for stray shards.
+	background pace = 10
+)
+
+func (p pace) rest(ctx context.Context, began time.Time) {
+	sleep.For(ctx, time.Duration(p)*time.Since(began))
+}
+
+// scrubber compares the stored shards with the versions. It notes those that are missing or damaged, and removes
+// those of destroyed versions and those that have long belonged to no version.
+type scrubber struct {
+	*env
+	db        *database
+	parts     *partitions
+	identity  *StoreIdentity
+	shards    *Shards
+	onChecked func() // may be nil
+}
+
+// run scrubs at once and at full speed after an unclean close, and then once in scrubEvery in the background.
+func (s *scrubber) run(ctx context.Context) {
+	if !s.identity.clean {
+		for !s.scrubAfterCrash(ctx) && ctx.Err() == nil {
+			sleep.For(ctx, scrubAgain)
+		}
 	}
-	r.checked.Store(true)
-	// The first wait is random, so that a node that often starts anew has its turn, too.
-	for wait := rand.N(auditEvery); sleep.For(ctx, wait); {
-		if wait = auditEvery; !r.audit(ctx, 10) {
+	s.shards.checked.Store(true)
+	// The first wait is random, so that a node that restarts often has its turn too.
+	for wait := rand.N(scrubEvery); sleep.For(ctx, wait); {
+		wait = scrubEvery
+		if !s.scrub(ctx, background) {
 			wait = time.Hour
 		}
 	}
 }
 
-// noteChecked notes that this store knows which shards it lacks, and reports whether that is stored.
-func (r *Replica) noteChecked(ctx context.Context) bool {
-	err := r.change(ctx, store.ReadWriteReserve, func(tx store.Txn) error { _, err := tx.Delete(state.UncheckedKey()); return err })
-	if err == nil && r.cfg.Checked != nil {
-		r.cfg.Checked()
+// scrubAfterCrash reports whether this store now knows which shards it lacks, and has durably noted that.
+func (s *scrubber) scrubAfterCrash(ctx context.Context) bool {
+	if !s.scrub(ctx, fullSpeed) || s.db.delete(ctx, state.UncheckedKey()) != nil {
+		return false
 	}
-	return err == nil
+	if s.onChecked != nil {
+		s.onChecked()
+	}
+	return true
 }
 
-// audit looks for every shard that this node should have. A missing or damaged one is stored as a
-// hole, which repair fills. What is left of destroyed versions is removed, and if rest > 0, so are
-// shards that have long belonged to no version. Each partition waits until this store has joined
-// it, or it has stopped. After each page it pauses rest times as long as the page took. It reports whether it came to
-// the end.
-func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
-	for _, p := range r.parts {
-		for !r.joined(p.id) && p.diverged.Load() == nil {
+// scrubNewRank finds the missing shards of a partition, if this node has just got a rank there.
+func (s *scrubber) scrubNewRank(ctx context.Context, p *part) error {
+	if !p.newRank.Load() || !s.identity.joined(p.id) {
+		return nil
+	}
+	if p.conf.Load().Rank(p.id, s.node) < 0 { // The applier may not have published the CONFIG yet.
+		return nil
+	}
+	if err := s.scrubPartition(ctx, p.id, fullSpeed); err != nil {
+		return err
+	}
+	if err := s.db.delete(ctx, state.NewRankKey(p.id)); err != nil {
+		return err
+	}
+	p.newRank.Store(false)
+	return nil
+}
+
+// scrub checks each partition, once this store has joined it or it has stopped. It reports whether it came to the end.
+func (s *scrubber) scrub(ctx context.Context, pace pace) bool {
+	for _, p := range s.parts.data {
+		for !s.identity.joined(p.id) && !p.stopped() {
 			if !sleep.For(ctx, joinEvery) {
 				return false
 			}
 		}
-		if err := r.auditPartition(ctx, p.id, rest); err != nil {
+		if err := s.scrubPartition(ctx, p.id, pace); err != nil {
 			if ctx.Err() == nil {
-				r.cfg.Logger.Error("the shards of a partition could not be checked", "partition", p.id, "err", err)
+				s.logger.Error("the shards of a partition could not be checked", "partition", p.id, "err", err)
 			}
 			return false
 		}
@@ -67,75 +108,70 @@ func (r *Replica) audit(ctx context.Context, rest time.Duration) bool {
 	return true
 }
 
-// auditAtOnce is how many versions are checked in one snapshot.
-const auditAtOnce = 256
-
-func (r *Replica) auditPartition(ctx context.Context, p dsv.Partition, rest time.Duration) error {
+func (s *scrubber) scrubPartition(ctx context.Context, p dsv.Partition, pace pace) error {
+	known := knownShards{readAt: s.parts.Head(p).E}
 	var next []byte
-	var known []uint64
-	e := r.part(p).headNow().E
 	for ctx.Err() == nil {
 		began := time.Now()
-		var lost []state.ShardRef
-		var gone []dsv.ShareSet
-		err := r.View(func(tx store.Txn) (err error) {
-			var page []meta.Version
-			if page, next, err = meta.Versions(tx, p, next, auditAtOnce); err != nil {
-				return err
-			}
-			for _, v := range page {
-				known = append(known, tagOf(v.ShareSet))
-				if v.Destroyed {
-					if _, err := tx.Get(state.ShardKey(v.ShareSet)); err == nil {
-						gone = append(gone, v.ShareSet)
-					}
-					continue
-				}
-				found, b, err := r.ownShard(tx, v)
-				clear(b)
-				if err != nil {
-					return err
-				}
-				if found == state.ShardMissing || found == state.ShardDamaged {
-					lost = append(lost, lostOf(v))
-				}
-			}
-			return nil
-		})
-		if err == nil && len(lost) > 0 {
-			err = r.NoteHoles(ctx, lost...)
-		}
-		if err == nil && len(gone) > 0 {
-			err = r.changeShards(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *applied) error { return dropShards(tx, out, gone...) })
-		}
-		if err != nil || next == nil && rest == 0 { // a check at full speed skips the search for strays
+		var err error
+		next, err = s.scrubPage(ctx, p, next, &known)
+		if err != nil {
 			return err
 		}
-		sleep.For(ctx, rest*time.Since(began))
+		if next == nil && pace == fullSpeed {
+			return nil
+		}
+		pace.rest(ctx, began)
 		if next == nil {
-			return r.dropStrays(ctx, p, rest, known, e)
+			return s.dropStrays(ctx, p, pace, known)
 		}
 	}
 	return ctx.Err()
 }
 
-// ownShard reads this node's shard of a version, and checks it against its digest. The state is
-// ShardNotAsked if this node should have none, or if the shard is as it was stored and the digest from an earlier log is another:
-// that may come from a false state, and a repair would then put a made-up shard in its place.
-func (r *Replica) ownShard(tx store.Txn, v meta.Version) (state.ShardState, []byte, error) {
-	rank, err := r.Rank(v.Path.NS)
-	if errors.Is(err, ErrNotHolder) || rank >= len(v.Digests) {
-		return 0, nil, nil
-	}
-	if err != nil {
-		return 0, nil, err
-	}
-	found, b, err := r.readShard(tx, v.Path, v.ShareSet, rank)
-	if found == state.ShardGood && shard.Check(r.cfg.Quorum, b, v.ShareSet, rank, v.Digests[rank]) != nil {
-		if clear(b); v.CommittedOffset < r.cfg.Log.First() {
-			return state.ShardNotAsked, nil, nil
+// scrubPage checks the versions that follow the key after, and adds them to known. next is nil on the last page.
+func (s *scrubber) scrubPage(
+	ctx context.Context, p dsv.Partition, after []byte, known *knownShards,
+) (next []byte, err error) {
+	var lost []state.ShardRef
+	var destroyed []dsv.ShareSet
+	err = s.db.View(func(tx store.Txn) (err error) {
+		var page []meta.Version
+		page, next, err = meta.Versions(tx, p, after, scrubAtOnce)
+		if err != nil {
+			return err
 		}
-		return state.ShardDamaged, nil, nil
+		for _, v := range page {
+			known.tags = append(known.tags, tagOf(v.ShareSet))
+			if v.Destroyed {
+				if _, err := tx.Get(state.ShardKey(v.ShareSet)); err == nil {
+					destroyed = append(destroyed, v.ShareSet)
+				}
+				continue
+			}
+			found, b, err := s.shards.readVerified(tx, v)
+			clear(b)
+			if err != nil {
+				return err
+			}
+			if found.Lost() {
+				lost = append(lost, refOf(v))
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	return found, b, err
+	if len(lost) > 0 {
+		if err := s.shards.NoteMissing(ctx, lost...); err != nil {
+			return nil, err
+		}
+	}
+	if len(destroyed) > 0 {
+		err = s.shards.change(ctx, store.ReadWriteReserve, withSync, func(tx store.Txn, out *shardChanges) error {
+			return dropShards(tx, out, destroyed...)
+		})
+	}
+	return next, err
 }

@@ -40,9 +40,9 @@ func update(key, value string) core.Op {
 func quiet(t *testing.T, n *core.Node, shards, holes int64) {
 	t.Helper()
 	st := n.Rep.Stats()
-	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Holes != holes {
+	if st.Staged != 0 || st.StagedBytes != 0 || st.Shards != shards || st.Missing != holes {
 		t.Errorf("%s: staged %d (%d bytes), shards %d, holes %d; want none staged, %d shards, %d holes",
-			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Holes, shards, holes)
+			n.ID, st.Staged, st.StagedBytes, st.Shards, st.Missing, shards, holes)
 	}
 }
 
@@ -74,12 +74,12 @@ func TestStageIsRefused(t *testing.T) {
 
 		h := c.Begin("app", create("K", "v"))
 		h.Tx.Partition = 7
-		_, err := n.Rep.ReadPrepare(h.Prepare().Bytes)
+		_, err := n.Rep.Shards().ReadPrepare(h.Prepare().Bytes)
 		want("another partition than its namespace's", err, invalid)
 		h = c.Begin("app", create("K", "v"))
 		q := h.StageRequest(holder)
 		q.From = "n2"
-		_, err = n.Rep.Stage(context.Background(), q)
+		_, err = n.Rep.Shards().Stage(context.Background(), q)
 		want("from another node than its coordinator", err, replica.ErrNotCoordinator)
 		// Who has seen a PREPARE must not take its id for one of his own: the holder would refuse the first.
 		q = h.StageRequest(holder)
@@ -87,7 +87,7 @@ func TestStageIsRefused(t *testing.T) {
 		b, err := proto.Marshal(q.Msg)
 		c.Must(err)
 		q.Prepare = meta.ReadPrepare(b)
-		_, err = n.Rep.Stage(context.Background(), q)
+		_, err = n.Rep.Shards().Stage(context.Background(), q)
 		want("under the id of another coordinator", err, replica.ErrNotCoordinator)
 		for name, s := range map[string][]byte{
 			"the shard of another rank":      h.Shard(0, (n.Rank(h.NS)+1)%5),
@@ -97,16 +97,16 @@ func TestStageIsRefused(t *testing.T) {
 		} {
 			q = h.StageRequest(holder)
 			q.Shards = [][]byte{s}
-			_, err = n.Rep.Stage(context.Background(), q)
+			_, err = n.Rep.Shards().Stage(context.Background(), q)
 			want(name, err, invalid)
 		}
 		q.Shards = nil
-		_, err = n.Rep.Stage(context.Background(), q)
+		_, err = n.Rep.Shards().Stage(context.Background(), q)
 		want("nothing", err, invalid)
 
 		q = c.Begin("app", create("K", "v")).StageRequest(holder)
 		q.Msg.Ops[0].PaddedSize = 1 << 31
-		_, err = n.Rep.Stage(context.Background(), q)
+		_, err = n.Rep.Shards().Stage(context.Background(), q)
 		want("another size than that of the shard", err, invalid)
 
 		lost := c.Begin("app", update("LOST", "v"))
@@ -165,7 +165,7 @@ func TestStageTwice(t *testing.T) {
 		// Another coordinator who saw the id cannot get an acknowledgement for what it did not store.
 		q := h.StageRequest(0)
 		q.From = "n5"
-		if _, err := c.Nodes[0].Rep.Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
+		if _, err := c.Nodes[0].Rep.Shards().Stage(context.Background(), q); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("a stage of another coordinator under the same id: %v, want denied", err)
 		}
 		h.Caller = "other"
@@ -190,7 +190,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 	bubble(t, core.Options{}, func(t *testing.T, c *core.Cluster) {
 		h := c.Begin("app", create("K", "v")).Stage(0)
 		rep := c.Nodes[0].Rep
-		if err := rep.Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
+		if err := rep.Shards().Abort(context.Background(), "n2", h.Tx); dsv.KindOf(err) != dsv.KindDenied {
 			t.Errorf("another node: %v, want denied", err)
 		}
 		if st := rep.Stats(); st.Staged != 1 || st.Shards != 1 {
@@ -217,7 +217,7 @@ func TestRevokeIsItsCoordinators(t *testing.T) {
 			t.Errorf("committed: %v", err)
 		}
 		quiet(t, c.Nodes[0], 1, 0)
-		if err := rep.Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
+		if err := rep.Shards().Abort(context.Background(), core.Coordinator, dsv.TxID{Partition: 99}); dsv.KindOf(err) != dsv.KindInvalid {
 			t.Errorf("a partition that does not exist: %v", err)
 		}
 	})
@@ -243,7 +243,7 @@ func TestDecisionMovesRows(t *testing.T) {
 		}
 		quiet(t, n, 1, 0)
 		quiet(t, other, 0, 1)
-		holes, _, err := other.Rep.Holes(0, nil, 10)
+		holes, _, err := other.Rep.Shards().Missing(0, nil, 10)
 		if err != nil || len(holes) != 1 || holes[0].Set != h1.Set(0) || holes[0].Version != 1 || holes[0].State != state.ShardMissing {
 			t.Fatalf("holes %+v, %v", holes, err)
 		}
@@ -282,7 +282,7 @@ func TestStageRacesDecision(t *testing.T) {
 			var wg sync.WaitGroup
 			var err error
 			q := h.StageRequest(4)
-			wg.Go(func() { _, err = n.Rep.Stage(context.Background(), q) })
+			wg.Go(func() { _, err = n.Rep.Shards().Stage(context.Background(), q) })
 			n.Applied(0, h.Commit())
 			wg.Wait()
 			a, ferr := h.Answer(4, 0)
@@ -312,14 +312,14 @@ func TestStageWhoseCallerLeaves(t *testing.T) {
 			h := c.Begin("app", create("K", "v"))
 			ctx, cancel := context.WithCancel(context.Background())
 			var wg sync.WaitGroup
-			wg.Go(func() { _, _ = n.Rep.Stage(ctx, h.StageRequest(0)) })
+			wg.Go(func() { _, _ = n.Rep.Shards().Stage(ctx, h.StageRequest(0)) })
 			if i%2 == 0 {
 				wg.Go(cancel)
 			}
 			wg.Wait()
 			cancel()
 			ctx, cancel = context.WithCancel(context.Background())
-			wg.Go(func() { _ = n.Rep.Abort(ctx, core.Coordinator, h.Tx) })
+			wg.Go(func() { _ = n.Rep.Shards().Abort(ctx, core.Coordinator, h.Tx) })
 			if i%3 == 0 {
 				wg.Go(cancel)
 			}

@@ -9,83 +9,110 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/sleep"
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 const (
-	// strayFor is how long the shard of a version that nobody knows stays. After a log was made
-	// anew without its newest records, such shards may be all that is left of a secret.
-	strayFor     = 30 * 24 * time.Hour
-	straysAtOnce = 64 // shards that are read at once to find them
+	// strayFor is how long a shard stays that belongs to no version. After a log was rebuilt without its newest
+	// records, such shards may be all that is left of a secret.
+	strayFor = 30 * 24 * time.Hour
+	// straysAtOnce is how many shards are read in one store transaction to find the strays.
+	straysAtOnce = 64
 )
 
-// tagOf is a part of what is random in a share set.
+// knownShards says which shards of a partition belong to a version.
+type knownShards struct {
+	tags   []uint64 // of the share sets of all versions
+	readAt int64    // the log's clock E before the versions were read
+}
+
+// tagOf returns a part of what is random in a share set.
 func tagOf(s dsv.ShareSet) uint64 { return binary.BigEndian.Uint64(s.Tx.Nonce[:]) + uint64(s.Op) }
 
-// dropStrays notes when it first found a shard in a partition that belongs to none of the versions
-// with these tags, and removes it strayFor later. e is the log's clock before the versions were
-// read: a younger shard may belong to a version that was committed since.
-func (r *Replica) dropStrays(ctx context.Context, p dsv.Partition, rest time.Duration, known []uint64, e int64) error {
-	slices.Sort(known)
-	var after []byte
+// mayHave reports whether a share set may belong to a version. A young one may belong to a version that was
+// committed after the versions were read. The tags must be sorted.
+func (k knownShards) mayHave(set dsv.ShareSet) bool {
+	_, found := slices.BinarySearch(k.tags, tagOf(set))
+	return found || set.Tx.T0 >= k.readAt-meta.MaxSkew
+}
+
+// strays is what one page of shards needs.
+type strays struct {
+	found   []dsv.ShareSet // belong to no version, and are not noted yet
+	expired []dsv.ShareSet // have belonged to no version for strayFor
+	claimed []dsv.ShareSet // are noted, but belong to a version again
+}
+
+// dropStrays notes when it first found a shard that belongs to no version, and removes that shard strayFor later.
+func (s *scrubber) dropStrays(ctx context.Context, p dsv.Partition, pace pace, known knownShards) error {
+	slices.Sort(known.tags)
+	page := store.Page{Limit: straysAtOnce}
 	for more := true; more && ctx.Err() == nil; {
 		began := time.Now()
-		var found, old, again []dsv.ShareSet
-		err := r.View(func(tx store.Txn) (err error) {
+		var todo strays
+		err := s.db.View(func(tx store.Txn) (err error) {
 			var rows []store.Row
-			if rows, more, err = tx.Scan(state.ShardPrefix(p), store.Page{After: after, Limit: straysAtOnce}); err != nil {
+			rows, more, err = tx.Scan(state.ShardPrefix(p), page)
+			if err != nil {
 				return err
 			}
 			for _, row := range rows {
-				after = row.Key
-				set, err := dsv.ShareSetFromBytes(row.Key[2:])
-				if err != nil {
-					return state.ErrRow
-				}
-				_, ok := slices.BinarySearch(known, tagOf(set))
-				ok = ok || set.Tx.T0 >= e-meta.MaxSkew
-				switch since, err := tx.Get(state.StrayKey(set)); {
-				case errors.Is(err, store.ErrNotFound):
-					if !ok {
-						found = append(found, set)
-					}
-				case err != nil:
+				page.After = row.Key
+				if err := todo.classify(tx, row.Key, known); err != nil {
 					return err
-				case len(since) != 8:
-					return state.ErrRow
-				case ok:
-					again = append(again, set)
-				case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > strayFor:
-					old = append(old, set)
 				}
 			}
 			return nil
 		})
-		if err == nil && len(found)+len(old)+len(again) > 0 {
-			err = r.noteStrays(ctx, found, old, again)
-		}
 		if err != nil {
 			return err
 		}
-		sleep.For(ctx, rest*time.Since(began))
+		if len(todo.found)+len(todo.expired)+len(todo.claimed) > 0 {
+			if err := s.shards.change(ctx, store.ReadWriteReserve, noSync, todo.apply); err != nil {
+				return err
+			}
+		}
+		pace.rest(ctx, began)
 	}
 	return ctx.Err()
 }
 
-func (r *Replica) noteStrays(ctx context.Context, found, old, again []dsv.ShareSet) error {
-	return r.changeShards(ctx, store.ReadWriteReserve, noSync, func(tx store.Txn, out *applied) error {
-		for _, s := range found {
-			if err := tx.Put(state.StrayKey(s), binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))); err != nil {
-				return err
-			}
+// classify adds the shard with this key to the list that it belongs in, if any.
+func (s *strays) classify(tx store.Txn, key []byte, known knownShards) error {
+	set, err := state.ShareSetOfKey(key)
+	if err != nil {
+		return state.ErrRow
+	}
+	since, err := tx.Get(state.StrayKey(set))
+	switch {
+	case errors.Is(err, store.ErrNotFound):
+		if !known.mayHave(set) {
+			s.found = append(s.found, set)
 		}
-		for _, s := range slices.Concat(old, again) {
-			if _, err := tx.Delete(state.StrayKey(s)); err != nil {
-				return err
-			}
+	case err != nil:
+		return err
+	case len(since) != 8:
+		return state.ErrRow
+	case known.mayHave(set):
+		s.claimed = append(s.claimed, set)
+	case time.Since(time.UnixMicro(int64(binary.BigEndian.Uint64(since)))) > strayFor:
+		s.expired = append(s.expired, set)
+	}
+	return nil
+}
+
+func (s *strays) apply(tx store.Txn, out *shardChanges) error {
+	for _, set := range s.found {
+		now := binary.BigEndian.AppendUint64(nil, uint64(time.Now().UnixMicro()))
+		if err := tx.Put(state.StrayKey(set), now); err != nil {
+			return err
 		}
-		return dropShards(tx, out, old...)
-	})
+	}
+	for _, set := range slices.Concat(s.expired, s.claimed) {
+		if _, err := tx.Delete(state.StrayKey(set)); err != nil {
+			return err
+		}
+	}
+	return dropShards(tx, out, s.expired...)
 }

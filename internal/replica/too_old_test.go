@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/tests/core"
@@ -29,7 +30,7 @@ func TestTooOld(t *testing.T) {
 		}
 		for range 2 {
 			c.Eventually(time.Minute, func() error {
-				if err := n.Rep.Stuck(); !errors.Is(err, meta.ErrTooOld) {
+				if err := n.Rep.Health().Refusal(health.StopsApplying); !errors.Is(err, meta.ErrTooOld) {
 					return errors.New("it goes on")
 				}
 				return nil

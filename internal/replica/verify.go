@@ -10,17 +10,18 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 )
 
-// ErrSettings means that the settings were damaged and are removed. A log that was made anew begins
-// with them as a state, which package rescue takes from it.
+// ErrSettings means that the settings were damaged and are removed, and that the log is a rebuilt one. Such a log
+// begins with a snapshot of the settings, which package recovery must install before New is called again.
 var ErrSettings = errors.New("replica: the settings on disk were damaged")
 
-// verify checks the metadata at each start. After a crash the store may lack its newest
-// commits, which does no harm: the log has them. But it may also have lost rows of earlier
-// commits, with a table or a write-ahead log. So the rows of each partition are compared
-// with the digest in its head. Settings that do not match theirs are removed, and read from
-// the control topic again before the node serves.
+// verify checks the metadata at each start.
+//
+// After a crash the store may lack its newest commits, which does no harm, because the log has them. But it may also
+// have lost rows of earlier commits, with a table or a write-ahead log. So the rows of each partition are compared
+// with the digest in its head. Settings that do not match their digest are removed, and read from the control topic
+// again before the node serves.
 func (r *Replica) verify() error {
-	for _, p := range r.parts {
+	for _, p := range r.data {
 		if err := r.View(func(tx store.Txn) error { return state.VerifyPartition(tx, p.id) }); err != nil {
 			return err
 		}
@@ -28,22 +29,27 @@ func (r *Replica) verify() error {
 	if err := r.View(state.VerifySettings); !errors.Is(err, state.ErrDamaged) {
 		return err
 	}
-	g, err := Read(r, state.ReadGeneration)
-	if err == nil { // the digest goes first, so that a crash in between is noticed
-		err = state.ResetSettings(context.Background(), r.cfg.Store)
+	generation, err := Read(r, state.ReadGeneration)
+	if err != nil {
+		return err
 	}
-	if err == nil && g.Number > 0 {
-		err = ErrSettings
+	if err := state.ResetSettings(context.Background(), r.store); err != nil {
+		return err
 	}
-	return err
+	if generation.Number > 0 {
+		return ErrSettings
+	}
+	return nil
 }
 
-// scrubLoop runs Verify while the node runs, and stops it on damage. It rests a hundred times as long as
-// it has worked, and a minute at least.
-func (r *Replica) scrubLoop(ctx context.Context) {
-	for took := time.Duration(0); sleep.For(ctx, max(time.Minute, 100*took)); {
+// verifyLoop verifies the whole store while the node runs, and stops the replica on damage. It rests a hundred times
+// as long as it has worked, and at least a minute.
+func (r *Replica) verifyLoop(ctx context.Context) {
+	var took time.Duration
+	for sleep.For(ctx, max(time.Minute, 100*took)) {
 		began := time.Now()
-		if err := r.View(func(tx store.Txn) error { return state.Verify(tx, len(r.parts)) }); errors.Is(err, state.ErrDamaged) {
+		err := r.View(func(tx store.Txn) error { return state.Verify(tx, len(r.data)) })
+		if errors.Is(err, state.ErrDamaged) {
 			r.fail(err)
 		}
 		took = time.Since(began)

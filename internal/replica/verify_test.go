@@ -59,7 +59,7 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n := c.Nodes[0]
 		h := c.Begin("app", create("K", "v"))
 		n.Applied(0, h.All())
-		old := n.Rep.StoreID()
+		old := n.Rep.Identity().ID()
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {
 			_, err := tx.Delete(shardKey(h.Set(0)))
@@ -73,9 +73,9 @@ func TestDoubtOutlivesARestart(t *testing.T) {
 		n.Reopen()
 		n.Start()
 		n.Ready()
-		n.Rep.AwaitAudit()
-		if n.Rep.Stats().Holes != 1 || n.Rep.StoreID() == old {
-			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Stats().Holes, n.Rep.StoreID(), old)
+		n.Rep.AwaitScrub()
+		if n.Rep.Stats().Missing != 1 || n.Rep.Identity().ID() == old {
+			t.Errorf("%d holes, want 1; store %s was %s", n.Rep.Stats().Missing, n.Rep.Identity().ID(), old)
 		}
 		n.Crash()
 		change(c, n, func(tx store.Txn) error {

@@ -65,7 +65,7 @@ func TestWorkDoesNotGrow(t *testing.T) {
 		return s.GetId()
 	}
 	last := new(work)
-	r.rep.cfg.Store = weighedStore{r.rep.cfg.Store, last}
+	r.rep.store = weighedStore{r.rep.store, last}
 	after := func(n int) work {
 		for range n + 1 {
 			*last = work{}

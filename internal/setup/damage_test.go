@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -25,7 +26,7 @@ import (
 // reportsOf are the answers of all nodes to the tool.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Damaged: n.Rep.Damaged, Outvoted: n.Rep.Outvoted, Follows: func() bool { return !n.Rep.Lost() }}
+		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{NotWhole: true, Stops: n.Rep.StopOf}, Host: n.AsHost()}
 		r, err := s.Report()
 		out = append(out, &reported{Node: recovery.Node{ID: n.ID}, Report: r, err: err, source: &s})
 	}
@@ -109,7 +110,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := core.New(t, core.Options{Disk: true})
 		loseASetting(c)
-		if c.Nodes[0].Rep.CheckPartitions() == nil {
+		if !c.Nodes[0].Rep.Health().Has(health.LogDamaged) {
 			t.Fatal("the control topic is not damaged")
 		}
 		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)

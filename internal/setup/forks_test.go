@@ -54,7 +54,7 @@ func (a *apart) stopAll() (nodes []*reported) {
 
 func (a *apart) reports() (nodes []*reported) {
 	for _, n := range a.Nodes {
-		s := &recovery.Source{Store: n.Store, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
+		s := &recovery.Source{Store: n.Store, ClusterID: a.Config().ClusterID, Partitions: 1, Host: core.Follows(false)}
 		rep, err := s.Report()
 		nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: s})
 	}

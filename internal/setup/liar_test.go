@@ -64,7 +64,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		r.t.Cluster.ID = id
 		var nodes []*reported
 		for _, n := range c.Nodes {
-			s := recovery.Source{Store: n.Store, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
+			s := recovery.Source{Store: n.Store, ClusterID: id, Partitions: 1, Host: core.Follows(false)}
 			rep, err := s.Report()
 			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: &s})
 		}

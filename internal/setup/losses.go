@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/control"
@@ -128,11 +127,11 @@ func (d tokenDiff) Base(piece *metapb.State) {
 
 func (d tokenDiff) Lacks(piece *metapb.State) (names []string) {
 	for _, r := range piece.GetRows() {
-		id, ok := state.TokenOfRow(r)
+		id, ok := control.ActiveTokenID(r.GetKey())
 		if !ok {
-			id, ok = strings.CutPrefix(string(r.GetKey()), string(control.RemovedTokens))
+			id, ok = control.RevokedTokenID(r.GetKey())
 		}
-		if ok && !d[string(r.GetKey())] && !d[string(control.RemovedTokens)+id] {
+		if ok && !d[string(r.GetKey())] && !d[string(control.RevokedTokenKey(id))] {
 			names = append(names, fmt.Sprintf("the token %.40q", id))
 		}
 	}

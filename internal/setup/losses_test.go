@@ -40,7 +40,7 @@ func restarted(t *testing.T, as recovery.Node, rows []*metapb.State) *reported {
 	l, err := tls.Listen("tcp", "127.0.0.1:0", web.TLS)
 	noFault(t, err)
 	member := identity.NewKey()
-	s := &recovery.Source{Store: st, ClusterID: as.Cluster, Backup: recovery.Backup{Member: member}, Partitions: 1, Follows: func() bool { return false }}
+	s := &recovery.Source{Store: st, ClusterID: as.Cluster, Backup: recovery.Backup{Member: member}, Partitions: 1, Host: core.Follows(false)}
 	done := make(chan bool)
 	go func() {
 		defer close(done)

@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
+	"github.com/dsvault/dsv/tests/core"
 )
 
 // A copy of the directory still names brokers whose log the nodes have left. A key that is replaced there would go on counting.
@@ -35,7 +36,7 @@ func TestNoKeyIsReplacedOnAnOldLog(t *testing.T) {
 		for _, n := range r.t.Nodes {
 			if files := Identity(l.Node(n.ID)); address == join(n.Host, n.Ports.API) {
 				member, _ := identity.ReadKeyFile(l.MemberKey(n.ID))
-				source := &recovery.Source{Store: st, ClusterID: r.t.Cluster.ID, Follows: func() bool { return true }, Backup: recovery.Backup{Member: member}}
+				source := &recovery.Source{Store: st, ClusterID: r.t.Cluster.ID, Host: core.Follows(true), Backup: recovery.Backup{Member: member}}
 				pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 				here, there := net.Pipe()
 				conf := &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{recovery.Protocol}, SessionTicketsDisabled: true}

@@ -17,12 +17,12 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
-	"github.com/dsvault/dsv/internal/state"
 )
 
 // Backup is a backup of a node in which no damage was found.
@@ -186,7 +186,7 @@ func (r *Runner) vouched(ctx context.Context, nodes []*reported, taken *reported
 		rows[n.ID] = map[string]string{}
 		if err := n.state(ctx, commitlog.Control, func(piece *metapb.State) error {
 			for _, row := range piece.GetRows() {
-				if id, ok := state.TokenOfRow(row); ok && slices.Contains(keep, id) {
+				if id, ok := control.ActiveTokenID(row.GetKey()); ok && slices.Contains(keep, id) {
 					rows[n.ID][id] = string(row.GetValue())
 				} else if ok && n == taken {
 					others = append(others, describeToken(id, row.GetValue()))

@@ -12,6 +12,7 @@ import (
 	"github.com/dsvault/dsv/internal/coordinator"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -25,7 +26,7 @@ func afterRestart(a *apart, off int) []*reported {
 	var dam [5]bool
 	for i, n := range a.Nodes {
 		if i != off {
-			dam[i] = n.Rep.Damaged(0)
+			dam[i] = n.Rep.StopOf(0).Reason == replica.RecordsLost
 			n.Stop()
 		}
 		n.Reopen()

@@ -67,7 +67,7 @@ func (a *apart) node(i int, change func(store.Store)) *reported {
 	if change != nil {
 		change(st)
 	}
-	s := &recovery.Source{Store: st, ClusterID: a.Config().ClusterID, Partitions: 1, Follows: func() bool { return false }}
+	s := &recovery.Source{Store: st, ClusterID: a.Config().ClusterID, Partitions: 1, Host: core.Follows(false)}
 	r, err := s.Report()
 	a.Must(err)
 	return &reported{Node: recovery.Node{ID: a.Nodes[i].ID}, Report: r, source: s}

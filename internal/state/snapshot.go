@@ -111,6 +111,3 @@ func DropSnapshot(ctx context.Context, st store.Store, p dsv.Partition) error {
 func ResetSettings(ctx context.Context, st store.Store) error {
 	return dropRows(ctx, st, control.ResetPrefixes()...)
 }
-
-// TokenOfRow returns the id of the active token in a row of a snapshot, and false for any other row.
-func TokenOfRow(r *metapb.Row) (string, bool) { return control.ActiveTokenID(r.GetKey()) }

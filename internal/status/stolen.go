@@ -5,79 +5,121 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/store"
 )
 
 // maxExposed is how many namespaces a status names.
 const maxExposed = 100
 
-// stolenCount is what countStolen has found, and when it began.
-type stolenCount struct {
-	at       time.Time
-	thefts   int // that all partitions knew of
-	warnings []string
+// theftCounter counts the secrets that the thieves of machines can read, or could read after one more theft.
+//
+// In a large store a count takes longer than a request. So one count runs at a time, and goes on without its callers.
+type theftCounter struct {
+	rep      *replica.Replica
+	patience time.Duration // how long a caller waits for a new count
+
+	counting singleflight.Group
+	latest   atomic.Pointer[theftCount]
+	clean    sync.Map // dsv.Partition to the offset of its newest theft, once that exposes no secret any more
 }
 
-// stolen returns the warnings of countStolen. In a large store a count takes longer than a request, so one runs at a
-// time and goes on without its callers. They then get the one before, with its age.
-func (c *Reporter) stolen() []string {
-	asked, thefts := time.Now(), len(c.rep.Config().Stolen)
+// theftCount is the result of one count.
+type theftCount struct {
+	began    time.Time
+	thefts   int // that all partitions knew of
+	findings []*health.Finding
+}
+
+// findings returns the result of a new count. If that takes too long, it returns the one before, and says how old it is.
+func (c *theftCounter) findings() []*health.Finding {
+	asked := time.Now()
+	thefts := len(c.rep.Config().Stolen)
 	if thefts == 0 {
 		return nil
 	}
+	counted := c.counting.DoChan("", func() (any, error) {
+		c.latest.Store(c.count())
+		return nil, nil
+	})
 	select {
-	case <-c.counting.DoChan("", func() (any, error) { c.counted.Store(c.countStolen()); return nil, nil }):
-	case <-time.After(c.cfg.Timeout / 8):
+	case <-counted:
+	case <-time.After(c.patience):
 	}
-	last := cmp.Or(c.counted.Load(), &stolenCount{})
-	if last.thefts < thefts {
-		return append([]string{"machines were stolen, and this node has not counted all secrets that need new values yet: ask again in a minute"}, last.warnings...)
-	} else if age := asked.Sub(last.at); age >= time.Second {
-		return append([]string{fmt.Sprintf("the stolen secrets were counted %v ago: ask again for a newer count", age.Round(time.Second))}, last.warnings...)
+
+	latest := cmp.Or(c.latest.Load(), &theftCount{})
+	var caveat *health.Finding
+	switch age := asked.Sub(latest.began); {
+	case latest.thefts < thefts:
+		caveat = health.TheftsUncounted.Newf("machines were stolen, " +
+			"and this node has not counted all secrets that need new values yet: ask again in a minute")
+	case age >= time.Second:
+		caveat = health.TheftsUncounted.Newf(
+			"the stolen secrets were counted %v ago: ask again for a newer count", age.Round(time.Second))
+	default:
+		return latest.findings
 	}
-	return last.warnings
+	return append([]*health.Finding{caveat}, latest.findings...)
 }
 
-// countStolen warns of secrets that thieves of machines can read, or could after one more theft.
-func (c *Reporter) countStolen() *stolenCount {
-	k, began, thefts := c.rep.Quorum().K, time.Now(), math.MaxInt
+func (c *theftCounter) count() *theftCount {
+	count := &theftCount{began: time.Now(), thefts: math.MaxInt}
 	var all []meta.Exposed
 	for p := range dsv.Partition(c.rep.Partitions()) {
-		thefts = min(thefts, len(c.rep.ConfigOf(p).Stolen)) // a partition learns of a theft after the control topic
-		err := c.rep.View(func(tx store.Txn) error {
-			clean, _ := c.clean.Load(p)
-			place, _ := clean.(int64)
-			list, theft, err := meta.ListExposed(meta.InOrder(tx), p, k, place)
-			if err == nil && len(list) == 0 {
-				c.clean.Store(p, theft)
-			}
-			all = append(all, list...)
-			return err
-		})
+		// A partition learns of a theft after the control topic.
+		count.thefts = min(count.thefts, len(c.rep.ConfigOf(p).Stolen))
+		exposed, err := c.exposedIn(p)
 		if err != nil {
-			return &stolenCount{began, thefts, []string{"the secrets whose shards were stolen could not be counted: " + err.Error()}}
+			failure := health.TheftsUncounted.Newf("the secrets whose shards were stolen could not be counted: %w", err)
+			count.findings = []*health.Finding{failure}
+			return count
 		}
+		all = append(all, exposed...)
 	}
+	count.findings = exposures(all, c.rep.Quorum().K)
+	return count
+}
+
+func (c *theftCounter) exposedIn(p dsv.Partition) ([]meta.Exposed, error) {
+	return replica.Read(c.rep, func(tx store.Txn) ([]meta.Exposed, error) {
+		clean, _ := c.clean.Load(p)
+		cleanUpTo, _ := clean.(int64)
+		exposed, theft, err := meta.ListExposed(meta.InOrder(tx), p, c.rep.Quorum().K, cleanUpTo)
+		if err == nil && len(exposed) == 0 {
+			c.clean.Store(p, theft)
+		}
+		return exposed, err
+	})
+}
+
+// exposures sorts the namespaces, worst first, and returns the findings about the first maxExposed of them.
+func exposures(all []meta.Exposed, k int) []*health.Finding {
 	slices.SortFunc(all, func(a, b meta.Exposed) int {
 		return cmp.Or(b.Read-a.Read, b.Near-a.Near, cmp.Compare(a.NS.String(), b.NS.String()))
 	})
-	var warnings []string
-	for i, e := range all {
-		if i == maxExposed {
-			warnings = append(warnings, fmt.Sprintf("%d more namespaces have such secrets", len(all)-i))
-			break
-		}
-		todo := fmt.Sprintf("give them new values: dsvctl secret list -n %s --stolen names them", e.NS)
+	var found []*health.Finding
+	for _, e := range all[:min(len(all), maxExposed)] {
+		advice := fmt.Sprintf("dsvctl secret list -n %s --stolen names them", e.NS)
 		if e.Read > 0 {
-			warnings = append(warnings, fmt.Sprintf("treat %d secrets of %s as read, because thieves have %d shards of each or more. Change these values now wherever they are used, and %s", e.Read, e.NS, k, todo))
+			found = append(found, health.SecretsExposed.Newf("treat %d secrets of %s as read, "+
+				"because thieves have %d shards of each or more. Change them now: %s", e.Read, e.NS, k, advice))
 		}
 		if e.Near > 0 {
-			warnings = append(warnings, fmt.Sprintf("thieves have %d shards of %d secrets of %s, and %d are enough to read them: %s", k-1, e.Near, e.NS, k, todo))
+			found = append(found, health.SecretsExposed.Newf("thieves have %d shards of %d secrets of %s, "+
+				"and %d are enough to read them: give them new values: %s", k-1, e.Near, e.NS, k, advice))
 		}
 	}
-	return &stolenCount{began, thefts, warnings}
+	if len(all) > maxExposed {
+		found = append(found, health.SecretsExposed.Newf("%d more namespaces have such secrets", len(all)-maxExposed))
+	}
+	return found
 }

@@ -7,196 +7,202 @@ import (
 	"strings"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/replica"
 )
 
-// setState sums the status up as one state, with the reasons for it.
-func (c *Reporter) setState(st *dsv.Status) {
-	why := func(state, reason string, args ...any) {
-		if order[state] > order[st.State] {
-			st.State = state
-		}
-		st.Why = append(st.Why, fmt.Sprintf(reason, args...))
+// setState sums the status up as the state of its worst finding, and lists all findings as the reasons.
+func (r *report) setState() {
+	var reasons []*health.Finding
+	for _, m := range r.st.Members {
+		reasons = append(reasons, r.memberFindings(m)...)
 	}
-	st.State = dsv.Healthy
-	for _, m := range st.Members {
-		switch {
-		case m.Sealed && m.State == "alive":
-			why(dsv.Degraded, "%s is sealed: https://%s/readyz?verbose says why", m.Node, m.Addr)
-		case m.Node != st.Node && !c.peers.Reachable(m.Node):
-			why(dsv.Degraded, "%s does not answer (%s)", m.Node, m.State)
-		case m.State == "stopping":
-			why(dsv.Degraded, "%s is stopping", m.Node)
-		case m.State == "diskless":
-			why(dsv.Degraded, "%s says that its store was deleted, moved or mounted over: before you restart it, see \"A store was deleted\" in docs/OPERATIONS.md", m.Node)
-		case m.Stopped != nil && m.Node != st.Node:
-			why(dsv.Degraded, "%s gives no shards of some or all secrets, since it cannot follow the log: its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
-		case stalled(st, m) && !full(m):
-			why(dsv.Degraded, "%s takes no writes: it cannot follow the log, its disk hangs, or it waits for nodes that are off to learn of a new store or member", m.Node)
-		case mostlyEmpty(m):
-			why(dsv.Degraded, "%s has %d holes and %d shards: unless it is new, takes over from another, has missed most writes, is restored from a backup or has a new root key, it may run without its disk. Before you mount that, see \"A disk was not mounted\" in docs/OPERATIONS.md, or what was written meanwhile can be lost", m.Node, m.Holes, m.Shards)
-		case m.Holes > 0:
-			why(dsv.Degraded, "%s misses %d shards", m.Node, m.Holes)
-		case !m.Whole && !st.Log.Available:
-			why(dsv.Degraded, "%s cannot tell yet whether it has everything: it waits for the log", m.Node)
-		case !m.Whole:
-			why(dsv.Degraded, "%s reads the log, checks its disk, is slow to answer, or finds a part of the log damaged or unlike what the others have read", m.Node)
-		}
-		if m.StaleKeepers {
-			why(dsv.Healthy, "the configuration file of %s names other keepers or another threshold than those in force. If you have changed them, copy keepers.yaml of its data directory into the file; else somebody has an administrator's token", m.Node)
-		}
-		if m.KeeperAlarm && m.Node != st.Node {
-			why(dsv.Degraded, "%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr)
-		}
-		if m.KeyAtRisk {
-			why(dsv.KeyAtRisk, "one restart from needing people for %s: no more keepers hold a share of its root key than it takes; dsvctl status --addr https://%s shows which", m.Node, m.Addr)
-		}
-		if m.DiskFree < 2*m.DiskFloor && m.DiskFree >= 0 {
-			why(dsv.Degraded, "the disk of %s fills up: %d MiB are free, and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20)
-		}
+	r.add(r.unreadable())
+	reasons = slices.Concat(reasons, r.keeperFindings(), r.disagreements(), r.upgradeFindings())
+	reasons = slices.Concat(reasons, r.quorumFindings(), r.alarms)
+
+	worst := health.Notice
+	for _, f := range reasons {
+		worst = max(worst, f.Kind.Severity())
 	}
-	for _, k := range st.Keepers {
-		if !k.Holds || k.Problem != "" {
-			why(dsv.Degraded, "keeper %s: %s", k.Keeper, cmp.Or(k.Problem, "holds no share of this node"))
-		}
-	}
-	nobody := slices.ContainsFunc(st.Members, func(m dsv.MemberStatus) bool { return m.People == dsv.Nobody })
-	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.People }); len(list) > 1 || nobody {
-		why(dsv.Degraded, "after a power cut, one group of people could not open all nodes (%s): give each node the same people.pub, and name it in keys.people", strings.Join(list, "; "))
-	}
-	if list := groups(st.Members, func(m dsv.MemberStatus) string { return m.Keepers }); len(list) > 1 {
-		why(dsv.Healthy, "the nodes have different keepers (%s): stop none of them before dsvctl keepers reshare has reached all nodes", strings.Join(list, "; "))
-	}
-	keepers := lists.Map(st.Keepers, func(k dsv.KeeperStatus) dsv.MemberStatus { return dsv.MemberStatus{Node: k.Keeper, Trusts: k.Trusts} })
-	if list := groups(slices.Concat(st.Members, keepers), func(m dsv.MemberStatus) string { return m.Trusts }); len(list) > 1 {
-		why(dsv.Healthy, "nodes and keepers trust different authorities (%s): carry the newest ca.crt to each; one that was dropped counts until then", strings.Join(list, "; "))
-	}
-	for _, v := range versions(st) {
-		why(dsv.Healthy, "%s", v)
-	}
-	if takes := c.fewest(st, func(m dsv.MemberStatus) bool {
-		return c.answers(m) && !full(m) && !stalled(st, m) && m.State != "diskless"
-	}); takes < st.W {
-		why(dsv.ReadOnly, "of some secrets only %d holders answer and are fit for writes, and writes need %d. Some writes may succeed all the same", takes, st.W)
-	}
-	if !st.Log.Available {
-		why(dsv.ReadOnly, "the ordered log does not answer or takes no records: look at the brokers, their disks, the settings of the topics, and the certificates, logins and ACLs for Kafka")
-	}
-	if st.Margin < 0 {
-		why(dsv.Unavailable, "of some secrets only %d holders answer with a shard and reads need %d", st.Margin+st.K, st.K)
-	}
-	for _, a := range st.Alarms {
-		why(dsv.Degraded, "%s", a)
-	}
-	if alarm, state := unreadable(st); alarm != "" {
-		st.Alarms = append(st.Alarms, alarm)
-		why(state, "%s", alarm)
-	}
+	r.st.State = worst.State()
+	r.st.Why = health.Messages(reasons)
 }
 
-// unreadable returns the alarm for shards that cannot be made again, and the state that follows. A version that nobody
-// can read lacks two shards or more, so the word of one other node alone does not make the cluster unavailable.
-func unreadable(st *dsv.Status) (alarm, state string) {
-	list := lists.Pick(st.Members, func(m dsv.MemberStatus) (string, bool) {
-		return fmt.Sprintf("%d on %s", m.Unreadable, m.Node), m.Unreadable > 0
-	})
-	alarm, state = "some versions cannot be read", dsv.Unavailable
+// memberFindings returns all that is wrong with one member.
+func (r *report) memberFindings(m dsv.MemberStatus) []*health.Finding {
+	var found []*health.Finding
+	if f := r.memberCondition(m); f != nil {
+		found = append(found, f)
+	}
+	if m.StaleKeepers {
+		found = append(found, health.KeepersStale.Newf("the configuration file of %s names other keepers or another "+
+			"threshold than the active ones. If you changed them, copy keepers.yaml into that file", m.Node))
+	}
+	if m.KeeperAlarm && m.Node != r.st.Node {
+		found = append(found, health.KeeperAlarm.Newf(
+			"%s has an ALARM about its keepers: dsvctl status --addr https://%s shows it", m.Node, m.Addr))
+	}
+	if m.KeyAtRisk {
+		found = append(found, health.RootKeyAtRisk.Newf("one restart from needing people for %s: "+
+			"no spare keeper holds a share of its root key. dsvctl status --addr https://%s shows which", m.Node, m.Addr))
+	}
+	if 0 <= m.DiskFree && m.DiskFree < 2*m.DiskFloor {
+		found = append(found, health.DiskFillsUp.Newf("the disk of %s fills up: %d MiB are free, "+
+			"and below %d MiB it takes no new writes", m.Node, m.DiskFree>>20, m.DiskFloor>>20))
+	}
+	return found
+}
+
+// memberCondition returns the most basic reason why a member does not do its full work, or nil if it does.
+func (r *report) memberCondition(m dsv.MemberStatus) *health.Finding {
+	other := m.Node != r.st.Node
 	switch {
-	case len(list) == 0:
-		return "", ""
-	case len(list) == 1 && st.Members[0].Unreadable <= 0: // the first is this node
-		alarm, state = "one node says that "+alarm, dsv.Degraded
+	case m.Sealed && m.State == stateAlive:
+		return health.MemberSealed.Newf("%s is sealed: https://%s/readyz?verbose says why", m.Node, m.Addr)
+	case other && !r.Peers.Reachable(m.Node):
+		return health.MemberDown.Newf("%s does not answer (%s)", m.Node, m.State)
+	case m.State == stateStopping:
+		return health.MemberStopping.Newf("%s is stopping", m.Node)
+	case m.State == stateDiskless:
+		return health.StoreDeleted.Newf(
+			"%s says that its store was deleted, moved or mounted over. Do not restart it yet", m.Node)
+	case other && m.Stopped != nil:
+		return health.MemberDiverged.Newf("%s gives no shards of some or all secrets, since it cannot follow the log: "+
+			"its own log lines say why, or https://%s/readyz?verbose", m.Node, m.Addr)
+	case r.stalled(m) && !diskFull(m):
+		return health.MemberStalled.Newf("%s takes no writes: it cannot follow the log, its disk hangs, "+
+			"or it waits for nodes that are off to learn of a new store or member", m.Node)
+	case mostlyEmpty(m):
+		return health.MemberEmpty.Newf("%s misses %d shards and has %d: unless it is new or was restored, "+
+			"it may run without its disk. Do not mount the disk yet", m.Node, m.Holes, m.Shards)
+	case m.Holes > 0:
+		return health.MissingShards.Newf("%s misses %d shards", m.Node, m.Holes)
+	case !m.Whole && !r.st.Log.Available:
+		return health.MemberUnsure.Newf("%s cannot tell yet whether it has everything: it waits for the log", m.Node)
+	case !m.Whole:
+		return health.MemberUnsure.Newf("%s reads the log, checks its disk, is slow to answer, "+
+			"or finds a part of the log damaged or unlike what the others have read", m.Node)
 	}
-	return fmt.Sprintf("%s: too few holders that answer have good shards to make the lost ones again (%s). Start the nodes that are off, and keep all disks and backups, and what nodes have stored under mount points. "+
-		"If all answer, the log of such a node names the versions, after \"cannot be made again\", and dsvctl shards shows what is left of each. If a disk comes back then, restart these nodes", alarm, strings.Join(list, ", ")), state
+	return nil
 }
 
-// groups returns a text like "n1 n2: x" for each value x that members have told.
-func groups(members []dsv.MemberStatus, value func(dsv.MemberStatus) string) (list []string) {
-	nodes := map[string][]string{}
-	for _, m := range members {
-		if x := value(m); x != "" {
-			nodes[x] = append(nodes[x], string(m.Node))
+func (r *report) keeperFindings() []*health.Finding {
+	var found []*health.Finding
+	for _, k := range r.st.Keepers {
+		if !k.Holds || k.Problem != "" {
+			problem := cmp.Or(k.Problem, "holds no share of this node")
+			found = append(found, health.KeeperDown.Newf("keeper %s: %s", k.Keeper, problem))
 		}
 	}
-	for x, ids := range nodes {
-		slices.Sort(ids)
-		list = append(list, fmt.Sprintf("%s: %q", strings.Join(ids, " "), x))
+	return found
+}
+
+// disagreements returns the findings about settings that should be the same everywhere.
+func (r *report) disagreements() []*health.Finding {
+	custodians, keepers, authorities := groups{}, groups{}, groups{}
+	for _, m := range r.st.Members {
+		custodians.add(m.People, m.Node)
+		keepers.add(m.Keepers, m.Node)
+		authorities.add(m.Trusts, m.Node)
+	}
+	for _, k := range r.st.Keepers {
+		authorities.add(k.Trusts, k.Keeper)
+	}
+
+	var found []*health.Finding
+	if len(custodians) > 1 || custodians[dsv.Nobody] != nil {
+		found = append(found, health.CustodiansDiffer.Newf("after a power cut, "+
+			"one group of people could not open all nodes (%s): "+
+			"give each node the same people.pub, and name it in keys.people", custodians))
+	}
+	if len(keepers) > 1 {
+		found = append(found, health.KeepersDiffer.Newf("the nodes have different keepers (%s): "+
+			"stop none of them before dsvctl keepers reshare has reached all nodes", keepers))
+	}
+	if len(authorities) > 1 {
+		found = append(found, health.AuthoritiesDiffer.Newf("nodes and keepers trust different authorities (%s): "+
+			"carry the newest ca.crt to each; one that was dropped counts until then", authorities))
+	}
+	return found
+}
+
+// groups has the nodes that report each value of one setting.
+type groups map[string][]string
+
+// add ignores a value that is not known.
+func (g groups) add(value string, node dsv.NodeID) {
+	if value != "" {
+		g[value] = append(g[value], string(node))
+	}
+}
+
+// String returns a text like `n1 n2: "x"; n3: "y"`.
+func (g groups) String() string {
+	var list []string
+	for value, nodes := range g {
+		sorted := slices.Sorted(slices.Values(nodes))
+		list = append(list, fmt.Sprintf("%s: %q", strings.Join(sorted, " "), value))
 	}
 	slices.Sort(list)
-	return list
+	return strings.Join(list, "; ")
 }
 
-// versions tells what an upgrade still lacks: nodes that run another version, then a higher level.
-func versions(st *dsv.Status) (todo []string) {
+// upgradeFindings returns what an upgrade still lacks: first that all nodes run one version, then a higher level.
+func (r *report) upgradeFindings() []*health.Finding {
+	var found []*health.Finding
 	level := meta.Level
-	for _, m := range st.Members {
-		if m.Software != "" && m.Software != st.Software {
-			todo = append(todo, fmt.Sprintf("%s runs %q, and %s runs %q", m.Node, m.Software, st.Node, st.Software))
+	for _, m := range r.st.Members {
+		if m.Software != "" && m.Software != r.st.Software {
+			found = append(found, health.VersionsDiffer.Newf(
+				"%s runs %q, and %s runs %q", m.Node, m.Software, r.st.Node, r.st.Software))
 		}
 		level = min(level, m.Level)
 	}
-	if level > st.Level {
-		todo = append(todo, fmt.Sprintf("all nodes understand records of level %d, and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade", level, st.Level))
+	if level > r.st.Level {
+		found = append(found, health.LevelBehind.Newf("all nodes understand records of level %d, "+
+			"and level %d is in force: once no node has to go back to an older version, run dsvctl log upgrade",
+			level, r.st.Level))
 	}
-	return todo
+	return found
 }
 
-// stalled ignores a stalled member if the log is down here too, because status reports the log once.
-func stalled(st *dsv.Status, m dsv.MemberStatus) bool { return m.Stalled && st.Log.Available }
-
-func full(m dsv.MemberStatus) bool { return m.DiskFree < m.DiskFloor && m.DiskFree >= 0 }
-
-// setMustRun tells which members must keep running: without such a member, some secret would have
-// fewer than w holders that have their shard and take writes; or it might not start again.
-func (c *Reporter) setMustRun(st *dsv.Status) {
-	bad := map[dsv.NodeID]string{}
-	for _, m := range st.Members {
-		switch {
-		case !c.answers(m):
-			bad[m.Node] = fmt.Sprintf("%s does not answer, or is sealed", m.Node)
-		case m.State == "stopping" || m.State == "diskless":
-			bad[m.Node] = fmt.Sprintf("%s is %s", m.Node, m.State)
-		case !m.Whole:
-			bad[m.Node] = fmt.Sprintf("%s does not have all its shards yet, or cannot tell", m.Node)
-		case full(m):
-			bad[m.Node] = fmt.Sprintf("the disk of %s is full", m.Node)
-		case stalled(st, m):
-			bad[m.Node] = fmt.Sprintf("%s takes no writes", m.Node)
-		}
+// quorumFindings returns the reasons why writes or reads fail.
+func (r *report) quorumFindings() []*health.Finding {
+	var found []*health.Finding
+	writable := r.fewest(func(m dsv.MemberStatus) bool {
+		hasDisk := !diskFull(m) && m.State != stateDiskless
+		return r.answers(m) && hasDisk && !r.stalled(m)
+	})
+	if writable < r.st.W {
+		found = append(found, health.NoWriteQuorum.Newf("of some secrets only %d holders answer and are fit for writes, "+
+			"and writes need %d. Some writes may succeed all the same", writable, r.st.W))
 	}
-	for i := range st.Members {
-		m := &st.Members[i]
-		own := m.MustRun
-		m.MustRun = []string{}
-		if c.fewest(st, func(o dsv.MemberStatus) bool { return o.Node != m.Node && bad[o.Node] == "" }) < st.W {
-			m.MustRun = lists.Pick(st.Members, func(o dsv.MemberStatus) (string, bool) { return bad[o.Node], bad[o.Node] != "" && o.Node != m.Node })
-			if len(m.MustRun) == 0 {
-				m.MustRun = append(m.MustRun, fmt.Sprintf("writes need %d of %d holders: see docs/SMALL.md", st.W, st.N))
-			}
-		}
-		m.MustRun = append(m.MustRun, own...)
-		if m.KeyAtRisk {
-			m.MustRun = append(m.MustRun, "too few keepers hold a share of its root key: it might not start again without people")
-		}
-		if c.rep.LogTruncated() {
-			m.MustRun = append(m.MustRun, cut)
-		}
-		if why := c.rep.Log().Wrong(); why != "" {
-			m.MustRun = append(m.MustRun, "a node that starts now would not follow the log: "+why)
-		}
-		if slices.Contains(st.Alarms, lagging) {
-			m.MustRun = append(m.MustRun, "the node that answers is behind in reading the log: one that starts now might not catch up")
-		}
-		if !st.Log.Available || c.rep.Closed() {
-			m.MustRun = append(m.MustRun, "the log does not answer, or is closed: a node that starts now cannot read what it missed")
-		}
-		if c.rep.CheckPartitions() != nil {
-			m.MustRun = append(m.MustRun, "a part of the log is damaged: a node that starts with an empty disk cannot read it")
-		}
+	if !r.st.Log.Available {
+		found = append(found, health.LogDown.Because(replica.ErrLogDown))
 	}
+	if r.st.Margin < 0 {
+		found = append(found, health.NoReadQuorum.Newf(
+			"of some secrets only %d holders answer with a shard and reads need %d", r.st.Margin+r.st.K, r.st.K))
+	}
+	return found
 }
 
-// order of the states, from good to bad.
-var order = map[string]int{dsv.Healthy: 0, dsv.Degraded: 1, dsv.ReadOnly: 2, dsv.KeyAtRisk: 3, dsv.Unavailable: 4}
+// unreadable returns the finding about shards that cannot be repaired, or nil. A version that nobody can read lacks
+// two shards or more, so the word of one other node alone does not make the cluster unavailable.
+func (r *report) unreadable() *health.Finding {
+	counts := lists.Pick(r.st.Members, func(m dsv.MemberStatus) (string, bool) {
+		return fmt.Sprintf("%d on %s", m.Unreadable, m.Node), m.Unreadable > 0
+	})
+	if len(counts) == 0 {
+		return nil
+	}
+	cause := fmt.Errorf("some versions cannot be read: too few holders have good shards (%s). "+
+		"Start the nodes that are off, and keep all disks", strings.Join(counts, ", "))
+	if self := r.st.Members[0]; len(counts) == 1 && self.Unreadable <= 0 {
+		return health.UnreadableClaimed.Newf("one node says that %w", cause)
+	}
+	return health.Unreadable.Because(cause)
+}

@@ -123,7 +123,7 @@ func (a *attempt) stageAll() {
 }
 
 func (a *attempt) onAck(m ackMsg) {
-	if m.err == nil && !a.r.rep.Acknowledged(m.ack, a.prepare.Digest) {
+	if m.err == nil && !a.r.rep.Shards().Acknowledged(m.ack, a.prepare.Digest) {
 		m.err = dsv.E(dsv.KindUnavailable, dsv.CodeWriteQuorum, string(a.holders[m.rank])+" gave an acknowledgement that is not signed by its store")
 	}
 	if m.err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -23,7 +24,7 @@ func TestFullDiskOfTheCoordinator(t *testing.T) {
 			t.Fatalf("through another node: %v", err)
 		}
 		c.Eventually(time.Minute, func() error {
-			if n.Rep.Stuck() == nil {
+			if !n.Rep.Health().Has(health.StopsApplying) {
 				return errors.New("it applies")
 			}
 			return nil
@@ -35,7 +36,7 @@ func TestFullDiskOfTheCoordinator(t *testing.T) {
 			t.Errorf("%d records of a refused write", got-end-1)
 		}
 		disk.Full.Store(false)
-		c.Eventually(time.Minute, n.Rep.Stuck)
+		c.Eventually(time.Minute, func() error { return n.Rep.Health().Check(health.StopsApplying) })
 		if _, err := run(n, 4*time.Second, request(c, "K", "w")); err != nil {
 			t.Errorf("with room again: %v", err)
 		}

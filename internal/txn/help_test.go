@@ -91,7 +91,7 @@ func seeTx(c *core.Cluster, at int, key string, but ...dsv.TxID) (t dsv.TxID) {
 		seen[b] = true
 	}
 	for range 5000 {
-		a, err := c.Nodes[at].Rep.Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", key)})
+		a, err := c.Nodes[at].Rep.Shards().Fetch(context.Background(), replica.FetchRequest{Path: core.Path("app", key)})
 		c.Must(err)
 		for _, x := range a.Staged {
 			if !seen[x] {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/txn"
@@ -105,7 +106,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 		warm(t, c, 0)
 		c.Nodes[3].Stop()
 		c.DelayLog(0, 450*time.Millisecond)
-		read := func() bool { return c.Nodes[0].Rep.CurrentStore(0, "n5", c.Nodes[4].Rep.StoreID()) }
+		read := func() bool { return c.Nodes[0].Rep.CurrentStore(0, "n5", c.Nodes[4].Rep.Identity().ID()) }
 		for try := 0; try == 0 || read(); try++ { // it may take longer to connect again than to read the JOIN
 			if try == 10 {
 				t.Fatal("it has always read the JOIN already: this shows nothing")
@@ -116,7 +117,7 @@ func TestAckBeforeItsJoinIsRead(t *testing.T) {
 				if !c.Nodes[0].Peers.Reachable("n5") {
 					return errors.New("not connected")
 				}
-				return c.Nodes[4].Rep.Ready()
+				return c.Nodes[4].Rep.Health().Check(health.DelaysStart)
 			})
 		}
 		if _, err := run(c.Nodes[0], 4*time.Second, request(c, "K", "v")); err != nil {
@@ -160,15 +161,15 @@ func TestLateFill(t *testing.T) {
 					t.Fatal(err)
 				}
 				n.Applied(0, res.Position.Offset)
-				if st := n.Rep.Stats(); st.Holes != 1 || st.Shards != 1 {
-					t.Errorf("%d shards, %d holes before", st.Shards, st.Holes)
+				if st := n.Rep.Stats(); st.Missing != 1 || st.Shards != 1 {
+					t.Errorf("%d shards, %d holes before", st.Shards, st.Missing)
 				}
 				if d == 0 {
 					time.Sleep(4 * time.Second) // the connection is given up
 					c.Heal(0, 4)
 				}
 				c.Eventually(10*time.Second, func() error {
-					if st := n.Rep.Stats(); st.Holes != 0 || st.Shards != 2 {
+					if st := n.Rep.Stats(); st.Missing != 0 || st.Shards != 2 {
 						return errors.New("the hole is there")
 					}
 					return nil

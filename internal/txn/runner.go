@@ -2,7 +2,6 @@ package txn
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -66,11 +65,11 @@ func (r *Runner) Run(ctx context.Context, req *Request) (Result, error) {
 func (r *Runner) Admit(req *Request) error {
 	p, need := r.rep.PartitionOf(req.NS), r.rep.Quorum().W
 	holders, err := r.rep.Holders(req.NS)
-	if err := cmp.Or(err, r.rep.Usable(p), r.rep.Room()); err != nil {
+	if err != nil {
 		return err
 	}
-	if r.rep.Log().Silent(p) || r.rep.Log().Blocked(p) || r.rep.Ended(p) {
-		return replica.ErrLogSilent
+	if err := r.rep.Health().CanWrite(p); err != nil {
+		return err
 	}
 	silent := lists.Pick(holders, func(h dsv.NodeID) (string, bool) { return string(h), !r.peers.Reachable(h) })
 	if up := len(holders) - len(silent); up < need {
@@ -146,7 +145,7 @@ func (a *attempt) seal(conf *meta.Config) error {
 	if err != nil {
 		return err
 	}
-	a.prepare, err = a.r.rep.ReadPrepare(b)
+	a.prepare, err = a.r.rep.Shards().ReadPrepare(b)
 	return err
 }
 

@@ -30,6 +30,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/core"
 )
 
 // A thief has ca.key and the clear header of one backup. While the operator runs log rebuild, he answers at the
@@ -79,8 +80,8 @@ func poseAsThree(t *testing.T, hasKeys bool) (read bool, said string) {
 			member, err = identity.ReadKeyFile(lay.MemberKey(c.NodeID(i)))
 			must(t, err)
 		}
-		source := &recovery.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: recovery.Backup{Member: member}, Follows: func() bool { return false },
-			NextLog: func(int) (recovery.Report, error) { return recovery.Report{}, nil }, Outvoted: func(p dsv.Partition) bool { return p != commitlog.Control }}
+		source := &recovery.Source{Store: st, ClusterID: r.ClusterID, Partitions: 2, Backup: recovery.Backup{Member: member}, Host: core.Follows(false),
+			Replica: core.FakeReplica{Store: st, NotWhole: true, Stops: core.OutvotedIf(func(p dsv.Partition) bool { return p != commitlog.Control })}}
 		cert, key, err := ca.Issue(identity.RoleNode, string(c.NodeID(i)), nil, time.Hour)
 		must(t, err)
 		pair, err := tls.X509KeyPair(cert, key)

@@ -151,7 +151,7 @@ func (h *Hand) StageRequest(i int) replica.StageRequest {
 
 // TryStage stores the part of node i there and notes its acknowledgement.
 func (h *Hand) TryStage(i int) error {
-	ack, err := h.c.Nodes[i].Rep.Stage(context.Background(), h.StageRequest(i))
+	ack, err := h.c.Nodes[i].Rep.Shards().Stage(context.Background(), h.StageRequest(i))
 	if err == nil {
 		h.acks[h.c.Nodes[i].Rank(h.NS)] = ack
 	}
@@ -194,7 +194,7 @@ func (h *Hand) Commit() int64 {
 
 // Revoke revokes at node i.
 func (h *Hand) Revoke(i int) error {
-	return h.c.Nodes[i].Rep.Abort(context.Background(), h.from, h.Tx)
+	return h.c.Nodes[i].Rep.Shards().Abort(context.Background(), h.from, h.Tx)
 }
 
 // All runs the whole transaction at all holders that run and returns the
@@ -231,5 +231,5 @@ func (h *Hand) Answer(i, op int) (replica.Answer, error) {
 		}
 		return err
 	})
-	return h.c.Nodes[i].Rep.Fetch(context.Background(), q)
+	return h.c.Nodes[i].Rep.Shards().Fetch(context.Background(), q)
 }

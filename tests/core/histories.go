@@ -10,7 +10,7 @@ import (
 
 // CheckHistories reads a whole partition: its running digest is that of its rows, the versions
 // of each secret are 1 to m, their intervals are ordered and disjoint, and no two versions have
-// one share set (I3, I7 and I10 of docs/PROTOCOL.md). The tests of package meta look at more.
+// one share set (I3, I7 and I10 of docs/design/invariants.md). The tests of package meta look at more.
 func CheckHistories(tx store.Txn, p dsv.Partition) error {
 	h, err := meta.ReadHead(tx, p)
 	if err != nil {

@@ -96,8 +96,8 @@ func (c *Cluster) AllHold(ns dsv.Namespace, shards int64) {
 			if n.Rank(ns) < 0 {
 				want = 0
 			}
-			if st := n.Rep.Stats(); st.Shards != want || st.Holes != 0 {
-				return fmt.Errorf("%s: %d shards, want %d, and %d holes", n.ID, st.Shards, want, st.Holes)
+			if st := n.Rep.Stats(); st.Shards != want || st.Missing != 0 {
+				return fmt.Errorf("%s: %d shards, want %d, and %d holes", n.ID, st.Shards, want, st.Missing)
 			}
 		}
 		return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/peer"
@@ -187,7 +188,7 @@ func (n *Node) wasChecked() {
 func (n *Node) Ready() {
 	n.c.T.Helper()
 	n.c.Eventually(time.Minute, func() error {
-		if err := n.Rep.Ready(); err != nil {
+		if err := n.Rep.Health().Check(health.DelaysStart); err != nil {
 			return fmt.Errorf("%s: %w", n.ID, err)
 		}
 		for _, m := range n.c.Nodes {
@@ -307,6 +308,5 @@ type noProbe struct{}
 
 func (noProbe) Members() []dsv.MemberStatus { return nil }
 func (noProbe) Keepers() []dsv.KeeperStatus { return nil }
-func (noProbe) Alarms() []string            { return nil }
-func (noProbe) Warnings() []string          { return nil }
+func (noProbe) Findings() []*health.Finding { return nil }
 func (noProbe) Self() dsv.MemberStatus      { return dsv.MemberStatus{} }

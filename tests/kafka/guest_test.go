@@ -27,6 +27,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/node"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/kafka"
@@ -222,7 +223,7 @@ func TestGuest(t *testing.T) {
 	key, err := setup.OperatorKey(lay.OperatorKey(1))
 	others.check(err)
 	err = tool.RebuildLog(ctx, key, setup.Rebuilding{Close: true, Newest: true})
-	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Closed() {
+	if !strings.Contains(fmt.Sprint(err), "no ACL allows Write on topic "+prefix+"prod.log.1") || nodes[0].Replica().Health().Has(health.LogClosed) {
 		t.Errorf("log rebuild --close: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/tests/core"
 )
 
@@ -35,7 +36,7 @@ func replaced(t *testing.T, late bool) {
 		if !late {
 			fresh.Start()
 			time.Sleep(time.Second)
-			if err := fresh.Rep.Ready(); err == nil || !strings.Contains(err.Error(), "dsvctl member") {
+			if err := fresh.Rep.Health().Check(health.DelaysStart); err == nil || !strings.Contains(err.Error(), "dsvctl member") {
 				t.Errorf("a stranger is ready: %v", err)
 			}
 		}
@@ -51,7 +52,7 @@ func replaced(t *testing.T, late bool) {
 		}
 		c.Eventually(time.Minute, func() error {
 			if !fresh.Rep.Whole() {
-				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Stats().Holes, fresh.Rep.Ready())
+				return fmt.Errorf("n6 lacks %d shards: %v", fresh.Rep.Stats().Missing, fresh.Rep.Health().Check(health.DelaysStart))
 			}
 			return nil
 		})
@@ -62,7 +63,7 @@ func replaced(t *testing.T, late bool) {
 			n.Ready()
 		}
 		write(10)
-		if n := fresh.Rep.Stats(); n.Shards != 110 || n.Holes > 0 {
+		if n := fresh.Rep.Stats(); n.Shards != 110 || n.Missing > 0 {
 			t.Errorf("the heir did not get the newest shards: %+v", n)
 		}
 		c.Enforce(c.Config().Retire(old.ID), commitlog.Control)

@@ -95,7 +95,7 @@ func TestWrongShardIsRepaired(t *testing.T) {
 		wrong := bytes.Clone(before[n.Rank(path("K").NS)])
 		wrong[len(wrong)-1] ^= 1
 		v, _ := c.Version(0, path("K"), 1)
-		c.Must(n.Rep.Refill(ctx, []replica.Remade{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
+		c.Must(n.Rep.Shards().StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: wrong}}))
 		lose(c, v.ShareSet, asked(c, 2)[1])
 		get(t, c.Nodes[0], "K", "v", 1)
 		again(c, "K", before)
@@ -215,8 +215,8 @@ func TestWhatIsLostForGood(t *testing.T) {
 			_, _ = c.Nodes[0].Coord.Get(ctx, c.Nodes[0].Session(), path(key), dsv.ReadOptions{})
 		}
 		time.Sleep(time.Minute)
-		if st := c.Nodes[0].Rep.Stats(); st.Holes != 1 {
-			t.Errorf("%d holes", st.Holes)
+		if st := c.Nodes[0].Rep.Stats(); st.Missing != 1 {
+			t.Errorf("%d holes", st.Missing)
 		}
 		if n := c.Nodes[0].Repair.Unreadable(); n != 1 {
 			t.Errorf("%d versions count as unreadable", n)
@@ -231,15 +231,15 @@ func TestWhatIsLostForGood(t *testing.T) {
 			t.Errorf("%v", err)
 		}
 		v, _ := c.Version(0, path("A"), 1) // an old disk is found
-		c.Must(c.Nodes[1].Rep.Refill(ctx, []replica.Remade{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
+		c.Must(c.Nodes[1].Rep.Shards().StoreRepaired(ctx, []replica.Repaired{{ShardRef: state.ShardRef{Path: v.Path, Version: v.Number, Set: v.ShareSet}, Shard: good[c.Nodes[1].Rank(path("A").NS)]}}))
 		for _, n := range c.Nodes[:3] {
-			holes, _, err := n.Rep.Holes(0, nil, 10)
+			holes, _, err := n.Rep.Shards().Missing(0, nil, 10)
 			c.Must(err)
 			for _, h := range holes {
 				if wait := time.Until(h.Due); wait < 23*time.Hour || wait > 24*time.Hour {
 					t.Errorf("%s asks again in %v", n.ID, wait)
 				}
-				c.Must(n.Rep.PutOff(ctx, 0, h))
+				c.Must(n.Rep.Shards().Postpone(ctx, 0, h))
 			}
 		}
 		all(t, c, 2)
@@ -272,7 +272,7 @@ func TestLyingHelper(t *testing.T) {
 			}
 			for range 2 {
 				lose(c, versionSet(c, "K", 1), 0)
-				c.Must(c.Nodes[0].Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 				time.Sleep(5 * time.Second)
 				all(t, c, 1)
 			}
@@ -291,7 +291,7 @@ func TestManyHolders(t *testing.T) {
 		for i, n := range c.Nodes {
 			if n.Rank(path("K").NS) < 4 {
 				lose(c, versionSet(c, "K", 1), i)
-				c.Must(n.Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+				c.Must(n.Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			}
 		}
 		all(t, c, 1)
@@ -311,7 +311,7 @@ func TestSilentHelper(t *testing.T) {
 		}
 		for _, limit := range []time.Duration{time.Minute, 2 * time.Second} { // once it is known, it costs no time
 			lose(c, versionSet(c, "K", 1), 0)
-			c.Must(c.Nodes[0].Rep.NoteHoles(ctx, state.ShardRef{Path: path("K"), Version: 1}))
+			c.Must(c.Nodes[0].Rep.Shards().NoteMissing(ctx, state.ShardRef{Path: path("K"), Version: 1}))
 			began := time.Now()
 			all(t, c, 1)
 			if d := time.Since(began); d > limit {

@@ -75,7 +75,7 @@ func spoiled(c *core.Cluster, of *core.Node) *core.Hand {
 func putOff(t *testing.T, n *core.Node) time.Duration {
 	t.Helper()
 	time.Sleep(time.Minute)
-	holes, _, err := n.Rep.Holes(0, nil, 10)
+	holes, _, err := n.Rep.Shards().Missing(0, nil, 10)
 	if err != nil || len(holes) != 1 {
 		t.Fatalf("%d holes, %v", len(holes), err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// The keys from w opened disks sign a change of any later secret, until one of these nodes has a new store (docs/THREATS.md).
+// The keys from w opened disks sign a change of any later secret, until one of these nodes has a new store (docs/design/threats-keys.md).
 func TestKeysOfOpenedDisksEndWithTheirStore(t *testing.T) {
 	bubble(t, core.Options{Repair: true}, func(t *testing.T, c *core.Cluster) {
 		stolen := lists.Map(c.Nodes[:4], (*core.Node).Keys)

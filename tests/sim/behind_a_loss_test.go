@@ -13,6 +13,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/tests/faults"
 )
 
@@ -59,7 +60,7 @@ func TestBehindALoss(t *testing.T) {
 					w.mustRefuse(4, i%4 == 3)
 				}
 				w.eventually(time.Minute, func() error {
-					if why := w.nodes[4].replica().Diverged(0); why == "" {
+					if why := w.nodes[4].replica().StopOf(0).Detail; why == "" {
 						return errors.New("n5 is not told of the loss")
 					}
 					return nil
@@ -197,7 +198,7 @@ func TestAStoppedPartitionSendsNoBarrier(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		w.healLog()
-		if time.Sleep(30 * time.Second); !w.nodes[0].replica().Damaged(0) {
+		if time.Sleep(30 * time.Second); w.nodes[0].replica().StopOf(0).Reason != replica.RecordsLost {
 			t.Error("n1 goes on with a log that lacks its COMMIT")
 		}
 	})

@@ -24,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/core"
 )
 
 // n5 goes on from the true state by one void record, and sends its pieces with a protobuf field that no sum covers.
@@ -67,7 +68,7 @@ func unknownField(t *testing.T, dir string) {
 		w.must(tx.Put([]byte("ry\x00\x00x"), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, uint64(head.Offset+1)), uint64(head.At))))
 		return run.Flush()
 	}))
-	src := &recovery.Source{Store: st, ClusterID: id, Partitions: 1, Follows: func() bool { return false }}
+	src := &recovery.Source{Store: st, ClusterID: id, Partitions: 1, Host: core.Follows(false)}
 	files := setup.Identity(w.lay.Node("n5"))
 	cert, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	w.must(err)

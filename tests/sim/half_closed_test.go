@@ -15,6 +15,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
@@ -102,8 +103,8 @@ func TestALogThatCannotBeClosed(t *testing.T) {
 		other := 1 - w.nodes[0].replica().PartitionOf(simPath("K1").NS)
 		defer w.block(other, nil)()
 		time.Sleep(10 * time.Second)
-		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Closed() {
-			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Closed(), err)
+		if err := w.rebuildLog(io.Discard, setup.Rebuilding{Close: true}); !strings.Contains(fmt.Sprint(err), "delete both topics") || w.nodes[0].replica().Health().Has(health.LogClosed) {
+			w.t.Fatalf("some partitions are closed: %v. It says: %v", w.nodes[0].replica().Health().Has(health.LogClosed), err)
 		}
 		w.must(w.broker.Fake().DeleteTopic("sim.log"))
 		w.must(w.broker.Fake().DeleteTopic("sim.control"))

@@ -19,6 +19,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -106,7 +107,7 @@ func TestACommitThatIsKeptBackDestroysNothingLater(t *testing.T) {
 				case "expired": // after about 14 s: nodes append their TICKs at random
 					w.eventually(time.Minute, func() error {
 						for _, s := range w.nodes {
-							if tx, ok := s.replica().Overdue(); ok {
+							if tx, ok := s.replica().Shards().Overdue(); ok {
 								return fmt.Errorf("%s still holds %s", s.id, tx)
 							}
 						}
@@ -257,7 +258,7 @@ func TestStatusDoesNotBlameTheBrokersForNodes(t *testing.T) {
 		}
 		_ = w.write(0, p.NS, dsv.Op{Kind: dsv.OpPut, Key: p.Key, Value: dsv.SecretOf([]byte("refused"))})
 		time.Sleep(90 * time.Second)
-		_, overdue := w.nodes[0].replica().Overdue()
+		overdue := w.nodes[0].replica().Health().Has(health.WriteUndecided)
 		if said := fmt.Sprint(w.status(0).Warnings); !overdue || strings.Contains(said, "keep it back") {
 			w.t.Errorf("overdue: %v; warnings: %s", overdue, said)
 		}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -50,7 +51,7 @@ func TestKafkaLosesNewKeys(t *testing.T) {
 		if err := w.nodes[1].replica().Err(); err != nil {
 			t.Fatalf("the process of n2 would end: %v", err)
 		}
-		if why := fmt.Sprint(w.nodes[1].replica().Readable()); !strings.Contains(why, "keys.member") {
+		if why := fmt.Sprint(w.nodes[1].replica().Health().Check(health.PreventsServing)); !strings.Contains(why, "keys.member") {
 			t.Errorf("n2 would serve if Kafka went away, or gives another reason: %s", why)
 		}
 		var said strings.Builder

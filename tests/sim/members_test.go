@@ -13,6 +13,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/tests/core"
 	"github.com/dsvault/dsv/tests/history"
 )
@@ -82,7 +83,7 @@ func membersChange(t *testing.T, q dsv.Quorum) {
 		c.Enforce(next, commitlog.Control)
 		c.Eventually(5*time.Minute, func() error {
 			if !fresh.Rep.Whole() {
-				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Stats().Holes, fresh.Rep.Ready())
+				return fmt.Errorf("%s lacks %d shards: %v", fresh.ID, fresh.Rep.Stats().Missing, fresh.Rep.Health().Check(health.DelaysStart))
 			}
 			return nil
 		})

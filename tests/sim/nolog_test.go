@@ -13,6 +13,8 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/replica"
 )
 
 // A node that was off and starts while the log is away serves what it can know: local reads,
@@ -61,7 +63,7 @@ func TestStartWithoutTheLog(t *testing.T) {
 					t.Errorf("a write without the log: %v", err)
 				}
 				w.healLog()
-				w.eventually(time.Minute, w.nodes[4].get().Replica().Ready)
+				w.eventually(time.Minute, started(w.nodes[4].get().Replica()))
 				check("with the log", read(changed, ""), "two  false")
 				w.put(4, same, "two")
 			})
@@ -90,7 +92,7 @@ func TestStartWhileTheLogTakesNothing(t *testing.T) {
 			t.Errorf("a strict read: %v", err)
 		}
 		w.full.Store(false)
-		w.eventually(time.Minute, w.nodes[4].get().Replica().Ready)
+		w.eventually(time.Minute, started(w.nodes[4].get().Replica()))
 		w.put(4, p, "two")
 	})
 }
@@ -160,7 +162,7 @@ func TestAllStartWithoutTheLogAndOneMissedARevocation(t *testing.T) {
 		}
 		w.healLog()
 		w.ready(4)
-		w.eventually(time.Minute, w.nodes[4].get().Replica().Ready)
+		w.eventually(time.Minute, started(w.nodes[4].get().Replica()))
 		if _, _, ok := w.session(4); !ok || !refused() {
 			t.Errorf("with the log: serves %v, refuses the revoked one %v", ok, refused())
 		}
@@ -289,4 +291,9 @@ func TestALoneNodeOnAClosedLogTellsNoNames(t *testing.T) {
 			w.t.Errorf("it says %v, and the control topic has gone from %d to %d", rep.CheckIsolation(), settings, rep.Applied(commitlog.Control))
 		}
 	})
+}
+
+// started returns a condition that holds once a replica has read the log and joined its partitions.
+func started(rep *replica.Replica) func() error {
+	return func() error { return rep.Health().Check(health.DelaysStart) }
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/replica"
@@ -104,7 +105,7 @@ func TestNoCheckpointBeforeTheTrim(t *testing.T) {
 		if n := checkpoints(); n != 1 {
 			w.t.Errorf("%d checkpoints while nobody trims", n)
 		}
-		warns := func(s *slot) bool { return s.replica().MayNotTrim() != "" }
+		warns := func(s *slot) bool { return s.replica().Health().Has(health.TrimRefused) }
 		if !slices.ContainsFunc(w.nodes, warns) {
 			w.t.Error("no node warns")
 		}

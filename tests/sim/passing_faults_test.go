@@ -174,7 +174,7 @@ func TestFetchesThatFailForGood(t *testing.T) {
 	withPartitions(t, 1, func(w *world) {
 		defer faults.FailFetches(w.broker, faults.FetchErrors[0])()
 		time.Sleep(55 * time.Second)
-		if why := w.nodes[0].replica().Diverged(0); !strings.Contains(why, faults.FetchErrors[0].Message) {
+		if why := w.nodes[0].replica().StopOf(0).Detail; !strings.Contains(why, faults.FetchErrors[0].Message) {
 			w.t.Errorf("it says %q", why)
 		}
 	})

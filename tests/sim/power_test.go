@@ -74,7 +74,7 @@ func TestPowerCutOfEverything(t *testing.T) {
 			acked.mu.Unlock()
 			w.healLog()
 			for i := range w.nodes {
-				w.eventually(time.Minute, w.nodes[i].get().Replica().Ready)
+				w.eventually(time.Minute, started(w.nodes[i].get().Replica()))
 			}
 		}
 		wg.Wait()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/shard"
@@ -52,7 +53,7 @@ func (r *run) checkRunning() {
 		}
 		for p := range dsv.Partition(r.partitions) {
 			h := rep.Head(p)
-			at, own := dsv.Position{Partition: p, Offset: h.Offset}, storePart{rep.StoreID(), p}
+			at, own := dsv.Position{Partition: p, Offset: h.Offset}, storePart{rep.Identity().ID(), p}
 			if d, ok := r.seen.digests[at]; ok && d != h.Digest {
 				r.t.Fatalf("I1: %s has another state at %v than a node had before", s.id, at)
 			}
@@ -125,7 +126,7 @@ func (r *run) checkEnd() {
 			}
 			if st := rep.Stats(); !rep.Whole() || st.Staged != 0 || st.StagedBytes != 0 {
 				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes; ready: %v, sound: %v, current: %v; the nodes are at%s",
-					s.id, st.Staged, st.StagedBytes, st.Holes, rep.Ready(), rep.CheckPartitions(), rep.Current(), r.places())
+					s.id, st.Staged, st.StagedBytes, st.Missing, rep.Health().Check(health.DelaysStart), rep.Health().Check(health.LogDamaged), rep.Current(), r.places())
 			}
 		}
 		for p := range dsv.Partition(r.partitions) {
@@ -166,7 +167,7 @@ func (r *run) checkHeld(s *slot, rep *replica.Replica, p dsv.Partition) {
 	}))
 	for _, v := range list {
 		// Without the version's number the node does not learn from this question what it has lost.
-		a, err1 := rep.Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true})
+		a, err1 := rep.Shards().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Local: true})
 		rank, err2 := rep.Rank(v.Path.NS)
 		switch sum := shard.Digest(a.Shard); {
 		case err1 != nil || err2 != nil || v.Destroyed:
@@ -188,7 +189,7 @@ func (r *run) checkShards(v meta.Version) {
 	holders, good := r.nodes[0].replica().Config().Holders(v.Path.NS), 0
 	for _, s := range r.nodes {
 		if slices.Contains(holders, s.id) {
-			a, err := s.replica().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
+			a, err := s.replica().Shards().Fetch(r.ctx, replica.FetchRequest{Path: v.Path, Set: v.ShareSet, Version: v.Number, Probe: true})
 			if good++; err != nil || a.State != state.ShardGood {
 				r.t.Fatalf("I5: %s says that it is whole, and its shard of version %d of %s is %v: %v", s.id, v.Number, v.Path, a.State, err)
 			}
@@ -203,7 +204,7 @@ func (r *run) checkShards(v meta.Version) {
 func (r *run) places() (all string) {
 	for _, s := range r.nodes {
 		if rep := s.replica(); rep != nil {
-			for _, at := range rep.Positions() {
+			for _, at := range rep.Sync().Positions() {
 				all += fmt.Sprintf(" %d:%.2x", at.Offset, at.HeadDigest)
 			}
 			all += fmt.Sprintf(" (%s)", s.id)

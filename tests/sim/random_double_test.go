@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/tests/history"
 )
 
@@ -59,7 +60,7 @@ func (r *run) corner(rnd *rand.Rand, readerHolds bool) string {
 	var holders, others []*slot
 	for _, i := range rnd.Perm(len(r.nodes)) {
 		switch s, rep := r.nodes[i], r.nodes[i].replica(); {
-		case rep == nil || rep.Ready() != nil:
+		case rep == nil || rep.Health().Has(health.DelaysStart):
 		case slices.Contains(rep.Config().Holders(ns), s.id):
 			holders = append(holders, s)
 		default:
@@ -141,6 +142,6 @@ func ownersKnown(s *slot, p dsv.Partition) bool {
 	if rep == nil {
 		return false
 	}
-	o := rep.Owners()[p]
+	o := rep.Info().GetOwners()[p]
 	return o.Applied > 0 && o.Known >= o.Applied
 }

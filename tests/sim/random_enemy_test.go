@@ -80,7 +80,7 @@ func (e *enemy) end() {
 	r.say("%s is honest again", e.id)
 	r.pass(10 * time.Second)
 	for _, s := range r.nodes {
-		if rep := s.replica(); rep != nil && rep.Stats().Holes > 0 {
+		if rep := s.replica(); rep != nil && rep.Stats().Missing > 0 {
 			r.must(s.take().Close())
 			r.boot(s, false)
 			r.done.add("(restart for shards that a liar has withheld)")

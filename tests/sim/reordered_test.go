@@ -16,6 +16,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/replica"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -177,7 +178,7 @@ func TestASpareMemberGivesNoMajority(t *testing.T) {
 		for range 80 { // only who is ahead can compare
 			_, _ = w.nodes[0].replica().Barrier(ctx, 0)
 		}
-		if w.restartFor(15 * time.Second); w.nodes[0].replica().Outvoted(0) {
+		if w.restartFor(15 * time.Second); w.nodes[0].replica().StopOf(0).Reason == replica.Outvoted {
 			w.t.Error("n1 is outvoted")
 		}
 		w.must(w.rebuildLog(&hook{on: "new topics have", f: leave}, setup.Rebuilding{Close: true, Newest: true}))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/meta"
 	"github.com/dsvault/dsv/internal/store"
 	"github.com/dsvault/dsv/tests/core"
@@ -262,7 +263,7 @@ func (w *world) restartWithoutLog(stopped, crashed int) {
 	time.Sleep(3 * time.Second)
 	w.healLog()
 	w.eventually(time.Minute, func() error {
-		return errors.Join(w.nodes[stopped].get().Replica().Ready(), w.nodes[crashed].get().Replica().Ready())
+		return errors.Join(w.nodes[stopped].get().Replica().Health().Check(health.DelaysStart), w.nodes[crashed].get().Replica().Health().Check(health.DelaysStart))
 	})
 }
 
@@ -290,8 +291,8 @@ func (w *world) checkQuiet() {
 	w.t.Helper()
 	w.eventually(5*time.Minute, func() error {
 		for _, s := range w.nodes {
-			if st := s.get().Replica().Stats(); st.Staged != 0 || st.Holes != 0 || st.StagedBytes != 0 {
-				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes", s.id, st.Staged, st.StagedBytes, st.Holes)
+			if st := s.get().Replica().Stats(); st.Staged != 0 || st.Missing != 0 || st.StagedBytes != 0 {
+				return fmt.Errorf("%s has %d staged rows (%d bytes) and %d holes", s.id, st.Staged, st.StagedBytes, st.Missing)
 			}
 		}
 		return nil

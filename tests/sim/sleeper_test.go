@@ -16,6 +16,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/coordinator"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/setup"
 )
 
@@ -101,7 +102,7 @@ func sleeper(t *testing.T, dir string, seed uint64) {
 			for _, s := range w.nodes[:count] {
 				if !s.whole() {
 					if r := s.replica(); r != nil {
-						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Ready(), r.CheckPartitions(), r.Stats().Holes)
+						return fmt.Errorf("%s is not whole: %v, %v, holes %d", s.id, r.Health().Check(health.DelaysStart), r.Health().Check(health.LogDamaged), r.Stats().Missing)
 					}
 					return fmt.Errorf("%s has no replica", s.id)
 				}

@@ -26,6 +26,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/keeper"
 	"github.com/dsvault/dsv/internal/meta/metapb"
@@ -202,7 +203,7 @@ func (w *world) ready(i int) {
 	case <-n.Failed():
 		w.t.Fatalf("node %d: %v", i, n.Err())
 	case <-time.After(2 * time.Minute):
-		w.t.Fatalf("node %d is not ready after two minutes: %v", i, n.Replica().Ready())
+		w.t.Fatalf("node %d is not ready after two minutes: %v", i, n.Replica().Health().Check(health.DelaysStart))
 	}
 }
 

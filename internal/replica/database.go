@@ -1,0 +1,85 @@
+package replica
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// database runs store transactions, and turns the errors of the store into those for clients.
+type database struct {
+	store     store.Store
+	onFailure func(error) // is called when the disk has failed
+}
+
+// commitFunc is a way to commit a transaction.
+type commitFunc func(store.Txn) error
+
+func withSync(tx store.Txn) error { return tx.Commit() }
+func noSync(tx store.Txn) error   { return tx.CommitNoSync() }
+
+// View runs f on a snapshot of the newest applied state. It waits for no writer.
+func (db *database) View(f func(store.Txn) error) error {
+	return db.clientError(store.View(context.Background(), db.store, f))
+}
+
+// Read is Replica.View for an f with a result.
+func Read[T any](r *Replica, f func(store.Txn) (T, error)) (T, error) { return read(r.database, f) }
+
+func read[T any](db *database, f func(store.Txn) (T, error)) (v T, err error) {
+	err = db.View(func(tx store.Txn) (err error) {
+		v, err = f(tx)
+		return err
+	})
+	return v, err
+}
+
+// transact runs f in a transaction and commits it, unless f returns an error. ctx limits only the wait for the
+// transaction to begin.
+func (db *database) transact(ctx context.Context, mode store.Mode, commit commitFunc, f func(store.Txn) error) error {
+	return db.clientError(store.Transact(ctx, db.store, mode, commit, f))
+}
+
+// update is a transact that returns when all that f wrote and read is on the disk.
+func (db *database) update(ctx context.Context, mode store.Mode, f func(store.Txn) error) error {
+	return db.transact(ctx, mode, withSync, f)
+}
+
+// delete durably removes one row.
+func (db *database) delete(ctx context.Context, key []byte) error {
+	return db.update(ctx, store.ReadWriteReserve, func(tx store.Txn) error {
+		_, err := tx.Delete(key)
+		return err
+	})
+}
+
+// sync returns when all that is committed is on the disk.
+func (db *database) sync(ctx context.Context) error {
+	return db.update(ctx, store.ReadOnly, func(store.Txn) error { return nil })
+}
+
+// clientError returns the error that a client gets for err. It stops the replica if the disk has failed.
+func (db *database) clientError(err error) error {
+	switch {
+	case errors.Is(err, store.ErrFailed):
+		db.onFailure(err)
+		return errStoppedBy(err)
+	case errors.Is(err, store.ErrDiskFull):
+		return &dsv.Error{
+			Kind:   dsv.KindDiskFull,
+			Code:   dsv.CodeDiskFull,
+			Detail: "the disk of a node that has to store this is full",
+			Err:    err,
+		}
+	case errors.Is(err, store.ErrTxnTooBig), errors.Is(err, store.ErrTooLarge):
+		return &dsv.Error{
+			Kind:   dsv.KindTooLarge,
+			Code:   dsv.CodeTooLarge,
+			Detail: "the request is too large to be stored at once; split it",
+			Err:    err,
+		}
+	}
+	return err
+}

@@ -1,0 +1,122 @@
+package replica
+
+import (
+	"hash/maphash"
+	"sync"
+	"sync/atomic"
+
+	lru "github.com/hashicorp/golang-lru/v2"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/wire"
+)
+
+const (
+	// MaxChanges is the number of secrets whose newest change is remembered.
+	MaxChanges = 64
+	// eventBuffer has room for all events of one transaction: some void COMMITs, and the decision.
+	eventBuffer = 8
+)
+
+// Event tells a coordinator what an applied record did to its transaction.
+type Event struct {
+	Tx       dsv.TxID
+	Decided  *meta.Decision // nil if the COMMIT was void
+	Void     string         // why the COMMIT was void; anybody with the log key may have written it
+	Digest   [32]byte       // of the PREPARE in a void COMMIT
+	Position dsv.Position
+}
+
+// notifier tells coordinators and watchers what was applied.
+type notifier struct {
+	parts   *partitions
+	changes *lru.Cache[dsv.Path, *wire.Change]
+	touched [][256]atomic.Int64 // by partition and by the hash of a namespace: the offset of the newest commit
+
+	mu        sync.Mutex
+	followers map[dsv.TxID]chan Event
+}
+
+func newNotifier(parts *partitions) *notifier {
+	changes, _ := lru.New[dsv.Path, *wire.Change](MaxChanges) // It refuses only a size below 1.
+	return &notifier{
+		parts:     parts,
+		changes:   changes,
+		touched:   make([][256]atomic.Int64, len(parts.data)),
+		followers: map[dsv.TxID]chan Event{},
+	}
+}
+
+// Follow returns the events of one transaction from now on, until stop is called. Only the transaction's coordinator
+// may call it. If the channel is full, events are dropped, but never the decision.
+func (n *notifier) Follow(t dsv.TxID) (events <-chan Event, stop func()) {
+	c := make(chan Event, eventBuffer)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.followers[t] = c
+	return c, func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		delete(n.followers, t)
+	}
+}
+
+// deliver passes events to their followers. It does not block.
+func (n *notifier) deliver(events []Event) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, e := range events {
+		c, followed := n.followers[e.Tx]
+		if !followed {
+			continue
+		}
+		room := cap(c) - len(c)
+		if room > 1 || room == 1 && e.Decided != nil { // The last slot is kept for the decision.
+			c <- e
+		}
+	}
+}
+
+// noteCommits remembers which secrets and namespaces the committed transactions among events have changed.
+func (n *notifier) noteCommits(events []Event) {
+	for _, e := range events {
+		if e.Decided != nil && e.Decided.Status.State == meta.TxCommitted {
+			n.noteChanges(e)
+			n.touchedAt(e.Decided.NS).Store(e.Position.Offset)
+		}
+	}
+}
+
+func (n *notifier) noteChanges(e Event) {
+	for i, o := range e.Decided.Ops {
+		res := e.Decided.Status.Results[i]
+		liveVersionStays := res.Unchanged || o.Kind == metapb.OpKind_DESTROY && res.ValidToUs == 0
+		if liveVersionStays {
+			continue
+		}
+		n.changes.Add(o.Path, &wire.Change{
+			Namespace:   o.Path.NS.String(),
+			Key:         o.Path.Key.String(),
+			Version:     res.Version,
+			Live:        res.ValidToUs == 0,
+			ValidFromUs: res.ValidFromUs,
+			ValidToUs:   res.ValidToUs,
+			Offset:      e.Position.Offset,
+		})
+	}
+}
+
+// Touched returns an offset after which this node has applied no change of a namespace. It reads no row.
+func (n *notifier) Touched(ns dsv.Namespace) int64 {
+	return max(n.touchedAt(ns).Load(), n.parts.part(n.parts.PartitionOf(ns)).first)
+}
+
+// touchSeed is random, so that nobody can choose a namespace whose watch shows the writes to a foreign one.
+var touchSeed = maphash.MakeSeed()
+
+// touchedAt returns a counter that some namespaces of one partition share.
+func (n *notifier) touchedAt(ns dsv.Namespace) *atomic.Int64 {
+	return &n.touched[n.parts.PartitionOf(ns)][byte(maphash.String(touchSeed, ns.String()))]
+}

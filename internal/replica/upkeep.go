@@ -1,0 +1,104 @@
+package replica
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/sleep"
+)
+
+const (
+	// settleEvery is how often settleLoop looks at all partitions.
+	settleEvery = time.Second
+	// quietFor is how long a partition has no record before a TICK moves its clock. One record moves the clock
+	// by no more than that.
+	quietFor = time.Duration(meta.MaxStep) * time.Microsecond
+
+	// membersEvery is how often membersLoop looks at all partitions.
+	membersEvery = 200 * time.Millisecond
+	// roundsPerTurn is how many rounds of membersLoop lie between the turns of two members.
+	roundsPerTurn = int(time.Second / membersEvery)
+)
+
+// settleLoop removes the remaining shards of destroyed versions, and staged transactions that can no longer commit.
+// It also appends TICKs to quiet partitions: without records the log's clock stands still, and a staged transaction
+// would never expire.
+func (r *Replica) settleLoop(ctx context.Context) {
+	for sleep.For(ctx, settleEvery) {
+		if err := r.shards.clearDestroyed(ctx); err != nil && ctx.Err() == nil {
+			r.env.logger.Warn("shards of destroyed versions could not be removed; this node tries again", "err", err)
+		}
+		for _, p := range r.data {
+			if p.stopped() || r.applier.isBlocked() {
+				continue
+			}
+			if err := r.shards.sweep(ctx, p); err != nil && ctx.Err() == nil {
+				r.env.logger.Warn("expired staged shards could not be removed; this node tries again",
+					"partition", p.id, "err", err)
+			}
+			if r.needsTick(p) || r.standsBehind(p) {
+				r.nextBarrier(p.id) // A plain TICK could take the offset of a lost record unnoticed.
+			}
+		}
+	}
+}
+
+// needsTick reports whether this node should append a TICK now. It says so one time in three, so that not all nodes
+// append one at once.
+func (r *Replica) needsTick(p *part) bool {
+	waiting := !r.shards.staged[p.id].empty() && r.Idle(p.id) >= quietFor
+	return waiting && !r.env.log.Blocked(p.id) && rand.IntN(3) == 0
+}
+
+// standsBehind reports whether the log gives this node no records, although k others have applied more of it. A
+// barrier then shows whether the log has lost them.
+func (r *Replica) standsBehind(p *part) bool {
+	behind := p.complete.Load() && r.Applied(p.id) < p.ahead.Load()
+	return behind && r.Idle(p.id) >= settleEvery && !r.peers.leftBehind.Load()
+}
+
+// membersLoop finishes changes of the members. It looks for the missing shards in partitions where this node got a
+// rank, and appends a CONFIG to the partitions that an interrupted dsvctl has not reached.
+func (r *Replica) membersLoop(ctx context.Context) {
+	late := make([]int, len(r.data)) // for how many rounds each partition has had an older CONFIG than the control topic
+	for sleep.For(ctx, membersEvery) {
+		for _, p := range r.data {
+			err := r.scrubber.scrubNewRank(ctx, p)
+			newest, own := r.ConfigOf(r.control.id), r.ConfigOf(p.id)
+			outdated := p.complete.Load() && own.Epoch > 0 && own.Epoch < newest.Epoch
+			if err == nil && outdated {
+				late[p.id]++
+				if hasTurn(newest.Members, r.env.node, late[p.id]) {
+					err = r.appendNextConfig(p.id, own.Epoch)
+				}
+			} else {
+				late[p.id] = 0
+			}
+			if err != nil && ctx.Err() == nil {
+				r.env.logger.Warn("a change of the members is not complete yet; this node tries again",
+					"partition", p.id, "err", err)
+			}
+		}
+	}
+}
+
+// hasTurn reports whether a round of membersLoop is that of node. Each second belongs to one member.
+func hasTurn(members []dsv.NodeID, node dsv.NodeID, round int) bool {
+	cycle := roundsPerTurn * (1 + len(members))
+	return round%cycle == roundsPerTurn*(1+slices.Index(members, node))
+}
+
+// appendNextConfig copies the CONFIG that follows epoch from the control topic to a partition.
+func (r *Replica) appendNextConfig(p dsv.Partition, epoch uint64) error {
+	all, err := Read(r, control.Configs)
+	if err != nil || int(epoch) >= len(all) {
+		return err
+	}
+	return r.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: all[epoch]}}, nil)
+}

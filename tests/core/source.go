@@ -1,0 +1,107 @@
+package core
+
+import (
+	"context"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/health"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/replica"
+	"github.com/dsvault/dsv/internal/store"
+)
+
+// Follows is a recovery.Host that says whether it follows its log, and could follow any other log.
+type Follows bool
+
+// Follows implements recovery.Host.
+func (f Follows) Follows() bool { return bool(f) }
+
+// NextLog implements recovery.Host.
+func (Follows) NextLog(int) (recovery.Report, error) { return recovery.Report{}, nil }
+
+// AsHost returns a recovery.Host that follows its log as long as the node's replica does.
+func (n *Node) AsHost() recovery.Host { return replicaHost{rep: n.Rep} }
+
+type replicaHost struct{ rep *replica.Replica }
+
+func (h replicaHost) Follows() bool                      { return !h.rep.Health().Has(health.LogLost) }
+func (replicaHost) NextLog(int) (recovery.Report, error) { return recovery.Report{}, nil }
+
+// FakeReplica is a recovery.Replica with which a test chooses what is asked of a true replica. Where a function is
+// nil, it answers as a healthy replica would.
+type FakeReplica struct {
+	// Replica answers Config, Append, Leave and VerifyAdmin. Without it, Config is read from Store.
+	*replica.Replica
+	Store store.Store
+
+	NotWhole  bool
+	IsCurrent func() bool
+	IsFresh   func(spare bool) bool
+	Stops     func(dsv.Partition) replica.Stop
+}
+
+// Config implements recovery.Replica.
+func (f FakeReplica) Config() (conf meta.Config) {
+	if f.Replica != nil {
+		return f.Replica.Config()
+	}
+	err := store.View(context.Background(), f.Store, func(tx store.Txn) (err error) {
+		conf, _, err = meta.ReadConfig(tx, commitlog.Control)
+		return err
+	})
+	if err != nil {
+		panic(err)
+	}
+	return conf
+}
+
+// Append implements recovery.Replica.
+func (f FakeReplica) Append(p dsv.Partition, rec *metapb.Record, done func(int64, error)) error {
+	if f.Replica == nil {
+		return recovery.ErrNotOpen
+	}
+	return f.Replica.Append(p, rec, done)
+}
+
+// Leave implements recovery.Replica.
+func (f FakeReplica) Leave(generation int) {
+	if f.Replica != nil {
+		f.Replica.Leave(generation)
+	}
+}
+
+// StopOf implements recovery.Replica.
+func (f FakeReplica) StopOf(p dsv.Partition) replica.Stop {
+	if f.Stops == nil {
+		return replica.Stop{}
+	}
+	return f.Stops(p)
+}
+
+// Whole implements recovery.Replica.
+func (f FakeReplica) Whole() bool { return !f.NotWhole }
+
+// Current implements recovery.Replica.
+func (f FakeReplica) Current() bool { return f.IsCurrent == nil || f.IsCurrent() }
+
+// Fresh implements recovery.Replica.
+func (f FakeReplica) Fresh(spare bool) bool { return f.IsFresh == nil || f.IsFresh(spare) }
+
+// CanApply implements recovery.Replica.
+func (FakeReplica) CanApply() error { return nil }
+
+// MissingKeepers implements recovery.Replica.
+func (FakeReplica) MissingKeepers() int { return 0 }
+
+// OutvotedIf returns a function for FakeReplica.Stops that reports the chosen partitions as outvoted.
+func OutvotedIf(chosen func(dsv.Partition) bool) func(dsv.Partition) replica.Stop {
+	return func(p dsv.Partition) replica.Stop {
+		if !chosen(p) {
+			return replica.Stop{}
+		}
+		return replica.Stop{Reason: replica.Outvoted}
+	}
+}
