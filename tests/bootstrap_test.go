@@ -21,6 +21,7 @@ import (
 	"github.com/dsvault/dsv/internal/dev"
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/setup"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // firstStart is a cluster that was set up and never ran. Its keepers have numbers from 1.
@@ -32,7 +33,7 @@ type firstStart struct {
 
 func newFirstStart(t *testing.T, keepers, threshold int) *firstStart {
 	t.Helper()
-	bin, err := built()
+	bin, err := programs.Dir()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // TestDevInMemoryWritesNoFile: `dsvnode dev --memory` runs a whole cluster, and
@@ -19,7 +21,7 @@ import (
 // without one file or folder made anywhere a process looks for a place to
 // write.
 func TestDevInMemoryWritesNoFile(t *testing.T) {
-	bin, err := built()
+	bin, err := programs.Dir()
 	if err != nil {
 		t.Fatal(err)
 	}

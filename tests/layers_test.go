@@ -59,7 +59,7 @@ const (
 // house is the table of design: floors, and a reason per row.
 var house = []row{
 	{pkg: "", floor: ground, why: "the words of the system; imports nothing of DSV, does no I/O"},
-	{pkg: "internal/wire", floor: ground, users: []string{"internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/node"},
+	{pkg: "internal/wire", floor: ground, users: []string{"internal/gossip", "internal/state", "internal/replica", "internal/peer", "internal/status", "internal/node"},
 		why: "generated messages between nodes: data, so leaves may use it too"},
 
 	{pkg: "client", floor: leaf, why: "Go client of the HTTP API: what an outside program may import, so words only"},
@@ -85,7 +85,7 @@ var house = []row{
 	{pkg: "internal/lists", floor: ground, why: "what package slices lacks"},
 	{pkg: "internal/sleep", floor: ground, why: "a pause that ends with its context; every loop that tries again needs one"},
 	{pkg: "internal/meta/metapb", floor: leaf, outside: []string{"google.golang.org/protobuf"},
-		users: []string{"internal/meta", "internal/auth", "internal/control", "internal/state", "internal/envfile", "internal/replica", "internal/txn", "internal/peer", "internal/recovery", "internal/coordinator", "internal/setup"},
+		users: []string{"internal/meta", "internal/auth", "internal/control", "internal/state", "internal/replica", "internal/txn", "internal/peer", "internal/recovery", "internal/coordinator", "internal/setup"},
 		why:   "generated data of the log's language; whoever builds, judges or reads a record speaks it, leaves and doors do not"},
 
 	{pkg: "internal/auth", floor: judges, never: []string{"internal/store", "internal/commitlog", "internal/gossip", "internal/shard"},
@@ -102,6 +102,7 @@ var house = []row{
 		why: "the rows of a store, and snapshots of them; needs no running node"},
 	{pkg: "internal/config", floor: controlFloor, never: []string{"internal/store", "internal/meta", "internal/gossip"},
 		why: "reads and checks configuration files; dsvctl init writes them without linking a node"},
+	{pkg: "internal/health", floor: leaf, why: "what can be wrong, and which requests it stops; knows no part of a node"},
 	{pkg: "internal/version", floor: ground, why: "the version of this build, which both programs print"},
 	{pkg: "internal/status", floor: reports, never: []string{"internal/gossip", "internal/keeper", "internal/identity", "internal/txn"},
 		why: "describes the cluster; changes nothing and sees no secret"},
@@ -121,6 +122,8 @@ var house = []row{
 		why: "knows a request and a caller, not where the root key or a peer's certificate comes from"},
 	{pkg: "internal/api", floor: doors, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
 		why: "HTTP only: a handler that could reach a shard or a key would be a way around the guard"},
+	{pkg: "internal/api/v1", floor: protocols, never: []string{"internal/store", "internal/shard", "internal/keeper", "internal/commitlog", "internal/replica", "internal/peer", "internal/txn", "internal/meta", "internal/gossip"},
+		why: "the native wire format: routes, JSON and problem answers; the pipeline runs them"},
 	{pkg: "internal/node", floor: assembly, why: "builds the one node that main and the tests run; the only place that knows all parts"},
 	{pkg: "internal/setup", floor: installation, never: []string{"internal/node", "internal/api", "internal/coordinator", "internal/replica", "internal/peer", "internal/gossip"},
 		why: "the operator's side: writes what a node reads, and links no server"},

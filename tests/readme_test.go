@@ -13,12 +13,14 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // startDevCluster runs `dsvnode dev` until the test ends, and returns the export lines that it prints.
 func startDevCluster(t *testing.T) string {
 	t.Helper()
-	bin, err := built()
+	bin, err := programs.Dir()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -97,7 +97,7 @@ func (d *dataDir) retiredKey() (*keeper.Check, error) {
 
 // errOtherDisk keeps a node from writing its root key over the only files that open a store.
 var errOtherDisk = health.OtherDisk.Newf("node.data_dir now has the files of another root key, " +
-	"as when a disk is mounted late. Do not restart this node yet")
+	"as when a disk is mounted there too late. Do not restart this node yet")
 
 // bind tells sameDisk which root key the node uses. It must be called before other goroutines use the key.
 func (d *dataDir) bind(key keeper.Check) { d.key = &key }

@@ -20,8 +20,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 var (
@@ -74,7 +74,7 @@ func goInside(ctx context.Context) error {
 	defer func() { _ = os.RemoveAll(dir) }()
 	if *bin == "" {
 		*bin = filepath.Join(dir, "bin")
-		err = cluster.Build(ctx, *bin)
+		err = programs.Build(ctx, *bin)
 	}
 	if err == nil && p.Kafka > 0 {
 		err = kafka.Fetch(ctx)

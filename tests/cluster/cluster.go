@@ -30,12 +30,13 @@ import (
 	"github.com/dsvault/dsv/internal/identity"
 	"github.com/dsvault/dsv/internal/setup"
 	"github.com/dsvault/dsv/tests/kafka"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // Options of a cluster. Dir is required.
 type Options struct {
 	Dir        string   // everything of the cluster lies here
-	Bin        string   // folder of dsvnode and dsvctl; "" builds them into Dir/bin
+	Bin        string   // folder of dsvnode and dsvctl; "" takes those of the working tree
 	Logs       string   // what the processes print goes there; "" is Dir
 	Init       []string // more arguments of dsvctl init
 	Restore    []string // backups that the nodes begin with: then Start does not wait for them
@@ -108,10 +109,11 @@ func (c *Cluster) start(ctx context.Context) error {
 		return err
 	}
 	if c.opt.Bin == "" {
-		c.opt.Bin = filepath.Join(c.opt.Dir, "bin")
-		if err := Build(ctx, c.opt.Bin); err != nil {
+		bin, err := programs.Dir()
+		if err != nil {
 			return err
 		}
+		c.opt.Bin = bin
 	}
 	if err := c.plan(); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 //go:embed testdata/nextjs.env
@@ -42,7 +43,7 @@ type demo struct {
 
 func (d *demo) build(ctx context.Context) error {
 	d.bin = filepath.Join(d.dir, "bin")
-	return cluster.Build(ctx, d.bin)
+	return programs.Build(ctx, d.bin)
 }
 
 func (d *demo) close() error {

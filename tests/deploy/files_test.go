@@ -14,7 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/dsvault/dsv/tests/cluster"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 var tools = flag.Bool("tools", false, "prometheus, promtool, helm, kubernetes-validate and systemd-analyze are in PATH")
@@ -111,9 +111,10 @@ func TestUnitsAreHardened(t *testing.T) {
 func TestChart(t *testing.T) {
 	needTools(t)
 	dir := t.TempDir()
-	must(t, cluster.Build(t.Context(), dir))
+	bin, err := programs.Dir()
+	must(t, err)
 	made := func(name, nodes string) string {
-		run(t, exec.Command(filepath.Join(dir, "dsvctl"), "init", "--offline", "--dir", filepath.Join(dir, name), "--cluster", "prod", "--brokers", "kafka:9094",
+		run(t, exec.Command(filepath.Join(bin, "dsvctl"), "init", "--offline", "--dir", filepath.Join(dir, name), "--cluster", "prod", "--brokers", "kafka:9094",
 			"--nodes", nodes, "--keepers", "k1=prod-k1.dsv.svc,k2=prod-k2.dsv.svc,k3=prod-k3.dsv.svc:9410"))
 		return "--values=" + filepath.Join(dir, name, "cluster.yaml")
 	}

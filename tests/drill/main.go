@@ -24,6 +24,7 @@ import (
 	"github.com/dsvault/dsv/client"
 	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // drill is one of them, as it is played.
@@ -94,7 +95,7 @@ func run(ctx context.Context, names []string) error {
 		return err
 	}
 	bin := filepath.Join(dir, "bin")
-	if err := cluster.Build(ctx, bin); err != nil {
+	if err := programs.Build(ctx, bin); err != nil {
 		return errors.Join(err, os.RemoveAll(dir))
 	}
 	var failed []error

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/overlay"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 var (
@@ -170,7 +170,7 @@ func build(ctx context.Context, bin string) error {
 	if err != nil {
 		return err
 	}
-	return cluster.Build(ctx, bin, changed, "-ldflags=-s")
+	return programs.Build(ctx, bin, changed, "-ldflags=-s")
 }
 
 // work plays cases on one cluster until none is left or one fails.

@@ -11,13 +11,18 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // ctl runs dsvctl as a person does, who has a file and nothing else, and demands an
 // exit code.
 func ctl(t *testing.T, code int, args ...string) string {
 	t.Helper()
-	cmd := exec.CommandContext(t.Context(), filepath.Join(house.dir, "bin", "dsvctl"), args...)
+	bin, err := programs.Dir()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "dsvctl"), args...)
 	cmd.Env, cmd.Dir = []string{"HOME=" + t.TempDir()}, t.TempDir()
 	out, err := cmd.CombinedOutput()
 	if exit, ok := errors.AsType[*exec.ExitError](err); err != nil && !ok || ok != (code != 0) || ok && exit.ExitCode() != code {

@@ -33,7 +33,7 @@ func TestOldProcessOfAReplacedNode(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer out.Close()
-		c := exec.CommandContext(t.Context(), filepath.Join(house.dir, "bin", "dsvnode"), "serve", "--config", w.Layout().NodeConfig(w.NodeID(i)))
+		c := exec.CommandContext(t.Context(), w.Program("dsvnode"), "serve", "--config", w.Layout().NodeConfig(w.NodeID(i)))
 		c.Env = append(os.Environ(), "DSV_DATA_DIR="+filepath.Join(dir, "data"), "DSV_API_LISTEN="+freeAddr(t), "DSV_PEER_LISTEN="+freeAddr(t), "DSV_GOSSIP_LISTEN="+freeAddr(t))
 		c.Stderr = out
 		if err := c.Start(); err != nil {

@@ -48,7 +48,7 @@ func TestReshare(t *testing.T) {
 	}()
 
 	moved := freeAddr(t)
-	k := exec.CommandContext(t.Context(), filepath.Join(house.dir, "bin", "dsvnode"), "keeper", "--listen", moved)
+	k := exec.CommandContext(t.Context(), w.Program("dsvnode"), "keeper", "--listen", moved)
 	k.Dir = w.Layout().Keeper("k3") // its identity
 	if err := k.Start(); err != nil {
 		t.Fatal(err)

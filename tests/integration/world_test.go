@@ -38,8 +38,6 @@ type world struct {
 // asks for it.
 var house struct {
 	dir   string
-	build sync.Once
-	err   error
 	busy  lazy // many secrets, any load
 	quiet lazy // few secrets, so that a directory that was lost is soon refilled
 }
@@ -91,12 +89,7 @@ func onKafka() int {
 func start(dir string, nodes int, change ...func(*cluster.Options)) (*world, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	bin := filepath.Join(house.dir, "bin")
-	house.build.Do(func() { house.err = cluster.Build(ctx, bin) })
-	if house.err != nil {
-		return nil, house.err
-	}
-	o := cluster.Options{Dir: filepath.Join(house.dir, dir), Bin: bin, Nodes: nodes, Kafka: onKafka(), Drain: time.Second}
+	o := cluster.Options{Dir: filepath.Join(house.dir, dir), Nodes: nodes, Kafka: onKafka(), Drain: time.Second}
 	for _, f := range change {
 		f(&o)
 	}

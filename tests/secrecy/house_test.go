@@ -26,11 +26,11 @@ const limit = 90 * time.Second
 // house is the cluster that all tests share, with taps on its wires.
 type house struct {
 	*cluster.Cluster
-	bin, dir string
-	taps     *taps
-	value    mark // in every value ever sent
-	name     mark // in every namespace and key
-	cl       *client.Client
+	dir   string
+	taps  *taps
+	value mark // in every value ever sent
+	name  mark // in every namespace and key
+	cl    *client.Client
 }
 
 var shared struct {
@@ -80,17 +80,14 @@ func theHouse(t *testing.T) *house {
 func start(dir string) (*house, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
-	h := &house{bin: filepath.Join(dir, "bin"), dir: filepath.Join(dir, "c"), value: newMark("value"), name: newMark("name")}
-	if err := cluster.Build(ctx, h.bin); err != nil {
-		return nil, err
-	}
+	h := &house{dir: filepath.Join(dir, "c"), value: newMark("value"), name: newMark("name")}
 	// All processes inherit it, keepers and the broker too.
 	if err := os.Setenv("DSV_LOG_LEVEL", "debug"); err != nil {
 		return nil, err
 	}
 	h.taps = newTaps([]mark{h.value, h.name})
 	var err error
-	if h.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: h.dir, Bin: h.bin, Kafka: onKafka(), Front: h.taps.front}); err != nil {
+	if h.Cluster, err = cluster.Start(ctx, cluster.Options{Dir: h.dir, Kafka: onKafka(), Front: h.taps.front}); err != nil {
 		h.taps.close()
 		return nil, err
 	}

@@ -65,7 +65,7 @@ func TestNotDumpable(t *testing.T) {
 	if err := setup.Run(t.Context(), setup.Options{Dir: filepath.Join(dir, "c"), Topology: top, Offline: true}, new(bytes.Buffer)); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(dir, "dsvnode"), must[[]byte](t)(os.ReadFile(filepath.Join(h.bin, "dsvnode"))), 0o700); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "dsvnode"), must[[]byte](t)(os.ReadFile(h.Program("dsvnode"))), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	own(t, dir, cred)

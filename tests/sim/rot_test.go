@@ -11,12 +11,15 @@ import (
 	"time"
 
 	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/store/badger"
 	"github.com/dsvault/dsv/tests/disk"
+	"github.com/dsvault/dsv/tests/patched"
 )
 
 // The shards in a table are zeroed under a node that runs. Badger cannot even find the checksums of their blocks, and
 // leaves out the rest of the table. The node must end within a minute, and seal no backup meanwhile.
 func TestATableIsDamagedUnderItsNode(t *testing.T) {
+	patched.Require(t, badger.Patched())
 	for name, next := range map[string]func(*world){
 		"nothing": func(*world) {},
 		"a backup": func(w *world) {

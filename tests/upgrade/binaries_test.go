@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/tests/cluster"
 	"github.com/dsvault/dsv/tests/compat/release"
+	"github.com/dsvault/dsv/tests/programs"
 )
 
 // nextLevel builds the programs of this tree as if they understood one more level of records, and returns their
@@ -42,7 +42,7 @@ func nextLevel(t *testing.T) string {
 		if err != nil {
 			return err
 		}
-		return cluster.Build(t.Context(), bin, "-buildvcs=false", "-overlay", overlayFile)
+		return programs.Build(t.Context(), bin, "-buildvcs=false", "-overlay", overlayFile)
 	})
 	if err != nil {
 		t.Fatal(err)

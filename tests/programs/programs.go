@@ -1,0 +1,70 @@
+// Package programs builds dsvnode and dsvctl of the working tree for tests.
+//
+// All test processes share one build in the ignored folder .build/programs, so the programs are linked only when
+// their sources have changed.
+package programs
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+// Dir returns a folder with up-to-date builds of dsvnode and dsvctl. The caller must not write into it.
+var Dir = sync.OnceValues(func() (string, error) {
+	root, err := Root()
+	if err != nil {
+		return "", err
+	}
+	// A plain go test and make test build different programs, and may run at the same time.
+	settings := sha256.Sum256([]byte(os.Getenv("GOFLAGS") + "\n" + os.Getenv("CGO_ENABLED")))
+	dir := filepath.Join(root, ".build", "programs", fmt.Sprintf("%x", settings[:4]))
+	return dir, Locked(dir, func() error { return Build(context.Background(), dir) })
+})
+
+// Root returns the root folder of the working tree.
+var Root = sync.OnceValues(func() (string, error) {
+	out, err := exec.Command("go", "env", "GOMOD").Output()
+	if err != nil {
+		return "", fmt.Errorf("go env GOMOD: %w", err)
+	}
+	return filepath.Dir(strings.TrimSpace(string(out))), nil
+})
+
+// Build compiles the programs into a folder of the caller's, with further flags for go build.
+func Build(ctx context.Context, dir string, flags ...string) error {
+	root, err := Root()
+	if err != nil {
+		return err
+	}
+	args := slices.Concat([]string{"build"}, flags, []string{"-o", dir + string(filepath.Separator), "./cmd/..."})
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Dir = root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("go build: %w\n%s", err, out)
+	}
+	return nil
+}
+
+// Locked creates the folder dir if it is missing, and calls use while no other caller in any process has that folder.
+func Locked(dir string, use func() error) error {
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	lock, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return err
+	}
+	return use()
+}
