@@ -34,7 +34,8 @@ func (w sweep) String() string { return w.name + "/" + w.role + "/" + w.action }
 var (
 	hit = regexp.MustCompile(`(?m)^hit .*\n`)
 	// routine matches the loops that always run. What they write together changes with the timing, so they have new steps for a long time.
-	routine = regexp.MustCompile(` (replica/(apply|tick)\.go|repair/|store/sync\.go:\d+ /)`)
+	// Of upkeep.go only the loop that removes shards is routine: a change of the members is not.
+	routine = regexp.MustCompile(` (replica/(apply|tick)\.go|replica/decide\.go:\d+ replica/upkeep\.go|repair/|badger/sync\.go:\d+ /)`)
 )
 
 // play does the procedure on one new cluster after the other, until it comes to no new step but routine ones.
@@ -329,7 +330,8 @@ func (j *job) verdict() {
 	}
 	j.sign("log", "upgrade") // the directory still fits the cluster
 	j.must(filepath.WalkDir(j.Layout().Dir, func(path string, e fs.DirEntry, _ error) error {
-		// One of tls.key may stay until the next renewal, and one beside a file of --out for good (docs/THREATS.md).
+		// One of tls.key may stay until the next renewal, and one beside a file of --out for good
+		// (docs/design/threats-clients.md).
 		if name := e.Name(); hidden.MatchString(name) && !strings.HasPrefix(name, ".tls.key") {
 			return fmt.Errorf("%s is left: a hidden copy of a key", path)
 		}

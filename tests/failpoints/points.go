@@ -32,7 +32,7 @@ const (
 	restarted              // the node is killed and started
 )
 
-const hangUp = "if conn, _, err := c.w.(http.Hijacker).Hijack(); err == nil { _ = conn.Close() }"
+const hangUp = "if conn, _, err := c.W.(http.Hijacker).Hijack(); err == nil { _ = conn.Close() }"
 
 // coordinator has the points in the goroutine of a request. A panic there must not end the node.
 var coordinator = []point{
@@ -45,8 +45,8 @@ var coordinator = []point{
 	{"after-commit", gateway, written, "txn/attempt.go", "a.handed, a.waiting = true, err == nil", "@; if HIT { return replica.ErrLogSilent }"},
 	{"before-decision", gateway, written, "txn/attempt.go", "return a.settle(e)", "if HIT { continue }; @"},
 	{"after-decision", gateway, written, "coordinator/write.go", "res, err := c.cfg.Runner.Run(ctx, todo)", "@; if err == nil && HIT { err = fail.Err }"},
-	{"before-answer", gateway, written, "api/write.go", "return c.written(success, w)", "if HIT { " + hangUp + "; return nil }; @"},
-	{"after-answer", gateway, written, "api/write.go", "return c.json(status, w)", "defer func() { c.w.(http.Flusher).Flush(); if HIT { " + hangUp + " } }(); @"},
+	{"before-answer", gateway, written, "api/v1/write.go", "return c.written(success, w)", "if HIT { " + hangUp + "; return nil }; @"},
+	{"after-answer", gateway, written, "api/v1/write.go", "return c.json(status, w)", "defer func() { c.W.(http.Flusher).Flush(); if HIT { " + hangUp + " } }(); @"},
 	{"before-revoke", gateway, refused, "txn/outcome.go", "a.revoke()", "if !HIT { @ }"},
 	{"after-revoke", gateway, refused, "txn/outcome.go", "return Result{Tx: a.tx}, cause", "if HIT { cause = fail.Err }; @"},
 }
@@ -54,20 +54,20 @@ var coordinator = []point{
 // others has the points where a panic ends the node.
 var others = []point{
 	{"before-store", both, written, "replica/stage.go", "for _, row := range rows {", "if HIT { return fail.Err }; @"},
-	{"before-sync", both, written, "store/txn.go", "return t.s.sync(at)", "if fail.Stages(t.wrote) && HIT { return t.s.fail(fail.Err) }; @"},
+	{"before-sync", both, written, "store/badger/txn.go", "return t.s.sync(at)", "if fail.Stages(t.wrote) && HIT { return t.s.fail(fail.Err) }; @"},
 	{"before-signature", both, written, "replica/stage.go", "if err != nil || !durable {", "if durable && HIT { err = fail.Err }; @"},
-	{"after-signature", both, written, "replica/stage.go", "return r.signer.acknowledge(q.Digest), nil", "ack := r.signer.acknowledge(q.Digest); if HIT { return nil, fail.Err }; return ack, nil"},
-	{"before-unstage", both, refused, "replica/stage.go", "defer r.latch.lock(t)()", "if HIT { return nil }; @"},
+	{"after-signature", both, written, "replica/stage.go", "return s.signer.acknowledge(q.Digest), nil", "ack := s.signer.acknowledge(q.Digest); if HIT { return nil, fail.Err }; return ack, nil"},
+	{"before-unstage", both, refused, "replica/stage.go", "defer s.latch.lock(t)()", "if HIT { return nil }; @"},
 	{"before-apply", both, written, "replica/apply.go", "if err := commit(); err != nil {", "if len(out.events) > 0 && HIT { return nil, store.ErrExpired }; @"},
-	{"after-apply", both, written, "replica/apply.go", "r.publish(out)", "if len(out.events) > 0 && HIT { return fail.Err }; @"},
+	{"after-apply", both, written, "replica/apply.go", "a.publish(out)", "if len(out.events) > 0 && HIT { return fail.Err }; @"},
 	{"before-sweep", holder, orphaned, "replica/decide.go", "out.unstaged = late", "if HIT { return fail.Err }; @"},
-	{"after-sweep", holder, orphaned, "replica/decide.go", "return r.sweepSome(tx, late, out) })", "@; if err == nil && HIT { err = fail.Err }"},
+	{"after-sweep", holder, orphaned, "replica/decide.go", "return sweepSome(tx, late, out)\n\t\t})", "@; if err == nil && HIT { err = fail.Err }"},
 	{"before-clear", holder, destroyed, "replica/decide.go", "out.clearing = more", "if HIT { return fail.Err }; @"},
-	{"amid-clear", holder, destroyed, "replica/decide.go", "if err != nil {\n\t\t\tr.clearing.Store(true)", "if err == nil && r.clearing.Load() && HIT { err = fail.Err }; @"},
-	{"before-refill", holder, missed, "repair/remake.go", "if err := r.rep.Refill(", "if HIT { return left }; @"},
+	{"amid-clear", holder, destroyed, "replica/decide.go", "if err != nil {\n\t\t\ts.clearing.Store(true)", "if err == nil && s.clearing.Load() && HIT { err = fail.Err }; @"},
+	{"before-refill", holder, missed, "repair/remake.go", "if err := r.rep.Shards().StoreRepaired(", "if HIT { return left }; @"},
 	{"after-refill", holder, missed, "repair/remake.go", "return jobs\n\t}\n\treturn left", "return jobs\n\t}\n\tif HIT { return jobs }; return left"},
-	{"before-join", holder, restarted, "replica/join.go", "p.joinAt.Store(math.MaxInt64)", "if HIT { return }; @"},
-	{"after-join", holder, restarted, "replica/join.go", "p.joinAt.Store(at)", "if at > 0 && HIT { at = 0 }; @"},
+	{"before-join", holder, restarted, "replica/join.go", "joinAt.Store(math.MaxInt64)", "if HIT { return }; @"},
+	{"after-join", holder, restarted, "replica/join.go", "joinAt.Store(at)", "if at > 0 && HIT { at = 0 }; @"},
 }
 
 // stops has the points where "drop" is a store that fails. The node must end by itself then.
@@ -81,9 +81,9 @@ func edits() []overlay.Edit {
 		// A checkpoint whose writer has ended is given up sooner.
 		{File: "internal/replica/checkpoint.go", Old: "markAgain = 5 * time.Minute", New: "markAgain = 10 * time.Second"},
 		// Hundreds of nodes need less room.
-		{File: "internal/node/config.go", Old: "BallastBytes: 64 << 20", New: "BallastBytes: 1 << 20"},
+		{File: "internal/config/config.go", Old: "BallastBytes: 64 << 20", New: "BallastBytes: 1 << 20"},
 		// A node shows its newest digest, and not that of each 256th record.
-		{File: "internal/coordinator/status.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
+		{File: "internal/status/log.go", Old: "if p.DigestAt > 0 {", New: "if p.DigestAt, p.Digest = p.Head.Offset, p.Head.Digest; true {"},
 	}
 	for _, p := range slices.Concat(coordinator, others) {
 		code := strings.NewReplacer("@", p.anchor, "HIT", `fail.Hit("`+p.name+`")`).Replace(p.code)

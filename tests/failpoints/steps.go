@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/dsvault/dsv/tests/overlay"
@@ -31,7 +32,7 @@ func stepBefore(file, anchor, what string) overlay.Edit {
 
 var (
 	osCall   = regexp.MustCompile(`\bos\.((?:Rename|Remove|RemoveAll|Mkdir|MkdirAll)\()`)
-	fileCall = regexp.MustCompile(`([\w.]+\.(Sync|CloseAtomicallyReplace))\(\)`)
+	fileCall = regexp.MustCompile(`([\w.]+\.(Sync|CloseAtomicallyReplace))\(\)([^.])`) // A dot follows the getter Replica.Sync.
 	failCall = regexp.MustCompile(`[^.]\bfail\.[A-Z]\w*\(`)
 	clause   = regexp.MustCompile(`(?m)^package \w+$`)
 )
@@ -40,11 +41,12 @@ var (
 func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
 	changed, err := overlay.Apply(root, append(append(edits(), durable...), first...))
 	internal, err1 := filepath.Glob(filepath.Join(root, "internal/*/*.go"))
-	mains, err2 := filepath.Glob(filepath.Join(root, "cmd/*/*.go"))
-	if err := errors.Join(err, err1, err2); err != nil {
+	nested, err2 := filepath.Glob(filepath.Join(root, "internal/*/*/*.go"))
+	mains, err3 := filepath.Glob(filepath.Join(root, "cmd/*/*.go"))
+	if err := errors.Join(err, err1, err2, err3); err != nil {
 		return nil, err
 	}
-	for _, path := range append(internal, mains...) {
+	for _, path := range slices.Concat(internal, nested, mains) {
 		old, err1 := os.ReadFile(path)
 		file, err2 := filepath.Rel(root, path)
 		if err := errors.Join(err1, err2); err != nil {
@@ -57,7 +59,7 @@ func product(root string, first []overlay.Edit) (list []overlay.Edit, _ error) {
 		if osCall.MatchString(text) {
 			text = osCall.ReplaceAllString(text, "fail.$1") + "var _ os.File\n"
 		}
-		if text = fileCall.ReplaceAllString(text, `fail.Do("$2", $1)`); failCall.MatchString(text) {
+		if text = fileCall.ReplaceAllString(text, `fail.Do("$2", $1)$3`); failCall.MatchString(text) {
 			text = clause.ReplaceAllString(text, `$0; import "github.com/dsvault/dsv/tests/failpoints/fail"`)
 		}
 		if text != string(old) && !strings.HasSuffix(path, "_test.go") {

@@ -18,7 +18,7 @@ var Variants = []Variant{
 
 	// A holder acknowledges a shard that is not on its disk yet.
 	{Name: "ack-before-sync", Seed: 77, Exact: true, Edits: []Edit{
-		{"internal/replica/stage.go", "r.change(ctx, store.ReadWrite,", "Transact(ctx, r.cfg.Store, store.ReadWrite, noSync,"}}},
+		{"internal/replica/stage.go", "s.db.update(ctx, store.ReadWrite,", "s.db.transact(ctx, store.ReadWrite, noSync,"}}},
 	// Coordinator and log are both content with w-1 acknowledgements.
 	{Name: "commit-below-w", Seed: 1, Edits: []Edit{
 		{"internal/txn/runner.go", "need: r.rep.Quorum().W,", "need: r.rep.Quorum().W - 1,"},
@@ -54,7 +54,7 @@ var Variants = []Variant{
 	{Name: "position-apart-from-effect", Seed: 17, Exact: true, Edits: []Edit{
 		{"internal/replica/apply.go", "run := meta.NewRun(tx)", "via := &struct{ store.Txn }{tx}; run := meta.NewRun(via)"},
 		{"internal/replica/apply.go", "if err := run.Flush();", `if err = tx.CommitNoSync(); err != nil { return nil, err }
-			if via.Txn, err = r.cfg.Store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
+			if via.Txn, err = a.db.store.Begin(ctx, store.ReadWriteReserve); err != nil { return nil, err }
 			tx = via.Txn
 			if err := run.Flush();`}}},
 
@@ -109,8 +109,8 @@ var Variants = []Variant{
 		{"internal/txn/runner.go", "a.shards[i], op.Digests, op.PaddedSize =", `p.RequestId = fmt.Sprintf("%x", shard.Digest(o.Value.Reveal())); a.shards[i], op.Digests, op.PaddedSize =`}}},
 	// A row has its shard in the clear.
 	{Name: "shard-not-sealed", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/rows.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
-		{"internal/replica/rows.go", "return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)", "_, _ = gcm, aad; return append([]byte{}, row[1+saltSize:]...), nil"}}},
+		{"internal/replica/seal.go", "return gcm.Seal(row, zeroNonce[:], shard, aad)", "_, _ = gcm, aad; return append(row, shard...)"},
+		{"internal/replica/seal.go", "return gcm.Open(nil, zeroNonce[:], row[1+saltSize:], aad)", "_, _ = gcm, aad; return append([]byte{}, row[1+saltSize:]...), nil"}}},
 	// Two shares give a data key, whatever k is.
 	{Name: "two-shares-are-enough", Seed: 4, Exact: true, Edits: []Edit{
 		{"internal/shard/seal.go", "key[:], q.K, q.N)", "key[:], 2, q.N)"}}},
@@ -122,16 +122,16 @@ var Variants = []Variant{
 		{"internal/shard/helpers.go", "own.Set, own.Rank, rank)", "dsv.ShareSet{}, own.Rank, rank)"}}},
 	// The secret that two helpers share is wiped before it is used.
 	{Name: "masks-of-zeros", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/help.go", "return r.keys.Mask.ECDH(public)", "wiped, err := r.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
+		{"internal/replica/help.go", "return id.keys.Mask.ECDH(public)", "wiped, err := id.keys.Mask.ECDH(public); clear(wiped); return wiped, err"}}},
 	// A holder logs its shards, at the level that is usually off.
 	{Name: "shard-is-logged", Seed: 1, Exact: true, Edits: []Edit{
-		{"internal/replica/stage.go", "row := r.seal.seal(", `r.cfg.Logger.Debug("staged", "shard", q.Shards[i]); row := r.seal.seal(`}}},
+		{"internal/replica/stage.go", "row := s.seal.seal(", `s.logger.Debug("staged", "shard", q.Shards[i]); row := s.seal.seal(`}}},
 	// Holders can guess the 32 bytes of a transaction.
 	{Name: "few-random-bytes", Seed: 1, Exact: true, Edits: []Edit{
 		{"internal/txn/runner.go", "rand.Read(a.preimage)", "rand.Read(a.preimage[:4])"}}},
 	// What a holder was shown for a caller counts at all others, too.
 	{Name: "statement-counts-anywhere", Seed: 2, Exact: true, Edits: []Edit{
-		{"internal/auth/book.go", "[]byte(id), store[:])", "[]byte(id))"},
+		{"internal/auth/tokenset.go", "[]byte(id), store[:])", "[]byte(id))"},
 		{"internal/auth/signer.go", "[]byte(s.ID), store[:])", "[]byte(s.ID))"}}},
 	// Each record looks through all outcomes for old ones.
 	{Name: "record-reads-all-outcomes", Seed: 1, Exact: true, Edits: []Edit{

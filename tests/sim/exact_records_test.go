@@ -38,7 +38,7 @@ const compareEvery = 32
 // watchRecords must come before the first node starts. The function that it returns compares the last states, and looks for orphans.
 func (r *run) watchRecords() (end func()) {
 	w := &records{r, map[dsv.Position]*followed{}, map[dsv.Position][32]byte{}, map[dsv.TxID]int64{}, map[dsv.NodeID]bool{}}
-	replica.OnDropState = func() { w.skipped[thisNode()] = true }
+	state.OnDropSnapshot = func() { w.skipped[thisNode()] = true }
 	replica.OnTxn = func(tx store.Txn) store.Txn { return &counted{Txn: tx} }
 	replica.BeforeRecord, replica.AfterRecord = w.before, w.after
 	return func() {

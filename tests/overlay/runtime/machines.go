@@ -57,10 +57,11 @@ func ask(call, number, name, paths, results string) string {
 // disks are edits of the product. They let the simulation take part in each sync of a store, say that a disk is full,
 // and have Badger write tables, and so merge them, after a few rows.
 var disks = []overlay.Edit{
-	before("internal/disk/disk.go", "// ErrInUse says", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
+	before("internal/disk/disk.go", "func Lock(", "var Sync, Full, FlushAt = func(*os.File) error { return nil }, func() bool { return false }, int64(1 << 40)\n\n"),
 	edit("internal/disk/disk.go", "\tif LacksInodes(dir) {\n", "if LacksInodes(dir) || Full() {\n"),
-	edit("internal/store/badger/badger.go", "1)); full != nil {", "1)); false {"),                                                                                      // Close leaves Badger running on a full disk, and here no process ends
-	after(".build/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"), // so does a start that fails
+	// On a full disk Close leaves Badger running, and so does a start that fails. Here no process ends to stop it.
+	edit("internal/store/badger/badger.go", "if errFull != nil {", "if false {"),
+	after(".build/badger/db.go", "func (db *DB) cleanup() {\n", "defer db.allocPool.Release()\nif c := db.closers.cacheHealth; c != nil { c.Signal() }\n"),
 	edit(".build/badger/db.go", "if err != nil {\n\t\t\topt.Errorf(\"Received err", "if manifestFile != nil {\nopt.Errorf(\"Received err"),
 	after(".build/badger/util.go", "\tfileInfos, err := os.ReadDir(dir)\n", "for ; err != nil; fileInfos, err = os.ReadDir(dir) { time.Sleep(time.Second) }\n"), // it would end the process
 	edit("internal/store/badger/options.go", "o.fsync = fdatasync", "o.fsync = disk.Sync"),

@@ -41,9 +41,9 @@ func verifyAnew(pub *PublicKey, hash, sig []byte) bool {
 // lessWork are edits of the product.
 var lessWork = []overlay.Edit{
 	// Each node tries the keys of the people twice in five seconds.
-	before("internal/people/key.go", "// Key is what a person keeps.", "var goodKeys = map[string]bool{}\n\n"),
+	before("internal/people/key.go", "type Key struct {", "var goodKeys = map[string]bool{}\n\n"),
 	before("internal/people/key.go", "\t\tto, err := kem.NewPublicKey(p.Public)\n", "if goodKeys[string(p.Public)] { continue }\n"),
-	after("internal/people/key.go", "// some keys fail only here\n", "goodKeys[string(p.Public)] = err == nil\n"),
+	after("internal/people/key.go", "_, err = hpke.Seal(to, kdf, aead, nil, nil)", "; goodKeys[string(p.Public)] = err == nil"),
 
 	// Badger looks for work twenty times a second.
 	edit(".build/badger/levels.go", "time.NewTicker(50 * time.Millisecond)", "time.NewTicker(250 * time.Millisecond)"),
