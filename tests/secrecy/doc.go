@@ -1,6 +1,6 @@
 // Package secrecy tests what must never happen: a value, a token's secret or
 // anything that lets one test a guess of a value, outside TLS and sealed rows
-// (I13 and I14 of docs/PROTOCOL.md). It runs a cluster as real processes at the most
+// (I13 and I14 of docs/design/invariants.md). It runs a cluster as real processes at the most
 // talkative log level, stores secrets whose values and names hold random marks,
 // in every way that works and many that fail, and then looks for the marks, in
 // all encodings that accidents use, wherever a thief could: in every file of

@@ -122,7 +122,7 @@ func (r *run) flip(s *slot, rnd *rand.Rand) {
 	}
 }
 
-// setAside does for a node that has ended what docs/OPERATIONS.md says under "A damaged disk".
+// setAside does for a node that has ended what docs/runbooks/disk-damaged.md says.
 func (r *run) setAside(s *slot, why error) {
 	r.say("%s has ended: %v", s.id, why)
 	away, _, err := disk.Refusal("dsvnode: "+why.Error(), s.data)

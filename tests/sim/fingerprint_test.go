@@ -13,7 +13,7 @@ import (
 	"github.com/dsvault/dsv/tests/core"
 )
 
-// A key of the operator was replaced long ago. Then log.config is deleted, as log rebuild and OPERATIONS.md ask in some cases.
+// A key of the operator was replaced long ago. Then log.config is deleted, as log rebuild and its runbook ask in some cases.
 func TestTheFingerprintOutlastsLogConfig(t *testing.T) {
 	withTLS(t, func(w *world) {
 		var said strings.Builder

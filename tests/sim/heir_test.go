@@ -58,7 +58,7 @@ func heirOnAFalseLog(t *testing.T, gone bool) {
 }
 
 // A replacement is stopped, the new node fills its disk, and then owners die under writes: it has the k-th shard. The
-// operator does what "Empty disks" in docs/OPERATIONS.md says.
+// operator does what docs/runbooks/empty-disks.md says.
 func TestAnHeirThatIsNeededStays(t *testing.T) {
 	five := dsv.Quorum{N: 5, K: 3, W: 4}
 	for name, c := range map[string]heirCase{

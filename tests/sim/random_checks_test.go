@@ -17,7 +17,7 @@ import (
 	"github.com/dsvault/dsv/tests/history"
 )
 
-// The numbers in this file are those of docs/PROTOCOL.md.
+// The numbers in this file are those of docs/design/invariants.md.
 
 // These checks need the build of make sim. Each returns its last step.
 var watchRecords, watchSecrecy = watchNothing, watchNothing

@@ -144,7 +144,7 @@ func (r *run) ask(at *slot, q history.Request, m coordinator.Meta, limit time.Du
 		got.answer, got.operation = history.Maybe, e.Operation
 	case e.Kind == dsv.KindUnavailable, e.Kind == dsv.KindTooMany, e.Kind == dsv.KindDiskFull && (r.fullDisks > 0 || time.Since(r.fullAt) < limit+5*time.Second):
 		got.answer = history.Nothing
-	case r.enemy != nil && (e.Kind == dsv.KindDenied || e.Kind == dsv.KindUnauthenticated || e.Kind == dsv.KindDiskFull): // see docs/THREATS.md
+	case r.enemy != nil && (e.Kind == dsv.KindDenied || e.Kind == dsv.KindUnauthenticated || e.Kind == dsv.KindDiskFull): // see docs/design/threats-nodes.md
 		got.answer = history.Nothing
 	default:
 		if got.answer = history.Maybe; at.get() == n && r.ctx.Err() == nil { // else the process has ended under it

@@ -13,7 +13,7 @@ import (
 
 // replaceRunning starts a node on an empty directory while its old process goes on. That one does not read
 // the log any more, and neither does another node for a while, so both still believe in the old store.
-// With a liar beside them a read may be old (docs/THREATS.md).
+// With a liar beside them a read may be old (docs/design/threats-nodes.md).
 func (r *run) replaceRunning(rnd *rand.Rand) string {
 	old := r.running(rnd)
 	if !r.mayReplace(old) {

@@ -46,7 +46,7 @@ func TestRumoursArrive(t *testing.T) {
 }
 
 // gossip speaks for all members, five times a second, while faults come. It then ends, since it can keep a
-// new disk waiting (docs/THREATS.md).
+// new disk waiting (docs/design/threats-kafka.md).
 func (e *enemy) gossip() {
 	r, rnd := e.run, e.run.random(40)
 	key, err := identity.ReadKeyFile(r.lay.GossipKey())

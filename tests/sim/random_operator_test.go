@@ -184,7 +184,7 @@ func (w *world) anotherBroker() (old *commitlog.Broker) {
 	return old
 }
 
-// moveLog runs dsvctl log move. The old broker ends with the command. As OPERATIONS.md asks, nobody restarts a node meanwhile.
+// moveLog runs dsvctl log move. The old broker ends with the command. As docs/operate/move-kafka.md asks, nobody restarts a node meanwhile.
 func (r *run) moveLog(rnd *rand.Rand) string {
 	old := r.anotherBroker()
 	to := r.broker.Addrs()

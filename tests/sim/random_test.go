@@ -310,7 +310,7 @@ func (r *run) supervise() {
 
 // publish tells other goroutines which processes there are. Clients do not ask a hostile node: it
 // could tell them anything, and use their token. Nor do they ask processes that were replaced or are
-// being removed, while there are k of them: those can confirm an old state to each other (docs/THREATS.md).
+// being removed, while there are k of them: those can confirm an old state to each other (docs/design/threats-nodes.md).
 func (r *run) publish() {
 	all := slices.Concat(r.nodes, r.ghosts)
 	honest := slices.DeleteFunc(slices.Clone(all), r.enemy.is)

@@ -79,7 +79,7 @@ func TestAReplacedKeyBlocksNoLaterRebuild(t *testing.T) {
 				thief := replacedThief(w)
 				said := &hook{on: "has closed the log", f: func() { thief(1, false, level) }}
 				w.t.Log("first run:", w.rebuildLog(said, setup.Rebuilding{Close: true}))
-				// The thief does nothing more. THREATS.md: run it again with --close.
+				// The thief does nothing more. docs/design/threats-keys.md: run it again with --close.
 				var err error
 				for _, how := range []setup.Rebuilding{{Close: true}, {Close: true, Newest: true}} {
 					time.Sleep(time.Minute)

@@ -286,7 +286,7 @@ func (w *world) partition(i int, d time.Duration) {
 
 // checkQuiet waits until nothing is staged and no hole is left, then compares
 // the nodes and checks what must hold on each (I1, I3, I6 and I10 of
-// docs/PROTOCOL.md).
+// docs/design/invariants.md).
 func (w *world) checkQuiet() {
 	w.t.Helper()
 	w.eventually(5*time.Minute, func() error {

@@ -56,7 +56,7 @@ func (w *world) restartEnded() {
 	}
 }
 
-// Somebody deletes records of a new log that no node follows yet, or too few. The operator does what OPERATIONS.md says.
+// Somebody deletes records of a new log that no node follows yet, or too few. The operator does what docs/runbooks/log-lost.md says.
 func TestANewLogIsSpoiled(t *testing.T) {
 	for _, follow := range []int{0, 2} {
 		t.Run(fmt.Sprint(follow, " follow it"), func(t *testing.T) { withTLS(t, func(w *world) { spoiled(w, follow) }) })
