@@ -1,5 +1,5 @@
 // Command attacks attacks a cluster of real processes, once for each row of the table in
-// docs/THREATS.md: with what somebody has there, and nothing else. Each attack is first made
+// docs/design/attacks.md: with what somebody has there, and nothing else. Each attack is first made
 // with more, and has to succeed; only then does it count that it is refused without.
 //
 //	make attacks
@@ -63,7 +63,7 @@ func run(ctx context.Context) (err error) {
 
 // inDocs holds that there is a row here for each of the table.
 func inDocs() error {
-	text, err := os.ReadFile("docs/THREATS.md")
+	text, err := os.ReadFile("docs/design/attacks.md")
 	if err != nil {
 		return fmt.Errorf("run this from the top of the repository: %w", err)
 	}
@@ -75,7 +75,7 @@ func inDocs() error {
 			continue
 		}
 		if !slices.ContainsFunc(rows, func(r row) bool { return r.has == has }) {
-			return fmt.Errorf("nothing attacks with what this row of docs/THREATS.md says: %s", has)
+			return fmt.Errorf("nothing attacks with what this row of docs/design/attacks.md says: %s", has)
 		}
 	}
 	return nil

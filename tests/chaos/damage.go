@@ -137,7 +137,7 @@ func putBack(rnd *rand.Rand, old, dir, files string) (string, error) {
 }
 
 // startDamaged starts nodes with damaged files. Each one becomes whole, or ends and says what to move
-// away. Then this does what docs/OPERATIONS.md says under "A damaged disk". No node may end twice.
+// away. Then this does what docs/runbooks/disk-damaged.md says. No node may end twice.
 func (r *run) startDamaged(ctx context.Context, list []int) error {
 	before := map[int]int{}
 	if err := each(list, func(i int) error { before[i] = len(r.said(i)); return r.c.Node(i).Start() }); err != nil {

@@ -56,7 +56,7 @@ const diedFull = "nodes that died of a full disk"
 var noRoomForTable = regexp.MustCompile(`unexpected fault address .*\nfatal error: fault\n\[signal SIGBUS(?:.*\n){1,16}.*table\.CreateTable.*\n(?:\n|[^{\n].*\n)*`)
 
 // fillDisks takes all room at once. A node that is writing a table just then dies, as "A full disk" in
-// docs/OPERATIONS.md says. It is counted and started again.
+// docs/runbooks/disk-full.md says. It is counted and started again.
 func (r *run) fillDisks(ctx context.Context, f fault) error {
 	return during(ctx, f, func(i int) error { return r.volumes[i].Fill(ctx) }, func(i int) error {
 		if err := r.volumes[i].Free(); err != nil || r.c.Node(i).Running() {

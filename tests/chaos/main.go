@@ -1,5 +1,5 @@
 // Command chaos runs a cluster of real processes under load, breaks it at random, and then holds it
-// to every answer that it gave. tests/README.md tells what is broken and what is checked.
+// to every answer that it gave. README.md in this directory tells what is broken and what is checked.
 //
 //	make chaos RUNS=3     kills, pauses, a bad network, a bad log, damaged files
 //	make damage FLIPS=20  damaged files alone, also on two nodes at once

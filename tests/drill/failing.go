@@ -35,7 +35,7 @@ func (d *drill) failing() {
 				wasReady = asked
 			}
 			out, _ := d.c.Ctl(ctx, "status", "--addr", d.c.Endpoint(1)).Output()
-			if ready != nil && bytes.Contains(out, []byte("n1 does not answer")) { // see "A damaged disk" in docs/OPERATIONS.md
+			if ready != nil && bytes.Contains(out, []byte("n1 does not answer")) { // see docs/runbooks/disk-damaged.md
 				d.Note("not this time: the whole process stands still")
 			} else if !strings.Contains(fmt.Sprint(ready), "the disk of n1 hangs") || !bytes.Contains(out, []byte("n1 takes no writes")) {
 				return fmt.Errorf("/readyz says %v, and dsvctl status\n%s", ready, out)
@@ -61,7 +61,7 @@ func (d *drill) failing() {
 			case <-time.After(time.Second):
 				return errors.New("n1 goes on")
 			}
-			if said := strings.TrimSpace(d.c.Node(0).Output()); !strings.Contains(said[strings.LastIndex(said, "\ndsvnode: ")+1:], `"A damaged disk"`) {
+			if said := strings.TrimSpace(d.c.Node(0).Output()); !strings.Contains(said[strings.LastIndex(said, "\ndsvnode: ")+1:], "docs/runbooks/disk-damaged.md") {
 				return errors.New("its last line does not say what to do")
 			}
 			return nil

@@ -19,7 +19,7 @@ import (
 	"github.com/dsvault/dsv/internal/auth"
 )
 
-// These two drills print figures for docs/PERFORMANCE.md. They need a quiet machine, so CI plays neither.
+// These two drills print figures for docs/design/performance.md. They need a quiet machine, so CI plays neither.
 
 // refill: a node starts with an empty disk, while a program reads.
 func (d *drill) refill() {
