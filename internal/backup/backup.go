@@ -184,8 +184,9 @@ func Verify(ctx context.Context, file, fingerprint string) (b setup.Backup, err 
 	}
 	err = read(ctx, file, func(r *recovery.Reader) error {
 		if !r.Proves(strings.ToLower(fingerprint)) {
-			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, the backup is of another cluster, or forged, or from before a key of the operator was replaced. "+
-				"An earlier fingerprint fits such an old one, but also what that key has forged")
+			return dsv.Invalid(file, "does not fit the fingerprint, which has 64 of 0-9 and a-f. If that is typed right, "+
+				"the backup is of another cluster, forged, or older than an operator key: "+
+				"see docs/runbooks/restore-refused.md")
 		}
 		b = setup.Backup{File: file, Header: r.Header}
 		b.SHA256, err = copyWhole(io.Discard, r)

@@ -233,5 +233,6 @@ func (l Login) mechanism() sasl.Mechanism {
 
 // notAllowed is the error for rights that no ACL gives, each with its topic.
 func notAllowed(rights ...string) error {
-	return fmt.Errorf("%w: no ACL allows %s; docs/OPERATIONS.md lists what DSV needs, also on the topics of later logs, whose names end in a number", ErrRefused, strings.Join(rights, ", nor "))
+	return fmt.Errorf("%w: no ACL allows %s; docs/install/kafka.md lists what DSV needs, "+
+		"also on the topics of later logs, whose names end in a number", ErrRefused, strings.Join(rights, ", nor "))
 }

@@ -9,7 +9,7 @@
 //
 // # Time
 //
-// All times are microseconds. docs/PROTOCOL.md tells how records move the two clocks, T and E.
+// All times are microseconds. docs/design/protocol.md tells how records move the two clocks, T and E.
 // E is never faster than real time, unless the broker's clock jumps ahead, and
 // slower while records come less often than every 5 s. Outcomes are kept for 24 h
 // of E, which is at least 24 hours for a client that repeats a request under its
@@ -42,7 +42,7 @@
 //
 // # How a COMMIT is decided
 //
-// docs/PROTOCOL.md tells when it is void; then it leaves no row. Otherwise it is final: the
+// docs/design/protocol.md tells when it is void; then it leaves no row. Otherwise it is final: the
 // transaction commits or is rejected. These are checked in turn:
 //
 //  1. Its idempotency key has no kept outcome, which a refusal is too, but for CodeOvertaken. If it has, the code is CodeDuplicate,

@@ -13,7 +13,7 @@ func broken(format string, args ...any) error {
 }
 
 // AssertInvariants reads a whole partition. The numbers are those of
-// docs/PROTOCOL.md. It returns ErrBroken unless
+// docs/design/invariants.md. It returns ErrBroken unless
 //
 //   - the versions of each secret are 1 to m (I3),
 //   - intervals are ordered, disjoint and fit the secret's row (I10),

@@ -55,7 +55,10 @@ func (c Config) Appoint(old, only dsv.NodeID) (next Config, heirs map[dsv.NodeID
 				return next.Rank(dsv.Partition(p), m) >= 0 || only != "" && m != only
 			})
 			if len(free) == 0 {
-				return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf("nobody can take the place of %s: each secret has %d shards, every one at another member. Use dsvctl member replace with a node that has no place and is taking none, or add a member first", old, c.Q.N))
+				return c, nil, dsv.E(dsv.KindInvalid, dsv.CodeInvalid, fmt.Sprintf(
+					"nobody can take the place of %s: each secret needs %d holders. Add a member first, "+
+						"or use dsvctl member replace with a node that holds nothing: see docs/runbooks/member-change-stuck.md",
+					old, c.Q.N))
 			}
 			heir := slices.MinFunc(free, func(a, b dsv.NodeID) int { return cmp.Or(load[a]-load[b], cmp.Compare(a, b)) })
 			next.Next[p][rank] = heir

@@ -19,7 +19,7 @@ var seeds = flag.Uint64("seeds", 40, "random logs to run through machine and twi
 
 // TestMachineAgainstItsTwin runs random logs through the machine and the twin:
 // same verdicts at every record, same answers to every lookup, invariants after
-// every record (I2, I3 and I10 of docs/PROTOCOL.md, and the digest), and the same
+// every record (I2, I3 and I10 of docs/design/invariants.md, and the digest), and the same
 // rows however the records are split over transactions (I1). A log that fails is
 // cut down first.
 func TestMachineAgainstItsTwin(t *testing.T) {

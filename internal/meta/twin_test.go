@@ -10,7 +10,7 @@ import (
 	"github.com/dsvault/dsv/internal/meta/metapb"
 )
 
-// twin decides as the machine must (docs/PROTOCOL.md, doc.go), with maps and
+// twin decides as the machine must (docs/design/protocol.md, doc.go), with maps and
 // slices and no thought of cost: nothing is ever forgotten, everything is
 // searched. It shares no code with the machine but names, PartitionOf and
 // Config.Holders.

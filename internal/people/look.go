@@ -121,7 +121,9 @@ func (c *Cluster) TLS(node dsv.NodeID, protocol string) (*tls.Config, error) {
 		InsecureSkipVerify: true, // no host name: VerifyConnection checks the chain and the ID
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			if err := identity.VerifyChain(roots, cs.PeerCertificates, x509.ExtKeyUsageServerAuth, identity.Grace); err != nil {
-				return fmt.Errorf("its certificate is of another authority, so a node of another cluster may run at that address. If this cluster has a new authority, a person must add --cluster FILE with people/cluster.yaml of its directory: %w", err)
+				return fmt.Errorf("its certificate is of another authority, so it may be a node of another cluster. "+
+					"After a change of the authority, add --cluster FILE with the new people/cluster.yaml "+
+					"(docs/runbooks/power-cut.md): %w", err)
 			}
 			id, err := identity.PeerID(&cs)
 			if err == nil && (id.Cluster != c.Name || id.Role != identity.RoleNode || id.NodeID() != node) {

@@ -86,7 +86,7 @@ func TestAnUnreadStateHidesNoHole(t *testing.T) {
 				n.Restored, n.source = true, shy{n.source.(*recovery.Source), &left}
 			}
 			a.said.Reset()
-			_, _, err := a.tool.commonStates(t.Context(), nodes, false)
+			_, _, err := a.tool.backupSnapshots(t.Context(), nodes, false)
 			if err == nil && !strings.Contains(a.said.String(), "shards") {
 				t.Errorf("%d broken connections; it says:\n%s", refuse, a.said)
 			}
@@ -142,7 +142,7 @@ func TestARestoreCountsNoDamagedShard(t *testing.T) {
 		for _, n := range nodes {
 			n.Restored = true
 		}
-		_, _, err = a.tool.commonStates(t.Context(), nodes, false)
+		_, _, err = a.tool.backupSnapshots(t.Context(), nodes, false)
 		if a.Must(err); !strings.Contains(a.said.String(), "a version of app:K") {
 			t.Errorf("it says:\n%s", a.said)
 		}

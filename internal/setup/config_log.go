@@ -86,14 +86,14 @@ func (r *Runner) maySign(ctx context.Context, now meta.Config, key ed25519.Priva
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second) // a stolen node must not delay its own removal
 	defer cancel()
 	nodes, err := r.nodes(key)
-	look(ctx, nodes, 0, (*recovery.Node).Report)
-	if later := those(nodes, func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
+	askOnce(ctx, nodes, 0, (*recovery.Node).Report)
+	if later := filter(nodes, func(n *reported) bool { return n.Generation > now.Generation }); len(later) >= now.Q.K {
 		return conflict("the log", "is an old one, so nothing was done: "+ids(later)+" follow a newer one. Use the copy of this directory that has made it, or correct log.brokers in "+r.lay.Topology())
-	} else if later = those(nodes, func(n *reported) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
+	} else if later = filter(nodes, func(n *reported) bool { return n.Epoch > now.Epoch }); len(later) >= now.Q.K {
 		return conflict("the log", "lacks a change that "+ids(later)+" have read, so nothing was done. If another command has changed the cluster just now, run this again. Else Kafka has lost it: run dsvctl log rebuild --close first")
 	} else if !now.HasOperator(key) {
 		return dsv.Invalid("--with", "is not a key of the operator that is in force")
-	} else if later = those(nodes, func(n *reported) bool { return errors.Is(n.err, recovery.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
+	} else if later = filter(nodes, func(n *reported) bool { return errors.Is(n.err, recovery.ErrKey) }); len(later) >= now.Q.K { // Kafka may have lost its replacement
 		return dsv.Invalid("--with", "does not count for "+ids(later)+", so nothing was done: use the key that has replaced it, or the other key of the operator")
 	}
 	return err
@@ -114,12 +114,13 @@ func (l *configLog) read(ctx context.Context) error {
 	case found.config.Closed:
 		err = conflict("the log", "is closed, so nothing was done: first run the dsvctl log rebuild or log move again that has closed it. If another copy of this directory has moved the log, use that copy")
 	case stored != "" && !slices.Contains(meta.Fingerprints(found.configs), stored):
-		err = conflict("the log", "lacks the replacement of a key that the fingerprint in "+l.r.lay.Topology()+" stands for, so nothing was done. Kafka has lost it, or the thief of that key has written this log: "+
-			"run dsvctl log rebuild --close. Only if you have given that replacement up, delete the line there, and replace the key again")
+		err = conflict("the log", "lacks the replacement of a key that the fingerprint in "+l.r.lay.Topology()+
+			" stands for, so nothing was done. Run dsvctl log rebuild --close: see docs/runbooks/config-change-refused.md")
 	case bytes.Equal(found.claim.GetValue(), known.Sum[:]) && found.config.Epoch+1 == known.Epoch && continues(chain, found.configs): // the command that sends it has not come so far yet
 	case !continues(found.configs, chain):
-		err = conflict("the log", fmt.Sprintf("lacks the CONFIG of epoch %d that %s names, so nothing was done. Kafka has lost it, or a command that closes the log was interrupted: "+
-			"run dsvctl log rebuild --close first, once no stranger can write to Kafka. If another copy of this directory has done that, use that copy", known.Epoch, l.r.lay.known()))
+		err = conflict("the log", fmt.Sprintf("lacks the CONFIG of epoch %d that %s names, so nothing was done. "+
+			"Keep strangers from Kafka and run dsvctl log rebuild --close: see docs/runbooks/config-change-refused.md",
+			known.Epoch, l.r.lay.known()))
 	case found.config.Epoch > l.w.known.Epoch:
 		l.w.known, err = found.config, l.r.remember(found.configs)
 	}
@@ -163,8 +164,9 @@ func (l *configLog) enforce(ctx context.Context, next meta.Config, key ed25519.P
 	}
 	if l.found.config.Sum == before.Sum {
 		if first := l.found.claim; !bytes.Equal(first.GetValue(), claim.Value) {
-			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. If that one was interrupted, run it again first, with the same key; "+
-				"if you cannot, or that does not help, run dsvctl log rebuild --close", first.GetId()))
+			return conflict("the log", fmt.Sprintf("%q has begun to change the cluster, so this command did nothing. "+
+				"If it was interrupted, run it again, or else dsvctl log rebuild --close: "+
+				"see docs/runbooks/config-change-refused.md", first.GetId()))
 		}
 		if err := l.r.remember(append(slices.Clip(l.found.configs), pb)); err != nil {
 			return err
@@ -218,8 +220,9 @@ func (l *configLog) agree(ctx context.Context) error {
 		next, void := meta.Accept(before, m.GetConfig())
 		counts := void == meta.VoidTooOld || void == "" && int64(next.Generation) == rec.Offset/dsv.LogPlaces
 		if counts && next.Sum != l.found.config.Sum {
-			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: somebody has used a key of the operator there before it was replaced. "+
-				"Cut that person off from Kafka, and make the cluster again from backups that are older than that", rec.Partition))
+			return true, conflict("the log", fmt.Sprintf("partition %d has another CONFIG than the control topic: "+
+				"somebody has used a key of the operator there before it was replaced. "+
+				"Cut them off from Kafka: see docs/runbooks/operator-key-stolen.md", rec.Partition))
 		}
 		return counts, nil
 	})
@@ -268,7 +271,7 @@ func (r *Runner) checkLevels(ctx context.Context, key []byte, members []dsv.Node
 	if err != nil {
 		return err
 	}
-	look(ctx, nodes, 0, (*recovery.Node).Report)
+	askOnce(ctx, nodes, 0, (*recovery.Node).Report)
 	var lack []string
 	for _, m := range members {
 		i := slices.IndexFunc(nodes, func(n *reported) bool { return n.ID == m })

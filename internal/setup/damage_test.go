@@ -44,18 +44,18 @@ func eachPiece(n *core.Node, each func(*metapb.State) error) {
 }
 
 // closeCore closes the log, and returns the tool and what it says.
-func closeCore(c *core.Cluster) (*Runner, *strings.Builder) {
-	configs, _, err := toolOf(c.Config().ClusterID).closedChain(reportsOf(c), c.Operator)
+func closeCore(c *core.Cluster) (*rebuild, *strings.Builder) {
+	configs, _, err := rebuildIn(toolOf(c.Config().ClusterID)).closedChain(reportsOf(c), c.Operator)
 	c.Must(err)
 	for _, p := range []dsv.Partition{0, commitlog.Control} {
 		c.Append(p, &metapb.Record{Body: &metapb.Record_Config{Config: configs[len(configs)-1]}})
 	}
 	time.Sleep(20 * time.Second)
 	out := new(strings.Builder)
-	r := &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-	r.t.Cluster.ID = c.Config().ClusterID
+	r := &rebuild{dir: &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+	r.dir.t.Cluster.ID = c.Config().ClusterID
 	for _, n := range c.Nodes {
-		r.t.Nodes = append(r.t.Nodes, Node{ID: n.ID})
+		r.dir.t.Nodes = append(r.dir.t.Nodes, Node{ID: n.ID})
 	}
 	return r, out
 }
@@ -84,7 +84,7 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		r, out := closeCore(c)
-		_, _, _, err = r.states(t.Context(), reportsOf(c), false)
+		_, _, _, err = r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		c.Must(err)
 		if text := out.String(); strings.Contains(text, "nothing is lost") || !strings.Contains(text, "may be lost") || !strings.Contains(text, "that n1, n2 has applied") {
 			t.Errorf("it says:\n%s", out)
@@ -92,7 +92,7 @@ func TestRebuildNamesWhatTheLogLost(t *testing.T) {
 		out.Reset()
 		nodes := reportsOf(c)
 		nodes[0].err, nodes[1].err = recovery.ErrNotOpen, recovery.ErrNotOpen
-		if _, _, _, err := r.states(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
+		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "n1, n2 may know more") {
 			t.Errorf("with these two silent it says %v:\n%s", err, out)
 		}
 		var diff meta.Diff
@@ -116,7 +116,7 @@ func TestConfigBesideDamagedControl(t *testing.T) {
 		c.Enforce(c.Config().Add("n6", make([]byte, 32)), commitlog.Control, 0)
 		time.Sleep(5 * time.Second)
 		r, _ := closeCore(c)
-		if _, _, _, err := r.states(t.Context(), reportsOf(c), true); err != nil {
+		if _, _, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), true); err != nil {
 			t.Errorf("rebuild --close --newest: %v", err)
 		}
 		configs, now, _ := r.closedChain(reportsOf(c), c.Operator)
@@ -160,7 +160,7 @@ func TestOutvotedNodesDoNotWin(t *testing.T) {
 		_, err = c.Nodes[0].Coord.Get(t.Context(), c.Nodes[0].Session(), k, dsv.ReadOptions{})
 		c.Must(err)
 		r, out := closeCore(c)
-		_, from, _, err := r.states(t.Context(), reportsOf(c), true)
+		_, from, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), true)
 		c.Must(err)
 		if _, ok := c.Newest(int(from[0][0].ID[1]-'1'), k); !ok {
 			t.Errorf("the state of %s is taken, without K; it says: %s", ids(from[0]), out)
@@ -183,7 +183,7 @@ func TestRevocationBesideLoss(t *testing.T) {
 		_, _, err := n.Rep.PutSetting(t.Context(), c.Signed(auth.Revocation(id)).GetSetting())
 		c.Hear(10)
 		r, out := closeCore(c)
-		_, from, _, err2 := r.states(t.Context(), reportsOf(c), false)
+		_, from, _, err2 := r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		c.Must(err2)
 		if err == nil && c.Nodes[int(from[1][0].ID[1]-'1')].Rep.Tokens().Has(id) {
 			t.Errorf("the settings of %s are taken, with the token; it says: %s", ids(from[1]), out)
@@ -226,18 +226,20 @@ func TestRestartNoticesDamagedSettings(t *testing.T) {
 // Of four backups one is old, and a node with a new one is late. The old one must not decide unasked.
 func TestRestoreWaitsForAllBackups(t *testing.T) {
 	top, first, _ := signedConfigs(t)
-	r := &Runner{out: io.Discard, lay: Layout{t.TempDir()}, restoring: true, trust: []string{"n1", "n2", "n3"},
-		t: Topology{Cluster: top.Cluster, Nodes: []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
-	noFault(t, os.WriteFile(r.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
+	r := &rebuild{dir: &Runner{out: io.Discard, lay: Layout{t.TempDir()},
+		t: Topology{Cluster: top.Cluster, Nodes: []Node{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}}
+	r.restoring = true
+	r.trust = []string{"n1", "n2", "n3"}
+	noFault(t, os.WriteFile(r.dir.lay.restored(), []byte("n1\nn2\nn3\n"), 0o600))
 	said := func(id dsv.NodeID, next int64) *reported {
 		return &reported{source: blank{}, Node: recovery.Node{ID: id}, Report: recovery.Report{Restored: true, Places: []meta.Place{{Next: next, Sum: blankSum}, {Next: 1}}, Configs: [][]byte{first}}}
 	}
 	for _, late := range []error{recovery.ErrNotOpen, recovery.ErrNew} {
 		nodes := []*reported{said("n1", 5), said("n2", 9), {Node: recovery.Node{ID: "n3"}, err: late}}
-		if _, _, _, err := r.states(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
+		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); err == nil || !strings.Contains(err.Error(), "n3 has not told") {
 			t.Errorf("%v: %v", late, err)
 		}
-		if places, _, _, err := r.states(t.Context(), nodes, true); err != nil || places[0].Next != 5 {
+		if places, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || places[0].Next != 5 {
 			t.Errorf("%v, with --newest: %v, %v", late, places, err)
 		}
 	}

@@ -2,7 +2,7 @@
 // keys and configuration files of all processes into one directory, and then the first records
 // into the log. Open is for the commands that work in that directory later.
 //
-// docs/OPERATIONS.md says which file belongs on which machine, and Layout has their paths. Folders
+// docs/reference/files.md says which file belongs on which machine, and Layout has their paths. Folders
 // have mode 0700. Paths inside dsv.yaml are relative, so a folder can be copied to its machine as it is.
 // These files are the directory's own memory:
 //

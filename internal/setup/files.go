@@ -139,7 +139,7 @@ func (r *Runner) node(n Node) error {
 	}
 	var c config.Config // without defaults, so that the file has only what the topology says
 	r.t.configure(&c, n)
-	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/OPERATIONS.md.\n"
+	head := "# Node " + string(n.ID) + " of " + r.t.Cluster.Name + ". Every key is explained in docs/reference/configuration.md.\n"
 	return r.writeYAML(path, head, c)
 }
 
@@ -237,7 +237,7 @@ func (r *Runner) tellMachines() {
 		keepers[strings.ToLower(hostOf(k.Addr))]++
 	}
 	if r.t.Log.Kafka.CA == "" {
-		fmt.Fprintf(w, "  the brokers\t%s\tdocs/OPERATIONS.md says what for\t\n", r.lay.Broker())
+		fmt.Fprintf(w, "  the brokers\t%s\tdocs/reference/files.md says what for\t\n", r.lay.Broker())
 	}
 	_ = w.Flush()
 	for _, host := range slices.Sorted(maps.Keys(nodes)) {

@@ -32,8 +32,8 @@ func newApart(t *testing.T) *apart { return newApartWith(t, core.Options{}) }
 
 func newApartWith(t *testing.T, opt core.Options) *apart {
 	a := &apart{Cluster: core.New(t, opt), said: new(strings.Builder)}
-	a.tool = &Runner{out: a.said, lay: Layout{t.TempDir()}, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-	a.tool.t.Cluster.ID = a.Config().ClusterID
+	a.tool = &rebuild{dir: &Runner{out: a.said, lay: Layout{t.TempDir()}, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+	a.tool.dir.t.Cluster.ID = a.Config().ClusterID
 	return a
 }
 

@@ -30,6 +30,9 @@ func commandIn(t *testing.T, l Layout, out io.Writer) *Runner {
 	return &Runner{Options: Options{Dir: l.Dir}, lay: l, t: stored(t, l), out: out}
 }
 
+// rebuildIn returns a plain rebuild in the directory of r.
+func rebuildIn(r *Runner) *rebuild { return &rebuild{dir: r} }
+
 // interrupt does enforce up to and including remember: the append of the CONFIG fails.
 func interrupt(t *testing.T, l Layout, command string, change func(*Runner, meta.Config) meta.Config) {
 	r := commandIn(t, l, io.Discard)
@@ -65,7 +68,7 @@ func makeAnew(t *testing.T, l Layout) {
 	cfg, err := old.w.logConfig(ctx)
 	noFault(t, err)
 	var n newLog
-	n.configs, n.now, err = r.closedChain(nodeOfTheFirstDay(r), key)
+	n.configs, n.now, err = rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key)
 	noFault(t, err)
 	noFault(t, n.begin(ctx, cfg, key))
 	defer n.Close()
@@ -124,11 +127,11 @@ func TestANewLogRemovesNobodyUnasked(t *testing.T) {
 	r := commandIn(t, l, io.Discard)
 	key, err := OperatorKey(l.OperatorKey(1))
 	noFault(t, err)
-	if _, _, err := r.closedChain(nodeOfTheFirstDay(r), key); dsv.KindOf(err) != dsv.KindConflict {
+	if _, _, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("got %v", err)
 	}
 	noFault(t, os.Remove(l.known()))
-	if _, now, err := r.closedChain(nodeOfTheFirstDay(r), key); err != nil || now.Removed != nil {
+	if _, now, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key); err != nil || now.Removed != nil {
 		t.Errorf("once the change is given up: %v are removed, %v", now.Removed, err)
 	}
 }
@@ -138,7 +141,7 @@ func TestInitOnAnEmptiedLaterLog(t *testing.T) {
 	do(t, Options{Dir: l.Dir})
 	makeAnew(t, l)
 	noFault(t, replaceMember(t.Context(), l.Dir, "n3", l.OperatorKey(1), io.Discard))
-	noFault(t, errors.Join(b.Fake().DeleteTopic("prod.log"), b.Fake().DeleteTopic("prod.control"))) // as OPERATIONS.md says
+	noFault(t, errors.Join(b.Fake().DeleteTopic("prod.log"), b.Fake().DeleteTopic("prod.control"))) // as docs/runbooks/log-rebuild-refused.md says
 	noFault(t, errors.Join(faults.Recreate(b, "prod.log.1"), faults.Recreate(b, "prod.control.1")))
 	var out strings.Builder
 	if err := Run(t.Context(), Options{Dir: l.Dir}, &out); dsv.KindOf(err) != dsv.KindConflict {
@@ -153,7 +156,7 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 	r := commandIn(t, l, io.Discard)
 	key, err := OperatorKey(l.OperatorKey(1))
 	noFault(t, err)
-	all, closed, err := r.closedChain(nodeOfTheFirstDay(r), key)
+	all, closed, err := rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key)
 	noFault(t, err)
 	next := closed
 	next.Generation, next.Places = 1, slices.Repeat([]meta.Place{{Next: 1}}, next.Partitions+1)
@@ -167,7 +170,7 @@ func TestOneNodeBringsNoLog(t *testing.T) {
 				nodes[i].Configs = later
 			}
 		}
-		return r.sameLog(nodes) == nil
+		return rebuildIn(r).checkSameLog(nodes) == nil
 	}
 	if goesOn(2, 1) || goesOn(1, 2) || !goesOn(2, 3) || !goesOn(0, 1) || !goesOn(0, 0) {
 		t.Errorf("it goes on with 1 of 3: %v, 2 of 3: %v, 3 of 5: %v, 1 of 1: %v", goesOn(2, 1), goesOn(1, 2), goesOn(2, 3), goesOn(0, 1))
@@ -193,7 +196,7 @@ func TestANumberIsTakenOnce(t *testing.T) {
 	cfg, err := old.w.logConfig(ctx)
 	noFault(t, err)
 	next := newLog{now: old.found.config}
-	next.used, err = r.used()
+	next.used, err = rebuildIn(r).usedGeneration()
 	noFault(t, errors.Join(err, next.begin(ctx, cfg, key)))
 	defer next.Close()
 	if next.cfg.Generation != 2 {
@@ -219,7 +222,7 @@ func TestAChangeThatWasGivenUpInANewLog(t *testing.T) {
 	noFault(t, err)
 	for _, into := range [][]dsv.Partition{{0}, {commitlog.Control}, nil} {
 		var n newLog
-		n.configs, n.now, err = r.closedChain(nodeOfTheFirstDay(r), key)
+		n.configs, n.now, err = rebuildIn(r).closedChain(nodeOfTheFirstDay(r), key)
 		noFault(t, err)
 		noFault(t, n.begin(ctx, cfg, key))
 		noFault(t, appendConfig(ctx, n.Log, givenUp, into...))

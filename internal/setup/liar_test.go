@@ -30,8 +30,8 @@ func TestLiarSaysRestored(t *testing.T) {
 	dead := &reported{err: recovery.ErrNotOpen}
 	for _, lie := range []bool{false, true} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-		_, from, _, err := r.states(t.Context(), []*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
+		r := &rebuild{dir: &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+		_, from, _, err := r.chooseSnapshots(t.Context(), []*reported{said("n1", 900, 0, false), said("n2", 900, 0, false), dead, dead, said("n5", 1, 6, lie)}, false)
 		if err == nil {
 			t.Errorf("restored=%v, no --newest: secrets of %s, settings of %s\n%s", lie, ids(from[0]), ids(from[1]), out)
 		}
@@ -60,8 +60,8 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 		c.Must(tx.Put([]byte("rq"), a[:]))
 		c.Must(tx.Commit())
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-		r.t.Cluster.ID = id
+		r := &rebuild{dir: &Runner{out: out, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+		r.dir.t.Cluster.ID = id
 		var nodes []*reported
 		for _, n := range c.Nodes {
 			s := recovery.Source{Store: n.Store, ClusterID: id, Partitions: 1, Host: core.Follows(false)}
@@ -69,7 +69,7 @@ func TestLiarFoundsAnAdministrator(t *testing.T) {
 			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: rep, err: err, source: &s})
 		}
 		nodes[2].err, nodes[3].err, nodes[4].Restored, r.restoring = recovery.ErrNotOpen, recovery.ErrNotOpen, true, true
-		places, from, _, err := r.states(t.Context(), nodes, false)
+		places, from, _, err := r.chooseSnapshots(t.Context(), nodes, false)
 		c.Must(err)
 		// The steps of rebuild, without TLS.
 		var l newLog

@@ -316,7 +316,9 @@ func logError(what string, err error) error {
 	case errors.Is(err, recovery.ErrOther):
 		return conflict(what, recovery.ErrOther.Error())
 	case wrong:
-		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err, Detail: "the topics are not as they must be; in the newest copy of this directory, dsvctl init corrects the settings of those that the nodes follow, and nothing else. If those named here were made in advance and are empty, have them corrected or deleted"}
+		return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeExists, Path: what, Err: err,
+			Detail: "the topics are not as they must be: dsvctl init corrects those that the nodes follow. " +
+				"Have empty ones that were made in advance corrected or deleted: see docs/runbooks/topics-changed.md"}
 	}
 	return &dsv.Error{Kind: dsv.KindUnavailable, Code: dsv.CodeLogUnavailable, Path: what, Err: err,
 		Detail: "the log does not work as it should; run the command again once it does"}

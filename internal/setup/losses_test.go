@@ -97,17 +97,17 @@ func TestRebuildComparesRows(t *testing.T) {
 		"others are behind": {[5][]*metapb.State{lost, before, before, before, before}, "n1", "app:", []string{token}, true},
 	} {
 		out := new(strings.Builder)
-		r := &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-		r.t.Cluster.ID = as.Cluster
+		r := &rebuild{dir: &Runner{out: out, t: Topology{Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+		r.dir.t.Cluster.ID = as.Cluster
 		var nodes []*reported
 		for i, rows := range c.rows {
 			as.ID = dsv.NodeID("n" + string(rune('1'+i)))
 			nodes = append(nodes, restarted(t, as, rows))
 		}
-		if _, _, _, err := r.states(t.Context(), nodes, false); c.needsNewest && err == nil {
+		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); c.needsNewest && err == nil {
 			t.Errorf("%s: it goes on unasked", name)
 		}
-		_, from, _, err := r.states(t.Context(), nodes, true)
+		_, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
 		noFault(t, err)
 		for _, words := range c.says {
 			if text := out.String(); ids(from[0]) != c.from || !strings.Contains(text, words) || strings.Contains(text, c.not) {
@@ -125,7 +125,7 @@ func TestLiarBeyondAClosedPartition(t *testing.T) {
 		r, out := closeCore(c)
 		nodes := reportsOf(c)
 		nodes[4].Places[0].Next++
-		_, from, _, err := r.states(t.Context(), nodes, true)
+		_, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
 		if err != nil || ids(from[0]) != "n1, n2, n3, n4" || !strings.Contains(out.String(), "n5  has not read") {
 			t.Errorf("%v; it says:\n%s", err, out)
 		}

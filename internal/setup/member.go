@@ -72,8 +72,8 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	if err != nil {
 		return err
 	}
-	whole := wholeOf(look(ctx, nodes, l.found.config.Epoch, (*recovery.Node).FreshReport))
-	for _, n := range those(nodes, func(n *reported) bool { return n.err != nil || !n.Whole }) {
+	whole := wholeOf(askOnce(ctx, nodes, l.found.config.Epoch, (*recovery.Node).FreshReport))
+	for _, n := range filter(nodes, func(n *reported) bool { return n.err != nil || !n.Whole }) {
 		r.say("%s  %v", n.ID, cmp.Or(n.err, errors.New("does not count: it lacks shards, cannot read and write the log, or hears too few others")))
 	}
 	now, way := l.found.config.Fewest(whole)-next.Q.K, next.Fewest(whole)-next.Q.K
@@ -88,13 +88,14 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	}
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
-		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: keep it and its disk. "+
-			"Start the nodes that are off. If the one that it replaces never comes back, run that dsvctl member command again with --gone. If this one was stolen, run dsvctl nodes new-key for it first")
+		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack. "+
+			"Keep it and its disk, start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, recovery.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:
-		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes: start those that are off, mend a damaged log, and wait until dsvctl status shows no holes and no lag. "+
-			"Until then keep the disk of %s, and start it on another machine if you can. If disks are lost for good, see \"Empty disks\", and if it was stolen, see \"A machine was stolen\" in docs/OPERATIONS.md", next.Q.K, ch.Old))
+		return conflict(string(ch.Old), fmt.Sprintf("of some secrets the others may have fewer than the %d shards that it takes. "+
+			"Keep the disk of %s, start the nodes that are off and wait for their repair: "+
+			"see docs/runbooks/member-change-stuck.md", next.Q.K, ch.Old))
 	case ch.Gone: // first, so that the new node may have its address
 		r.without(ch.Old)
 	}
@@ -144,10 +145,13 @@ func (r *Runner) announce(key ed25519.PrivateKey, ch MemberChange) ([]*reported,
 	if ch.New.ID != "" {
 		r.say("Carry %s to %s as /etc/dsv, and start it there, unless it runs already: %s", r.lay.Node(ch.New.ID), ch.New.Host, ch.New.command())
 	}
-	r.say("When this command has ended, give %s to those who can open nodes: dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today. Renew every other copy of %s then. "+
-		"Make new backups then: those from before cannot be mixed with later ones", r.lay.PeopleCluster(), r.Dir)
+	r.say("When this command has ended, give %s to those who can open nodes: "+
+		"dsvctl unseal KEY --cluster cluster.yaml asks the nodes of today.", r.lay.PeopleCluster())
+	r.say("Renew every other copy of %s then. Make new backups too, since older ones cannot be mixed with later ones: "+
+		"see docs/operate/members.md", r.Dir)
 	if ch.Stolen {
-		r.say("The thief still has a certificate, the log key and maybe tokens: afterwards go on with step 2 of \"A machine was stolen\" in docs/OPERATIONS.md")
+		r.say("The thief still has a certificate, the log key and maybe tokens: " +
+			"afterwards go on with step 2 of docs/runbooks/machine-stolen.md")
 	}
 	return r.trusted(key, ch)
 }
@@ -158,8 +162,9 @@ func (r *Runner) knowsMembers(c meta.Config, ch MemberChange) error {
 	_, known, _ := r.known() // the caller has read it
 	for _, id := range c.Members {
 		if id != ch.New.ID && (id != ch.Old || !ch.Stolen) && !slices.Contains(known.Removed, id) && !slices.Contains(r.t.members(), id) {
-			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, which is a member, so nothing was done. If another copy of this directory has added it, use that copy. If dsvctl member was interrupted when it added it, run that again. "+
-				"Else write it into this file, with the address that dsvctl member list shows: also if it is gone, and the log has lost its removal; then take out a successor that has the same address, until you run that command again. If a lost copy has changed the people, set them again", id))
+			return conflict(r.lay.Topology(), fmt.Sprintf("lacks %s, which is a member, so nothing was done. "+
+				"Use the copy of this directory that has added it, or repeat that dsvctl member command: "+
+				"see docs/runbooks/member-change-stuck.md", id))
 		}
 	}
 	return nil
@@ -193,7 +198,7 @@ func (r *Runner) finishRemoval(ctx context.Context, l *configLog, ch MemberChang
 		return err
 	}
 	err = r.dropMember(ch.Old)
-	if c := l.found.config; c.Fewest(wholeOf(look(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
+	if c := l.found.config; c.Fewest(wholeOf(askOnce(ctx, nodes, c.Epoch, (*recovery.Node).FreshReport))) < c.Q.N { // nobody knows any more who its heirs were
 		r.say("WARNING: not all owners have their shards yet. Delete nothing of %s before dsvctl status says HEALTHY", ch.Old)
 	}
 	return err
@@ -306,7 +311,7 @@ func (r *Runner) dropMember(old dsv.NodeID) (err error) {
 // awaitHeirs returns when all heirs have their shards, and writes go on without the leaving node.
 func (r *Runner) awaitHeirs(ctx context.Context, nodes []*reported, c meta.Config, heirs map[dsv.NodeID]int, old dsv.NodeID) error {
 	ready := func(ask func(*recovery.Node, context.Context) (recovery.Report, error)) bool {
-		whole := wholeOf(look(ctx, nodes, c.Epoch, ask))
+		whole := wholeOf(askOnce(ctx, nodes, c.Epoch, ask))
 		return writesGoOn(c, old, whole) && !slices.ContainsFunc(slices.Collect(maps.Keys(heirs)), func(h dsv.NodeID) bool { return !slices.Contains(whole, h) })
 	}
 	for said := ""; len(heirs) > 0 && !(ready((*recovery.Node).Report) && ready((*recovery.Node).FreshReport)); { // only the second writes to the log

@@ -24,7 +24,7 @@ func TestWhichKeyANodeMustProve(t *testing.T) {
 		t.Helper()
 		nodes, err := r.nodes(key)
 		noFault(t, err)
-		if nodes = those(nodes, func(n *reported) bool { return n.ID == "n1" }); !bytes.Equal(nodes[0].Member, want) {
+		if nodes = filter(nodes, func(n *reported) bool { return n.ID == "n1" }); !bytes.Equal(nodes[0].Member, want) {
 			t.Errorf("%s: the key is %x, not %x", when, nodes[0].Member, want)
 		}
 	}
@@ -83,11 +83,11 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 	for _, id := range r.t.members() {
 		noFault(t, r.ReplaceKey(t.Context(), key, id))
 	}
-	if r.newKeys(first) != nil {
+	if rebuildIn(r).restoredKeys(first) != nil {
 		t.Error("a node that leaves CONFIGs out makes it a restore")
 	}
 	noFault(t, r.tellRestore())
-	if r.newKeys(first) == nil {
+	if rebuildIn(r).restoredKeys(first) == nil {
 		t.Error("the keys of a restore do not count")
 	}
 	for _, id := range r.t.members() { // as in an older copy
@@ -96,7 +96,7 @@ func TestOnlyARestoreHasNewKeys(t *testing.T) {
 		noFault(t, r.ReplaceKey(t.Context(), key, id))
 		noFault(t, os.WriteFile(l.MemberKey(id), old, 0o600))
 	}
-	if all, _, err := r.known(); err != nil || r.newKeys(all) != nil {
+	if all, _, err := r.known(); err != nil || rebuildIn(r).restoredKeys(all) != nil {
 		t.Errorf("keys that were replaced count as new: %v", err)
 	}
 }

@@ -129,8 +129,10 @@ func (r *Runner) rememberFirst() error {
 func (r *Runner) tellOperators() {
 	here := slices.DeleteFunc([]string{r.lay.OperatorKey(1), r.lay.OperatorKey(2)}, func(path string) bool { return !exists(path) })
 	if len(here) > 0 {
-		r.say("\nThe operator's keys sign which keys count in this cluster. If one is lost or stolen, the other replaces it (dsvctl operator replace); without both,\n"+
-			"nobody can change them any more. Once the first tokens are there, put each into a safe of its own, away from the cluster, and delete it here:\n  %s", strings.Join(here, "\n  "))
+		r.say("\nThe operator's keys sign which keys count in this cluster. " +
+			"If one is lost or stolen, the other replaces it (dsvctl operator replace): see docs/operate/keys.md.")
+		r.say("Once the first tokens are there, put each into a safe of its own, away from the cluster, "+
+			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}
 }
 
@@ -212,13 +214,18 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 		return local(path, err)
 	}
 	if node == "" {
-		r.say("The key in force now is %s. The one before it counts no more at each node that has read this. Put the new one into its safe, and delete it here. Make new backups: the old ones bring the old key back.\n"+
-			"IF SOMEBODY HAS SEEN THE OLD KEY: what he has done with it stays. Look through dsvctl token list, and revoke all tokens whose ids you do not know, administrators' first. \"The operator's keys\" in docs/OPERATIONS.md has all steps.\n"+
-			"The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: by the earlier one, backups that the old key has forged pass for yours.", path, r.t.Fingerprint, r.lay.PeopleCluster())
+		r.say("The key in force now is %s: put it into its safe, and delete it here. "+
+			"Make new backups, since the old ones bring the old key back.", path)
+		r.say("IF SOMEBODY HAS SEEN THE OLD KEY: what was done with it stays. " +
+			"Revoke all tokens in dsvctl token list that you do not know, and see docs/runbooks/operator-key-stolen.md.")
+		r.say("The fingerprint is now %s. Put it into both safes, and renew all copies of this directory and of %s: "+
+			"see docs/operate/keys.md.", r.t.Fingerprint, r.lay.PeopleCluster())
 		r.tellUnaware(ctx, key, l.found.config)
 	} else {
-		r.say("The key of %s is now %s, and the one before it counts no more at each node that has read this; there connections made with it end within ten seconds. Carry it to the node, beside its %s, and start the node again. Until then the node takes no part.\n"+
-			"Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key.", node, path, configFile)
+		r.say("The key of %s is now %s. Carry it to the node, beside its %s, and start the node again: "+
+			"until then the node takes no part.", node, path, configFile)
+		r.say("Renew all copies of this directory: in an older one, dsvctl log rebuild believes whoever has the old key. " +
+			"See docs/operate/keys.md.")
 	}
 	return nil
 }
@@ -226,13 +233,14 @@ func (r *Runner) ReplaceKey(ctx context.Context, key ed25519.PrivateKey, node ds
 // tellUnaware names the members that do not say that they have read the CONFIGs of the fingerprint.
 func (r *Runner) tellUnaware(ctx context.Context, key ed25519.PrivateKey, now meta.Config) {
 	nodes, _ := r.nodes(key) // after an error all are named
-	look(ctx, nodes, 0, (*recovery.Node).Report)
+	askOnce(ctx, nodes, 0, (*recovery.Node).Report)
 	for _, id := range now.Members {
 		if !slices.ContainsFunc(nodes, func(n *reported) bool {
 			return n.ID == id && n.err == nil && recovery.Header{ClusterID: now.ClusterID, Configs: n.Configs}.Proves(r.t.Fingerprint)
 		}) {
-			r.say("WARNING: %s may not have read this, and would then give up its state for a log that the old key has signed. Now, and until it has, keep strangers from Kafka. "+
-				"Before it starts, delete the topics %s.log.N and %[2]s.control.N with an N above %d, whoever has made them.", id, r.t.topics(), now.Generation)
+			r.say("WARNING: %s may not have read this, so keep strangers from Kafka. Before it starts, delete the topics "+
+				"%s.log.N and %[2]s.control.N with an N above %d, and see docs/runbooks/operator-key-stolen.md.",
+				id, r.t.topics(), now.Generation)
 		}
 	}
 }

@@ -287,9 +287,9 @@ func TestNoConfigBesideOneThatWasSent(t *testing.T) {
 	}
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	stopped := &reported{Report: recovery.Report{Configs: [][]byte{first}, Places: make([]meta.Place, r.t.Log.Partitions+1)}}
-	configs, _, err := r.closedChain([]*reported{stopped}, key)
+	configs, _, err := rebuildIn(r).closedChain([]*reported{stopped}, key)
 	noFault(t, err)
-	if err := r.closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}); err != nil {
+	if err := rebuildIn(r).closeLog(ctx, []*reported{stopped}, configs, commitlog.Config{}); err != nil {
 		t.Fatal(err)
 	}
 	before := len(readLog(t, l))
@@ -312,16 +312,16 @@ func TestANewLogHasWhatOnlyTheDirectoryKnows(t *testing.T) {
 	r := commandIn(t, l, io.Discard)
 	first, _ := base64.StdEncoding.DecodeString(r.t.Config)
 	node := &reported{Report: recovery.Report{Configs: [][]byte{first}}}
-	if all, now, err := r.closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
+	if all, now, err := rebuildIn(r).closedChain([]*reported{node}, key); err != nil || len(all) != 3 || !now.Closed || now.HasOperator(stolen) {
 		t.Errorf("%d CONFIGs, the replaced key counts: %v, %v", len(all), now.HasOperator(stolen), err)
 	}
-	if _, _, err := r.closedChain([]*reported{node}, stolen); dsv.KindOf(err) != dsv.KindInvalid {
+	if _, _, err := rebuildIn(r).closedChain([]*reported{node}, stolen); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with the replaced key: %v", err)
 	}
 	all, his, _ := meta.ReadChain(node.Configs, r.t.Cluster.ID)
 	pb, _ := his.Sign(stolen, his)
 	node.Configs = meta.WriteChain(append(all, pb))
-	if _, _, err := r.closedChain([]*reported{node}, key); dsv.KindOf(err) != dsv.KindConflict {
+	if _, _, err := rebuildIn(r).closedChain([]*reported{node}, key); dsv.KindOf(err) != dsv.KindConflict {
 		t.Errorf("with a CONFIG of the replaced key: %v", err)
 	}
 }

@@ -32,7 +32,7 @@ func TestWhatAnOutvotedNodeHasIsNamed(t *testing.T) {
 		time.Sleep(40 * time.Second)
 		c.Hear(3)
 		r, out := closeCore(c)
-		_, from, _, err := r.states(t.Context(), reportsOf(c), false)
+		_, from, _, err := r.chooseSnapshots(t.Context(), reportsOf(c), false)
 		if err != nil || ids(from[0]) != "n2, n3, n4, n5" || !strings.Contains(out.String(), "may be lost: a change of app:K") {
 			t.Errorf("%v, says:\n%s", err, out)
 		}
@@ -55,11 +55,11 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 			report, err := s.Report()
 			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: report, err: err, source: &s})
 		}
-		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
+		if _, from, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || ids(from[0]) != "n1, n2, n3, n4" {
 			t.Errorf("%v, says:\n%s", err, out)
 		}
 		r.trust = []string{"n5"} // the others may be outvoted rightly
-		if _, from, _, err := r.states(t.Context(), nodes, true); err != nil || ids(from[0]) != "n5" {
+		if _, from, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || ids(from[0]) != "n5" {
 			t.Errorf("with --trust n5: %v, says:\n%s", err, out)
 		}
 	})

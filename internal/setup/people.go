@@ -83,9 +83,10 @@ func (r *Runner) SetPeople(asked string) error {
 			r.say("\n%s is no longer one of them.", p.Name)
 		}
 	}
-	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.\n"+
-		"It is done when dsvctl status says HEALTHY and names these people: %s.\n"+
-		"Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.", peopleFile, configFile, g)
+	r.say("\nNow carry nodes/ID/%s to each node, beside its %s. Until then the earlier people open that node.",
+		peopleFile, configFile)
+	r.say("It is done when dsvctl status says HEALTHY and names these people: %s.", g)
+	r.say("Then let each person run dsvctl unseal FILE --check. Backups made before still open with the earlier keys.")
 	return nil
 }
 
@@ -204,9 +205,10 @@ func (r *Runner) tellPeople() error {
 		}
 	}
 	if len(here) > 0 {
-		r.say("\nAfter a power cut of everything, any %d of these %d people open the cluster with dsvctl unseal. Without them every secret is lost then.\n"+
-			"Give each person one file, to be kept like a password and on no machine of the cluster, and delete it here:\n  %s",
-			g.Need, len(g.People), strings.Join(here, "\n  "))
+		r.say("\nAfter a power cut of everything, any %d of these %d people open the cluster with dsvctl unseal. "+
+			"Without them every secret is lost then.", g.Need, len(g.People))
+		r.say("Give each person one file, to be kept like a password and on no machine of the cluster, "+
+			"and delete it here:\n  %s", strings.Join(here, "\n  "))
 	}
 	return nil
 }

@@ -90,7 +90,7 @@ func (w *logWork) checkRecords(found *surveyed) error {
 }
 
 func gone(why string) error {
-	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeLogDiverged, Detail: "the log of this cluster is gone, or a part of it: " + why +
-		". The disks of the nodes still have the secrets: do not start anew, and stop no node and no keeper. " +
-		`What to do today: docs/OPERATIONS.md, "The log is gone"`}
+	return &dsv.Error{Kind: dsv.KindConflict, Code: dsv.CodeLogDiverged,
+		Detail: "the log of this cluster is gone, or a part of it: " + why + ". The nodes still have the secrets: " +
+			"do not start anew, stop no node and no keeper, and see docs/runbooks/log-lost.md"}
 }

@@ -1,148 +1,203 @@
 package setup
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/commitlog"
 	"github.com/dsvault/dsv/internal/identity"
-	"github.com/dsvault/dsv/internal/lists"
 	"github.com/dsvault/dsv/internal/meta"
-	"github.com/dsvault/dsv/internal/meta/metapb"
 	"github.com/dsvault/dsv/internal/recovery"
+	"github.com/dsvault/dsv/internal/state"
 	"github.com/dsvault/dsv/internal/store/badger"
 )
 
-// Rebuilding is how the operator wants the log to be made anew.
+// Rebuilding has the operator's choices for a rebuild of the log.
 type Rebuilding struct {
-	Newest bool     // go on although nodes are silent, changes are lost, or a state has fewer than k witnesses
-	Trust  []string // nodes whose word counts where nothing proves a state
-	Close  bool     // first close a log that nodes still read; else that is an error
-	Keep   []string // ids of the tokens in backups that stay
+	Newest bool     // go on although nodes are silent, changes are lost, or a snapshot has fewer than k witnesses
+	Trust  []string // the nodes whose word counts where nothing proves a snapshot
+	Close  bool     // first close a log that nodes still read; without it, such a log is an error
+	Keep   []string // the ids of the tokens in backups that are not revoked
 }
 
-// MoveLog closes the log and makes it anew on other brokers. It closes nothing unless the file of
-// each node that answers names them, and the node can use them: writes wait until the nodes follow the new log.
+// RebuildLog makes a new generation of the log from what the nodes have applied, and waits until they follow it. It
+// can be repeated after an error.
+func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Rebuilding) error {
+	b := &rebuild{dir: r, trust: how.Trust}
+	return b.run(ctx, key, how)
+}
+
+// MoveLog closes the log and rebuilds it on other brokers. Since writes wait until the nodes follow the new log, it
+// closes nothing unless each node that answers has those brokers in its configuration file, and can use them.
 func (r *Runner) MoveLog(ctx context.Context, key ed25519.PrivateKey, brokers []string, how Rebuilding) error {
-	r.t.Log.Brokers, r.moving = brokers, true
+	r.t.Log.Brokers = brokers
 	if err := r.t.Check(); err != nil {
 		return err
 	}
-	return r.RebuildLog(ctx, key, Rebuilding{Newest: how.Newest, Trust: how.Trust, Close: true})
+	b := &rebuild{dir: r, trust: how.Trust, moving: true}
+	return b.run(ctx, key, Rebuilding{Newest: how.Newest, Trust: how.Trust, Close: true})
 }
 
-// RebuildLog makes the log anew from what the nodes have applied.
-func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Rebuilding) error {
-	w, err := r.logWork()
+// rebuild is one attempt to replace the log: it asks the nodes, chooses a snapshot of each partition, and writes those
+// into new topics. Its methods name a partition by its index in recovery.Report.Places, so the control topic is last.
+type rebuild struct {
+	dir       *Runner  // the cluster's directory, and the operator's terminal
+	trust     []string // see Rebuilding.Trust
+	moving    bool     // dir's topology has new brokers, which its file may not have yet
+	restoring bool     // dir was made by dsvctl restore, and has had no log yet
+}
+
+func (b *rebuild) say(format string, a ...any) { b.dir.say(format, a...) }
+func (b *rebuild) clusterID() string           { return b.dir.t.Cluster.ID }
+func (b *rebuild) quorum() dsv.Quorum          { return b.dir.t.Quorum }
+
+// partitions returns the number of data partitions, which is also the index of the control topic.
+func (b *rebuild) partitions() int { return b.dir.t.Log.Partitions }
+
+func (b *rebuild) partitionName(p int) string {
+	return state.PartitionName(recovery.PartitionAt(p, b.partitions()))
+}
+
+func (b *rebuild) trusts(n *reported) bool { return slices.Contains(b.trust, string(n.ID)) }
+
+// run carries the rebuild out. The order of its steps keeps a run that breaks off at any point safe to repeat.
+func (b *rebuild) run(ctx context.Context, key ed25519.PrivateKey, how Rebuilding) error {
+	w, err := b.dir.logWork()
 	if err != nil {
 		return err
 	}
 	defer w.Key.Wipe()
-	nodes, err := r.nodes(key)
+
+	// Ask the nodes, and learn the cluster's CONFIGs from them.
+	nodes, err := b.dir.nodes(key)
 	if err != nil {
 		return err
 	}
-	if r.trust = how.Trust; len(those(nodes, r.trusts)) != len(r.trust) {
+	if len(filter(nodes, b.trusts)) != len(b.trust) {
 		return dsv.Invalid("--trust", "must name some of these nodes, each once: "+ids(nodes))
 	}
-	if r.ask(ctx, nodes, !how.Close); r.moving && len(r.answered(nodes)) == 0 {
+	b.ask(ctx, nodes, !how.Close)
+	if b.moving && len(b.answered(nodes)) == 0 {
 		return conflict("the log", "cannot move, since no node tells what it has: start the nodes, and run this again")
 	}
 	var l newLog
-	if l.configs, l.now, err = newestChain(r.answered(nodes), r.t.Cluster.ID); err != nil {
+	l.configs, l.now, err = newestChain(b.answered(nodes), b.clusterID())
+	if err != nil {
 		return err
 	}
-	nodes = those(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) }) // a dsvctl member may have been interrupted
-	if err := r.checkNodes(ctx, nodes, 0, how.Close); err != nil {
+	// An interrupted dsvctl member may have left a removed node in the topology.
+	nodes = filter(nodes, func(n *reported) bool { return !slices.Contains(l.now.Removed, n.ID) })
+	if err := b.checkNodes(ctx, nodes, 0, how.Close); err != nil {
 		return err
 	}
+
 	cfg, err := w.logConfig(ctx)
 	if err != nil {
 		return err
 	}
-	if l.used, err = r.used(); err != nil {
+	l.used, err = b.usedGeneration()
+	if err != nil {
 		return err
 	}
-	// Every log after the signed one is followed or given up, whatever a node says: else it could complete one that was begun.
-	cfg.Generation, l.used = l.now.Generation, max(l.used, r.newestLog(nodes, l.now))
-	if err := r.knowsMembers(l.now, MemberChange{}); err != nil {
+	// Every generation after the signed one is either followed or abandoned, whatever a node says. Otherwise that node
+	// could complete one that was begun.
+	cfg.Generation = l.now.Generation
+	l.used = max(l.used, b.newestGeneration(nodes, l.now))
+	if err := b.dir.knowsMembers(l.now, MemberChange{}); err != nil {
 		return err
 	}
-	memberKeys := r.newKeys(l.configs)
-	if memberKeys == nil && len(l.configs) > 0 && r.midRestore(l.configs) { // a plain rebuild would keep the old tokens
-		return r.errNoRestore()
+
+	// Find out whether this is the first log after a restore.
+	memberKeys := b.restoredKeys(l.configs)
+	if memberKeys == nil && len(l.configs) > 0 && b.midRestore(l.configs) {
+		return b.errNoRestore() // A plain rebuild would keep the old tokens.
 	}
-	if r.restoring = memberKeys != nil; len(how.Keep) > 0 && !r.restoring {
-		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of each node in this directory: copy back what you have moved away. If an earlier run has made that log, and for any other log, leave it out, and look through dsvctl token list")
+	b.restoring = memberKeys != nil
+	if len(how.Keep) > 0 && !b.restoring {
+		return dsv.Invalid("--keep-token", "is for the first log after dsvctl restore, and needs the member.key of "+
+			"each node in this directory. Copy them back or leave it out: see docs/runbooks/restore-refused.md")
 	}
+
+	// An earlier run may have completed the new log.
 	made, err := recovery.Newer(ctx, cfg, l.now)
 	if err != nil {
 		return logError("topics", err)
 	}
-	if made > cfg.Generation && len(r.answered(nodes)) > 0 {
-		if spoiled, err := r.spoiled(ctx, cfg, made); err != nil {
+	if made > cfg.Generation && len(b.answered(nodes)) > 0 {
+		unusable, err := b.forgetIfUnusable(ctx, cfg, made)
+		if err != nil {
 			return logError("topics", err)
-		} else if !spoiled {
-			r.say("log   it is made anew already")
-			if len(how.Keep) > 0 {
-				r.say("--keep-token changes nothing now: the run that made this log has chosen the tokens. Look through dsvctl token list")
-			}
-			if log, err := r.openLog(ctx, "", nil); err == nil { // so that this directory remembers it
-				log.close()
-			}
-			return cmp.Or(r.moved(), r.awaitNodes(ctx, nodes, made))
 		}
-		if err := r.mayClose(nodes, how.Newest); err != nil { // a silent node may follow it
+		if !unusable {
+			return b.finishEarlierRun(ctx, nodes, made, how)
+		}
+		if err := b.mayClose(nodes, how.Newest); err != nil { // A silent node may follow that log.
 			return err
 		}
 		cfg.Generation = made
 	}
-	if err := r.sameLog(r.answered(nodes)); err != nil {
+	if err := b.checkSameLog(b.answered(nodes)); err != nil {
 		return err
 	}
+
+	// Close the old log. The new topics come first, since writes wait from the end of the old log on.
 	defer func() { _ = l.Log.Close() }()
 	if how.Close {
-		if err := r.mayClose(nodes, how.Newest); err != nil {
+		if err := b.mayClose(nodes, how.Newest); err != nil {
 			return err
 		}
-		configs, _, err := r.closedChain(r.answered(nodes), key)
-		if err == nil {
-			err = l.begin(ctx, cfg, key) // first: writes wait from the end of the old log on
-		}
-		if err == nil {
-			err = r.checkNodes(ctx, nodes, l.cfg.Generation, true)
-		}
-		if err == nil {
-			err = r.closeLog(ctx, nodes, configs, cfg)
-		}
+		configs, _, err := b.closedChain(b.answered(nodes), key)
 		if err != nil {
 			return err
 		}
-		r.ask(ctx, nodes, true)
+		if err := l.begin(ctx, cfg, key); err != nil {
+			return err
+		}
+		if err := b.checkNodes(ctx, nodes, l.cfg.Generation, true); err != nil {
+			return err
+		}
+		if err := b.closeLog(ctx, nodes, configs, cfg); err != nil {
+			return err
+		}
+		b.ask(ctx, nodes, true)
 	}
-	places, from, restored, err := r.states(ctx, nodes, how.Newest)
-	if err == nil {
-		err = r.vouched(ctx, r.answered(nodes), from[len(from)-1][0], how.Keep) // before topics are used up
-	}
-	if err == nil && l.Log == nil {
-		err = l.begin(ctx, cfg, key)
-	}
+
+	// Choose the snapshots. Whatever can refuse comes before a generation is used up.
+	places, from, restored, err := b.chooseSnapshots(ctx, nodes, how.Newest)
 	if err != nil {
 		return err
 	}
-	if l.configs, l.now, err = r.closedChain(r.answered(nodes), key); err == nil && !restored && !r.closed(r.answered(nodes)) {
-		err = leave(ctx, r.answered(nodes))
+	control := len(from) - 1
+	if err := b.checkKeptTokens(ctx, b.answered(nodes), from[control][0], how.Keep); err != nil {
+		return err
 	}
+	if l.Log == nil {
+		if err := l.begin(ctx, cfg, key); err != nil {
+			return err
+		}
+	}
+	l.configs, l.now, err = b.closedChain(b.answered(nodes), key)
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(r.moved(), r.remember(l.configs), identity.WriteWhole(r.lay.used(), fmt.Appendln(nil, l.cfg.Generation), 0o600)); err != nil {
+	if !restored && !b.readToEnd(b.answered(nodes)) {
+		if err := leaveLog(ctx, b.answered(nodes)); err != nil {
+			return err
+		}
+	}
+	brokersErr := b.saveBrokers()
+	configsErr := b.dir.remember(l.configs)
+	usedErr := b.saveUsedGeneration(l.cfg.Generation)
+	if err := cmp.Or(brokersErr, configsErr, usedErr); err != nil {
 		return err
 	}
 	copies := badger.OpenMemory()
@@ -150,175 +205,120 @@ func (r *Runner) RebuildLog(ctx context.Context, key ed25519.PrivateKey, how Reb
 	if err := l.catchUp(ctx, copies, places, from); err != nil {
 		return err
 	}
+
+	// Write the new log.
 	next := l.now
-	next.Generation, next.Places = l.cfg.Generation, places
-	// The nodes may have taken the state of a first log that was lost before they had read it.
-	if restored = restored || r.restoring; restored { // they have new keys, and no token counts that was revoked since the backup
-		next.MemberKeys, next.Salt = memberKeys, cfg.Incarnation[:] // no earlier run has signed this CONFIG: ahead of the revocations, it would void them
-		r.say("The operator's keys, and which nodes were stolen, are as in the backups. If a key was replaced since, run dsvctl operator replace again before others can reach the nodes. The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
-		if err := l.revokeOld(ctx, from[len(from)-1][0], how.Keep, key); err != nil {
+	next.Generation = l.cfg.Generation
+	next.Places = places
+	// Restored nodes may have loaded the snapshots of a first log that was lost before they had read it.
+	restored = restored || b.restoring
+	if restored { // The members have new keys, and a token that was revoked since the backup must not count.
+		next.MemberKeys = memberKeys
+		// The salt makes sure that no earlier run has signed this CONFIG. Ahead of the revocations it would void them.
+		next.Salt = cfg.Incarnation[:]
+		b.say("The operator's keys, and which nodes were stolen, are as in the backups. " +
+			"If a key was replaced since, run dsvctl operator replace again before others can reach the nodes.")
+		b.say("The numbers of lost versions are given again: look at dsvctl secret history before you name a version")
+		if err := l.revokeOldTokens(ctx, from[control][0], how.Keep, key); err != nil {
 			return err
 		}
 	}
-	r.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", cfg.Brokers)
-	pb, err := next.Sign(key, l.now)
-	if err == nil && restored {
-		if err = appendConfigs(ctx, l.Log, controlOnly, pb); err == nil {
-			w.Operator = key
-			err = w.tokens(ctx, l.Log, &surveyed{}, next.ID())
-		}
-	}
+	b.say("log   writing into the new topics. If that does not end, look at the brokers %v and their disks", cfg.Brokers)
+	signed, err := next.Sign(key, l.now)
 	if err != nil {
 		return err
 	}
-	if err := l.fill(ctx, pb, recovery.Filled(next, key, cfg.Key, restored), from); err != nil {
+	if restored {
+		if err := appendConfigs(ctx, l.Log, controlOnly, signed); err != nil {
+			return err
+		}
+		w.Operator = key
+		if err := w.tokens(ctx, l.Log, &surveyed{}, next.ID()); err != nil {
+			return err
+		}
+	}
+	if err := l.fill(ctx, signed, recovery.Filled(next, key, cfg.Key, restored), from); err != nil {
 		return err
 	}
-	for _, known := range []meta.Config{l.now, next} { // as the nodes will look for it, and as this directory will
-		if made, err := recovery.Newer(ctx, cfg, known); err != nil || made != l.cfg.Generation {
+
+	// Verify that the new log is found, both as the nodes will look for it and as this directory will.
+	for _, known := range []meta.Config{l.now, next} {
+		found, err := recovery.Newer(ctx, cfg, known)
+		if err != nil || found != l.cfg.Generation {
 			return logError("topics", cmp.Or(err, recovery.ErrOther))
 		}
 	}
-	if spoiled, err := r.spoiled(ctx, cfg, l.cfg.Generation); spoiled || err != nil {
-		return logError("topics", cmp.Or(err, errors.New("somebody has deleted records of the new log: take that right from him")))
+	unusable, err := b.forgetIfUnusable(ctx, cfg, l.cfg.Generation)
+	if err != nil {
+		return logError("topics", err)
 	}
-	if err := r.remember(append(l.configs, pb)); err != nil {
+	if unusable {
+		return logError("topics", errors.New("somebody has deleted records of the new log: take that right from him"))
+	}
+	if err := b.dir.remember(append(l.configs, signed)); err != nil {
 		return err
 	}
-	r.say("log   the new topics have all of it")
-	return r.awaitNodes(ctx, nodes, l.cfg.Generation)
+	b.say("log   the new topics have all of it")
+	return b.awaitNodes(ctx, nodes, l.cfg.Generation)
 }
 
-// moved writes the new brokers into the topology's file, if the log moves.
-func (r *Runner) moved() error {
-	if !r.moving {
+// finishEarlierRun does what is left when an earlier run has completed a generation of the log.
+func (b *rebuild) finishEarlierRun(ctx context.Context, nodes []*reported, generation int, how Rebuilding) error {
+	b.say("log   it is made anew already")
+	if len(how.Keep) > 0 {
+		b.say("--keep-token changes nothing now: the run that made this log has chosen the tokens. " +
+			"Look through dsvctl token list")
+	}
+	// Opening the log makes the directory remember its CONFIGs.
+	if log, err := b.dir.openLog(ctx, "", nil); err == nil {
+		log.close()
+	}
+	saveErr := b.saveBrokers()
+	return cmp.Or(saveErr, b.awaitNodes(ctx, nodes, generation))
+}
+
+// saveBrokers writes the new brokers into the topology file, if the log moves.
+func (b *rebuild) saveBrokers() error {
+	if !b.moving {
 		return nil
 	}
-	return r.writeTopology()
+	return b.dir.writeTopology()
 }
 
-// newestLog returns the newest log that nodes say they follow.
-func (r *Runner) newestLog(nodes []*reported, signed meta.Config) (newest int) {
-	for _, n := range r.answered(nodes) {
-		if n.Generation <= signed.Generation+recovery.Ahead {
-			newest = max(newest, n.Generation)
-		}
+// usedGeneration returns the highest generation for which this directory has signed a CONFIG, or 0. No generation is
+// used twice, even if its topics are gone: with the CONFIG of a run that broke off, a node could open the new log
+// before the old tokens are revoked there.
+func (b *rebuild) usedGeneration() (int, error) {
+	path := b.dir.lay.used()
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
 	}
-	return newest
+	if err != nil {
+		return 0, local(path, err)
+	}
+	generation, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	return generation, local(path, err)
 }
 
-// mayClose refuses to close the log where the nodes' state would not be taken afterwards.
-func (r *Runner) mayClose(nodes []*reported, newest bool) error {
-	if have := r.answered(nodes); !r.restoring && 2*lists.Count(have, func(n *reported) bool { return n.Restored }) >= max(len(have), 1) {
-		return r.errNoRestore()
-	}
-	for _, n := range nodes {
-		if n.err != nil && !errors.Is(n.err, recovery.ErrNew) && (!newest || r.trusts(n) || len(r.answered(nodes)) == 0) {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s does not tell what it has, so the log was not closed by this run (if an earlier one has closed it, writes wait): start all nodes and run this again, or add --newest and leave it out of --trust, which needs at least one node that counts", n.ID))
-		}
-		if n.err == nil && n.LacksKeepers > 0 {
-			return dsv.E(dsv.KindConflict, dsv.CodeNotReady, fmt.Sprintf("%s could not follow a new log, so the old one was not closed: start the keepers and run this again. If that node may be in foreign hands, cut it off, and add --newest", n.ID))
-		}
-	}
-	return nil
+func (b *rebuild) saveUsedGeneration(generation int) error {
+	return identity.WriteWhole(b.dir.lay.used(), fmt.Appendln(nil, generation), 0o600)
 }
 
-// closeLog ends the log with the last of configs in each partition. Every node that reads the log appends it: one
-// may have stopped to read a partition that others still write to.
-func (r *Runner) closeLog(ctx context.Context, nodes []*reported, configs []*metapb.Config, cfg commitlog.Config) error {
-	if len(configs) == 0 || r.moving && len(r.following(nodes)) == 0 { // a move that closes nothing may still be given up
-		return nil
+// forgetIfUnusable reports whether somebody has deleted records of a complete generation that no node follows yet, so
+// that none can. If so, the directory forgets the CONFIG of that generation.
+func (b *rebuild) forgetIfUnusable(ctx context.Context, cfg commitlog.Config, generation int) (bool, error) {
+	empty := badger.OpenMemory()
+	defer func() { _ = empty.Close() }()
+	cfg.Generation = generation
+	_, err := recovery.Behind(ctx, empty, cfg)
+	if !errors.Is(err, recovery.ErrNoState) {
+		return false, err
 	}
-	follow := r.following(nodes)
-	open, errs := len(follow) > 0 && !r.closed(r.answered(nodes)), make([]error, len(follow))
-	unread := open && !slices.ContainsFunc(follow, func(n *reported) bool { return len(n.Configs) >= len(configs)-1 })
-	_, now, _ := newestChain(follow, r.t.Cluster.ID)
-	var old *commitlog.Log
-	if unread { // nodes append no CONFIG that changes anything
-		cfg.Generation = now.Generation
-		var err error
-		if old, err = commitlog.Open(ctx, cfg); err != nil {
-			return conflict("the old log", "cannot be opened. It is needed, since "+ids(follow)+" say that they still read it, and lack the last change of keys. If the log is to move, name the old brokers again in cluster.yaml and in each dsv.yaml. Run the command again that made that change, and do what it says. "+
-				"Only if that leads back here, stop all writers and each node that may be in foreign hands, delete both topics of the old log, and run dsvctl log rebuild: that keeps all new keys")
-		}
-		defer func() { _ = old.Close() }()
-	} else if open { // to close only some partitions would stop the writes to those as well
-		lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.MayClose(ctx) })
-		failed := those(follow, func(n *reported) bool { return errs[slices.Index(follow, n)] != nil })
-		able := lists.Pick(r.answered(nodes), func(n *reported) (dsv.NodeID, bool) { return n.ID, !slices.Contains(failed, n) })
-		if len(failed) > 0 && now.Fewest(able) < now.Q.K { // k owners must read each partition to its end
-			return conflict("the old log", fmt.Sprintf("cannot be closed by %s (%v), so this run has closed nothing. Mend what their logs or dsvctl status name, and run this again%s", ids(failed), cmp.Or(errs...), ifOffline))
-		}
+	b.say("log   no node can follow the log that was made last, so it is given up: %v", err)
+	configs, last, err := b.dir.known()
+	if err == nil && last.Generation == generation && last.Places != nil {
+		err = b.dir.remember(configs[:len(configs)-1])
 	}
-	if err := cmp.Or(r.moved(), r.remember(configs)); err != nil { // it may reach only some partitions
-		return err
-	}
-	if unread {
-		return appendConfigs(ctx, old, old.Partitions(), configs...)
-	}
-	// All at once: if this run broke off, one alone could have it and keep it for later.
-	lists.AtOnce(follow, func(i int, n *reported) { errs[i] = n.Node.Close(ctx, configs[len(configs)-1]) })
-	for i, n := range follow {
-		if errs[i] != nil {
-			r.say("%s  has closed only a part of the log, or none: %v", n.ID, errs[i])
-		} else {
-			r.say("%s  has closed the log: writes wait for the new one", n.ID)
-		}
-	}
-	return nil
-}
-
-// closedChain returns the CONFIGs that the nodes or this directory know, up to the one that closes the log, which is
-// the same whenever it is signed. If the control topic is damaged, only the other partitions have that one, and their
-// states do not count without it. A restore signs it only if k backups have it already: the log may be in use elsewhere.
-func (r *Runner) closedChain(nodes []*reported, key ed25519.PrivateKey) (configs []*metapb.Config, now meta.Config, err error) {
-	configs, now, err = newestChain(nodes, r.t.Cluster.ID)
-	known, newest, err2 := r.known()
-	switch err = cmp.Or(err, err2, r.sameLog(nodes)); {
-	case err != nil || len(configs) == 0:
-		return nil, now, err
-	case continues(configs, known):
-	case !continues(known, configs), newest.Generation != now.Generation, !newest.SameMembers(now), newest.Level != now.Level: // nothing here checks that such a change is still safe
-		return nil, now, conflict(r.lay.known(), "has a new log, a higher level, or a change of members or keys, that the nodes which answer do not have. Start all nodes, stop those that may be in foreign hands, and run this again. "+
-			"If another copy of this directory was used since, use that one. Only if no silent node that will ever serve again can have read it, delete the file. That gives up every change that no node has read, also of keys: repeat each of those commands when the new log is there")
-	case !newest.HasOperator(key):
-		return nil, now, dsv.Invalid("--with", "was replaced: use the other key of the operator. If both were replaced and no node has read that, delete "+r.lay.known()+" and run this again. That gives up every change that no node has read: repeat each of those commands, also dsvctl nodes new-key")
-	default: // the log was lost, or a command interrupted, before a node had read these
-		if !slices.EqualFunc(slices.Concat(newest.Operators, newest.MemberKeys), slices.Concat(now.Operators, now.MemberKeys), bytes.Equal) {
-			r.say("the new log has a new key that no node has read yet: if the command that made it did not end, run it again afterwards")
-		}
-		configs, now = known, newest
-	}
-	if now.Closed || r.restoring && lists.Count(nodes, func(n *reported) bool { return len(n.Ended) > 0 }) < r.t.Quorum.K {
-		return configs, now, nil
-	}
-	before := now
-	now.Closed = true
-	last, err := now.Sign(key, before)
-	return append(configs, last), now, err
-}
-
-// newestChain returns the newest chain of CONFIGs that most nodes can follow. Each CONFIG is signed
-// with a key that the previous CONFIG names. So a node can only omit the last CONFIGs, or add a CONFIG
-// that the operator signed but that never took effect, such as for a new log that was given up. Nodes
-// that have a different CONFIG at that place do not count as followers of that chain.
-func newestChain(nodes []*reported, cluster string) (out []*metapb.Config, now meta.Config, err error) {
-	most := 0
-	for _, n := range nodes {
-		list, last, e := meta.ReadChain(n.Configs, cluster)
-		if e != nil {
-			err = fmt.Errorf("%s: %w", n.ID, e)
-			continue
-		}
-		follow := lists.Count(nodes, func(o *reported) bool {
-			return len(o.Configs) <= len(n.Configs) && slices.EqualFunc(o.Configs, n.Configs[:len(o.Configs)], bytes.Equal)
-		})
-		if cmp.Or(cmp.Compare(follow, most), cmp.Compare(last.Epoch, now.Epoch)) > 0 {
-			out, now, most = list, last, follow
-		}
-	}
-	if out != nil {
-		err = nil
-	}
-	return out, now, err
+	return true, err
 }

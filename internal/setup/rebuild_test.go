@@ -25,12 +25,12 @@ func TestRebuildBesideALiar(t *testing.T) {
 	said := func(settings, sum byte) *reported {
 		return &reported{source: blank{}, Report: recovery.Report{Places: []meta.Place{{Next: 9, Sum: [32]byte{sum}}, {Next: int64(settings), Sum: [32]byte{settings}}}, Configs: make([][]byte, 1)}}
 	}
-	r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}
+	r := &rebuild{dir: &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 4, K: 2, W: 3}}}}
 	nodes := []*reported{said(7, 1), said(5, 0), said(5, 0), said(5, 0)}
-	if _, _, _, err := r.states(t.Context(), nodes, false); err == nil {
+	if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, false); err == nil {
 		t.Error("nobody is told")
 	}
-	places, from, _, err := r.states(t.Context(), nodes, true)
+	places, from, _, err := r.chooseSnapshots(t.Context(), nodes, true)
 	if err != nil || places[0].Sum != [32]byte{} || places[1].Next != 5 || slices.Contains(from[0], nodes[0]) || slices.Contains(from[1], nodes[0]) {
 		t.Errorf("%v, %v", places, err)
 	}
@@ -57,15 +57,15 @@ func TestRebuildTakesNoSettingsOfFew(t *testing.T) {
 		"two agree":                       {[]*reported{said(5, 0), said(5, 0), dead, dead, dead}, true},
 		"the operator has stopped others": {[]*reported{said(5, 0), dead, dead, dead, dead}, true},
 	} {
-		r := &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}
-		if _, _, _, err := r.states(t.Context(), c.nodes, false); err == nil {
+		r := &rebuild{dir: &Runner{out: io.Discard, t: Topology{Nodes: make([]Node, 5), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 5, K: 3, W: 4}}}}
+		if _, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, false); err == nil {
 			t.Errorf("%s: nobody is told", name)
 		}
-		if places, _, _, err := r.states(t.Context(), c.nodes, true); (err == nil) != c.agree {
+		if places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); (err == nil) != c.agree {
 			t.Errorf("%s: %v, %v", name, places, err)
 		}
 		c.nodes[0].ID, r.trust = "n1", []string{"n1"}
-		if places, _, _, err := r.states(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5, Sum: blankSum}) {
+		if places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, true); err != nil || places[1] != (meta.Place{Next: 5, Sum: blankSum}) {
 			t.Errorf("%s, with --trust: %v, %v", name, places, err)
 		}
 	}
@@ -118,10 +118,10 @@ func TestRebuildKnowsTheNewestConfig(t *testing.T) {
 	// A node tells of a log that nobody has made: the numbers would end there.
 	far := said(first)
 	far.Generation = 1<<32 - 2
-	r := &Runner{t: Topology{Cluster: top.Cluster}}
+	r := &rebuild{dir: &Runner{t: Topology{Cluster: top.Cluster}}}
 	near := said(first)
 	near.Generation, near.Follows, far.Follows = 1, true, true
-	if g := r.newestLog([]*reported{near, far}, last); g != 1 {
+	if g := r.newestGeneration([]*reported{near, far}, last); g != 1 {
 		t.Errorf("the newest log is %d", g)
 	}
 
@@ -182,7 +182,7 @@ func rebuildTakesTheNewestState(t *testing.T) {
 		"one says it is from a backup":    {[]*reported{said(9), said(9), said(4, restored), said(9)}, 0, 9},
 	} {
 		// Of four nodes, three have the shards of a secret: two of them can read it.
-		r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
+		r := &rebuild{dir: &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}}
 		r.restoring = strings.HasPrefix(name, "from ")
 		for i, n := range c.nodes {
 			if n.ID = dsv.NodeID(fmt.Sprint("n", i+1)); strings.HasPrefix(name, "spares") && n.Damaged != nil || r.restoring && i == 0 {
@@ -193,7 +193,7 @@ func rebuildTakesTheNewestState(t *testing.T) {
 			}
 		}
 		for newest, want := range map[bool]int64{false: c.want, true: c.trust} {
-			places, _, _, err := r.states(t.Context(), c.nodes, newest)
+			places, _, _, err := r.chooseSnapshots(t.Context(), c.nodes, newest)
 			if err == nil != (want > 0) || err == nil && (places[0].Next != want || places[0].Sum[0] == 1) {
 				t.Errorf("%s (--newest %v): %v, %v; want %d", name, newest, places, err, want)
 			}
@@ -204,8 +204,8 @@ func rebuildTakesTheNewestState(t *testing.T) {
 	}
 
 	// Who has closed a log is not told to add the flag that he has given.
-	r := &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
-	if _, _, _, err := r.states(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "add --close") {
+	r := &rebuild{dir: &Runner{out: io.Discard, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}}
+	if _, _, _, err := r.chooseSnapshots(t.Context(), []*reported{said(9, ended), said(8, ended), said(7, ended, follows), silent}, true); err == nil || strings.Contains(err.Error(), "add --close") {
 		t.Errorf("a closed log that one reads: %v", err)
 	}
 }
@@ -225,12 +225,12 @@ func TestRebuildSaysWhatIsLost(t *testing.T) {
 			n.ID = dsv.NodeID(fmt.Sprint("n", i+1))
 		}
 		var out strings.Builder
-		r := &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}
-		_, _, _, err := r.states(t.Context(), nodes, false)
+		r := &rebuild{dir: &Runner{out: &out, t: Topology{Cluster: top.Cluster, Nodes: make([]Node, 4), Log: config.LogConfig{Partitions: 1}, Quorum: dsv.Quorum{N: 3, K: 2, W: 3}}}}
+		_, _, _, err := r.chooseSnapshots(t.Context(), nodes, false)
 		if err == nil || !strings.Contains(err.Error(), words) || !strings.Contains(err.Error(), "nothing else is lost") {
 			t.Errorf("%s: before: %v", words, err)
 		}
-		if _, _, _, err := r.states(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "nothing else is lost") {
+		if _, _, _, err := r.chooseSnapshots(t.Context(), nodes, true); err != nil || !strings.Contains(out.String(), "nothing else is lost") {
 			t.Errorf("%s: after: %v\n%s", words, err, out.String())
 		}
 	}
@@ -249,7 +249,7 @@ func TestRebuildClosesDamagedSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	other := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) // it may be closed again with another key
-	configs, now, err := toolOf(top.Cluster.ID).closedChain([]*reported{{Report: recovery.Report{Configs: [][]byte{first}}}}, other)
+	configs, now, err := rebuildIn(toolOf(top.Cluster.ID)).closedChain([]*reported{{Report: recovery.Report{Configs: [][]byte{first}}}}, other)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 		"other partitions":       {4, []Backup{of(ids[0]), of(ids[1]), of(ids[2])}, false},
 	} {
 		r := &Runner{Options: Options{Topology: shape(c.partitions), Restore: c.files}}
-		if err := r.copies(); err == nil != c.good {
+		if err := r.checkBackups(); err == nil != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -76,16 +76,16 @@ func TestRestoreTakesEnoughOfTheSameCluster(t *testing.T) {
 	}
 	out := new(strings.Builder)
 	r := &Runner{out: out, Options: Options{Topology: shape(3), Restore: []Backup{rekeyed(of(ids[0]), 1), of(ids[1]), of(ids[2])}}}
-	if err := r.copies(); err != nil || strings.Count(out.String(), "WARNING") != 1 || !strings.Contains(out.String(), "a key of "+string(ids[1])) {
+	if err := r.checkBackups(); err != nil || strings.Count(out.String(), "WARNING") != 1 || !strings.Contains(out.String(), "a key of "+string(ids[1])) {
 		t.Errorf("with a key that was replaced: %v\n%s", err, out)
 	}
 	r.Restore = []Backup{rekeyed(of(ids[0]), 4), of(ids[1]), of(ids[2])}
 	r.Restore[1].Configs, r.Restore[2].Configs = r.Restore[0].Configs, r.Restore[0].Configs
-	if err := r.copies(); err != nil || r.Topology.Fingerprint != "" {
+	if err := r.checkBackups(); err != nil || r.Topology.Fingerprint != "" {
 		t.Errorf("a new key of a member has made the fingerprint %q: %v", r.Topology.Fingerprint, err)
 	}
 	r.Restore[2] = rekeyed(of(ids[2]), 2)
-	if err := r.copies(); dsv.KindOf(err) != dsv.KindInvalid {
+	if err := r.checkBackups(); dsv.KindOf(err) != dsv.KindInvalid {
 		t.Errorf("with two histories: %v", err)
 	}
 }
@@ -134,16 +134,17 @@ func TestRestoreBesideAnHeir(t *testing.T) {
 		"and one more":       {[]Backup{of("n1", 3, 9), of("n3", 2, 0), of("n4", 1, 0), of("n5", 4, 0)}, time.Unix(1, 0), 2},
 	} {
 		r := &Runner{out: io.Discard, t: top, Options: Options{Topology: top, Restore: c.files}}
-		if err := r.copies(); (err == nil) != (c.state > 0) || !r.asOf.Equal(c.asOf) {
+		if err := r.checkBackups(); (err == nil) != (c.state > 0) || !r.asOf.Equal(c.asOf) {
 			t.Errorf("%s: as of %v, %v", name, r.asOf, err)
 		}
+		restore := rebuildIn(r)
 		var nodes []*reported
 		for _, b := range c.files {
 			places := slices.Repeat([]meta.Place{{Next: b.Time.Unix(), Sum: blankSum}}, top.Log.Partitions+1)
-			r.trust = append(r.trust, string(b.Node))
+			restore.trust = append(restore.trust, string(b.Node))
 			nodes = append(nodes, &reported{source: blank{}, Node: recovery.Node{ID: b.Node}, Report: recovery.Report{Configs: b.Configs, Places: places}})
 		}
-		if places, _, err := r.commonStates(t.Context(), nodes, false); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
+		if places, _, err := restore.backupSnapshots(t.Context(), nodes, false); (err == nil) != (c.state > 0) || err == nil && places[0].Next != c.state {
 			t.Errorf("%s: the state is %v, %v", name, places, err)
 		}
 	}

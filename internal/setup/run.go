@@ -65,7 +65,7 @@ func Run(ctx context.Context, o Options, out io.Writer) error {
 			return conflict(o.Dir, "is the directory of a cluster that has had a log: restore into a new directory, and with an empty Kafka")
 		}
 		r.Topology.fill()
-		if err := r.copies(); err != nil {
+		if err := r.checkBackups(); err != nil {
 			return err
 		}
 	}
@@ -129,11 +129,8 @@ type Runner struct {
 	out    io.Writer
 	made   int // files and folders
 
-	restoring bool                  // the directory is from dsvctl restore, and has no log yet
-	moving    bool                  // the topology has new brokers, which its file may not have yet
-	trust     []string              // see Rebuilding.Trust
-	backups   map[dsv.NodeID]Backup // Options.Restore
-	asOf      time.Time             // enough of them have all that was written before; zero if too few have all their shards
+	backups map[dsv.NodeID]Backup // Options.Restore, by node
+	asOf    time.Time             // see completeUntil
 }
 
 func (r *Runner) say(format string, a ...any) { _, _ = fmt.Fprintf(r.out, format+"\n", a...) }
@@ -239,7 +236,8 @@ func (r *Runner) resume(old Topology) error {
 		asked.Cluster.ID, asked.Config = old.Cluster.ID, old.Config
 	}
 	if !bytes.Equal(crypt.Must(yaml.Marshal(asked)), crypt.Must(yaml.Marshal(old))) {
-		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: leave the topology out to continue with the one in the file, or use another directory")
+		return conflict(r.lay.Topology(), "differs from the requested topology, which cannot change after a cluster is made: "+
+			"leave the topology out to continue with the one in the file, or use another directory")
 	}
 	return nil
 }

@@ -98,7 +98,7 @@ func TestRestoreSeesSplicedHistories(t *testing.T) {
 		b.Configs = meta.WriteChain(all)
 		r.Restore = append(r.Restore, b)
 	}
-	if err := r.sameConfigs(); err == nil {
+	if err := r.checkBackupConfigs(); err == nil {
 		t.Errorf("no word of different histories; the new directory's fingerprint fits the true ones: %v", slices.Contains(meta.Fingerprints(ours), r.Topology.Fingerprint))
 	}
 }

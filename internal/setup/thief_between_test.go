@@ -73,6 +73,6 @@ func TestThiefBetweenAppendAndRead(t *testing.T) {
 	t.Log("true backups fit:", proves(ours...))
 	nodes := nodeOfTheFirstDay(r)
 	nodes[0].Configs = meta.WriteChain(ours)
-	_, _, err = commandIn(t, l, out).closedChain(nodes, key)
+	_, _, err = rebuildIn(commandIn(t, l, out)).closedChain(nodes, key)
 	t.Log("log rebuild with nodes that read the true one:", err)
 }

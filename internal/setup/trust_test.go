@@ -30,7 +30,7 @@ func TestAFalseLogNumberDoesNotDefeatTrust(t *testing.T) {
 			nodes := a.stopAll()
 			nodes[0] = a.node(0, nil)
 			nodes[0].Generation += lie
-			a.Must(a.tool.sameLog(a.tool.answered(nodes)))
+			a.Must(a.tool.checkSameLog(a.tool.answered(nodes)))
 			a.tool.trust = []string{"n2", "n3", "n4", "n5"}
 			got := a.taken(nodes, true)
 			if strings.HasPrefix(got, "refused") {
@@ -44,7 +44,7 @@ func TestAFalseLogNumberDoesNotDefeatTrust(t *testing.T) {
 	}
 }
 
-// n2, n3 and n4 have applied K2. n5 only makes the state unproven. OPERATIONS.md: --trust refuses if k others would lose their changes.
+// n2, n3 and n4 have applied K2. n5 only makes the state unproven. docs/runbooks/log-rebuild-refused.md: --trust refuses if k others would lose their changes.
 func TestTrustDropsNoWritesOfKNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := stopApart(t)
@@ -74,7 +74,7 @@ func TestAFalseLogNumberRevivesNoToken(t *testing.T) {
 			nodes[0] = a.node(0, nil)
 			nodes[0].Generation += lie
 			a.tool.trust = []string{"n2", "n3", "n4", "n5"}
-			_, from, _, err := a.tool.states(t.Context(), nodes, true)
+			_, from, _, err := a.tool.chooseSnapshots(t.Context(), nodes, true)
 			if err != nil || ids(from[1]) != "n4, n5" {
 				t.Errorf("lie %d: %v", lie, err)
 			}

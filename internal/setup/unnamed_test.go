@@ -143,7 +143,7 @@ func TestARestoreNamesAHole(t *testing.T) {
 		for _, n := range nodes[:4] {
 			n.Restored = true
 		}
-		_, _, err = a.tool.commonStates(t.Context(), nodes[:4], false)
+		_, _, err = a.tool.backupSnapshots(t.Context(), nodes[:4], false)
 		if a.Must(err); !strings.Contains(a.said.String(), "a version of app:K") {
 			t.Errorf("it says:\n%s", a.said)
 		}

@@ -40,7 +40,7 @@ func (blank) Rows(_ context.Context, what string, _ dsv.Partition, each func(*me
 type apart struct {
 	*core.Cluster
 	rows [5][]*metapb.State // of each node, with its tail
-	tool *Runner
+	tool *rebuild
 	said *strings.Builder
 }
 
@@ -87,7 +87,7 @@ func (a *apart) honest(some ...int) (nodes []*reported) {
 // taken names the nodes whose state of the partition the tool takes, or says why it refuses.
 func (a *apart) taken(nodes []*reported, newest bool) string {
 	a.said.Reset()
-	_, from, _, err := a.tool.states(a.T.Context(), nodes, newest)
+	_, from, _, err := a.tool.chooseSnapshots(a.T.Context(), nodes, newest)
 	if err != nil {
 		return "refused: " + err.Error()
 	}
@@ -308,7 +308,7 @@ func (a *apart) follow(n *core.Node, log slog.Handler) error {
 // fillLog is makeLog without the nodes.
 func (a *apart) fillLog(nodes []*reported, after int) *newLog {
 	c, r, ctx, l := a.Cluster, a.tool, a.T.Context(), new(newLog)
-	places, from, _, err := r.states(ctx, nodes, true)
+	places, from, _, err := r.chooseSnapshots(ctx, nodes, true)
 	c.Must(err)
 	l.configs, l.now, err = r.closedChain(r.answered(nodes), c.Operator)
 	c.Must(err)
@@ -333,7 +333,7 @@ func TestNewLogLostBeforeMostFollow(t *testing.T) {
 		a := stopApart(t)
 		nodes, all := a.stopAll(), a.Nodes
 		a.Nodes = all[:2]
-		a.Must(a.tool.remember(a.makeLog(nodes, 0).configs))
+		a.Must(a.tool.dir.remember(a.makeLog(nodes, 0).configs))
 		a.Nodes = all
 		for _, n := range all[:2] {
 			n.Start()

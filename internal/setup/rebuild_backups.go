@@ -1,0 +1,248 @@
+package setup
+
+// This file has the parts of a rebuild that apply to the first log after dsvctl restore.
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/dsvault/dsv"
+	"github.com/dsvault/dsv/internal/commitlog"
+	"github.com/dsvault/dsv/internal/control"
+	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/meta/metapb"
+)
+
+// restoreNoted reports whether dsvctl restore has noted a word in the directory: the id of a node that has a backup, or
+// a member key that it has made, in hex.
+func (b *rebuild) restoreNoted(word string) bool {
+	notes, _ := os.ReadFile(b.dir.lay.restored()) // Without the file, the directory is not from a restore.
+	return slices.Contains(strings.Fields(string(notes)), word)
+}
+
+// midRestore reports whether the directory is from a restore, and none of configs has one of its new keys yet.
+func (b *rebuild) midRestore(configs []*metapb.Config) bool {
+	notes, err := os.ReadFile(b.dir.lay.restored())
+	if err != nil {
+		return false
+	}
+	inConfigs := func(word string) bool {
+		key, _ := hex.DecodeString(word)
+		return len(key) > 0 && named(configs, key)
+	}
+	return !slices.ContainsFunc(strings.Fields(string(notes)), inConfigs)
+}
+
+// restoredKeys returns the public keys of all members in the directory, if dsvctl restore has made them and none of
+// configs has one of them; otherwise nil. Only this identifies a restore: a node's word that it comes from a backup
+// proves nothing.
+func (b *rebuild) restoredKeys(configs []*metapb.Config) (keys [][]byte) {
+	for _, id := range b.dir.t.members() {
+		key := b.dir.memberKey(id)
+		if key == nil || named(configs, key) || !b.restoreNoted(hex.EncodeToString(key)) {
+			return nil
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+func (b *rebuild) errNoRestore() error {
+	return conflict(b.dir.Dir, "is not the directory of dsvctl restore with all its nodes/*/member.key, and the nodes "+
+		"that answer come from backups. Start and unseal all nodes, and see docs/runbooks/restore-refused.md")
+}
+
+// checkAllBackups refuses while a node that was to be restored has not reported its backup. Without that node, an older
+// backup might decide what is kept.
+func (b *rebuild) checkAllBackups(answered []*reported) error {
+	for _, id := range b.dir.t.members() {
+		hasReported := slices.ContainsFunc(answered, func(n *reported) bool { return n.ID == id && n.Restored })
+		if b.restoreNoted(string(id)) && !hasReported {
+			return dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, string(id)+" has not told of its backup, so nothing was "+
+				"done. Give it the backup, unseal it and run this again; before you use --newest, "+
+				"see docs/runbooks/restore-refused.md")
+		}
+	}
+	return nil
+}
+
+// backupSnapshots chooses among restored nodes, for each partition, the newest snapshot whose secrets k holders have
+// shards of. It returns them as chooseSnapshots does, and tells the operator what is lost.
+func (b *rebuild) backupSnapshots(
+	ctx context.Context, nodes []*reported, newest bool,
+) (places []meta.Place, from [][]*reported, err error) {
+	_, conf, _ := newestChain(nodes, b.clusterID()) // run has checked the error.
+	for p := range b.partitions() + 1 {
+		same, err := b.backupSnapshot(ctx, nodes, conf, p, newest)
+		if err != nil {
+			return nil, nil, err
+		}
+		places = append(places, same[0].Places[p])
+		from = append(from, same)
+	}
+	return places, from, nil
+}
+
+// backupSnapshot returns the nodes that have the snapshot from which a partition is restored.
+func (b *rebuild) backupSnapshot(
+	ctx context.Context, nodes []*reported, conf meta.Config, p int, newest bool,
+) (same []*reported, err error) {
+	k, name := b.quorum().K, b.partitionName(p)
+	holders := countHolders(nodes, conf, p)
+	if holders < k {
+		return nil, dsv.E(dsv.KindUnavailable, dsv.CodeNotReady, fmt.Sprintf(
+			"%d owners of some secrets have told the state of their backup, and it takes %d: "+
+				"start them, and unseal them, then run this again", holders, k))
+	}
+	deciding := b.decidingBackup(ctx, nodes, conf, p)
+	if deciding == nil {
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+			"the backups differ in %s, as after any write between them, so nothing was done. Name all nodes whose "+
+				"backups you are sure of, with --trust NODE,NODE,NODE: see docs/runbooks/restore-refused.md", name))
+	}
+	place := deciding.Places[p]
+
+	asNew := filter(nodes, func(n *reported) bool { return n.Places[p].Next >= place.Next })
+	lacksShards := p < b.partitions() && countHolders(asNew, conf, p) < k
+	if lacksShards && !newest {
+		return nil, conflict("--trust", fmt.Sprintf("leaves out %s, whose backup of %s is older, so later writes would "+
+			"have too few shards. Name that node too; before you use --newest, see docs/runbooks/restore-refused.md",
+			ids(without(nodes, asNew)), name))
+	}
+
+	same = filter(nodes, func(n *reported) bool { return n.Places[p] == place })
+	c := b.evaluate(ctx, candidate{same: same, witnesses: same}, nodes, conf, p)
+	newer := filter(c.rivals, func(n *reported) bool { return n.Places[p].Next > place.Next })
+	if countHolders(newer, conf, p) >= k && !newest && !b.trusts(deciding) {
+		return nil, dsv.E(dsv.KindConflict, dsv.CodeVersionMismatch, fmt.Sprintf(
+			"the backups of %s have changes in %s that nothing proves. Name those that you are sure of with "+
+				"--trust NODE,NODE,NODE, or take the older one of %s with --newest: see docs/runbooks/restore-refused.md",
+			ids(newer), name, ids(same)))
+	}
+
+	b.say("%s: as in the backup of %s", name, ids(same))
+	for _, what := range c.changes {
+		b.say("only in other backups, and so lost: %s", what)
+	}
+	for _, path := range c.shardless {
+		b.say("lost, since too few of these backups have its shards: a version of %s", path)
+	}
+	if len(c.shardless) > 0 {
+		b.say("WARNING: such a version may also have been destroyed between the backups. " +
+			"If it is the newest, reads of its secret fail: see docs/operate/restore.md")
+	}
+	for _, what := range c.unsure {
+		b.say("may be lost: %s", what)
+	}
+	return same, nil
+}
+
+// decidingBackup returns the node whose snapshot of a partition is restored, or nil if none is proven or trusted. Since
+// records overwrite rows, they prove only the snapshot to which they lead. So the oldest backup alone is never proven.
+func (b *rebuild) decidingBackup(ctx context.Context, nodes []*reported, conf meta.Config, p int) *reported {
+	// kth returns the index of the newest node that k holders have reached, or -1.
+	kth := func(newestFirst []*reported) int {
+		for i := range newestFirst {
+			if countHolders(newestFirst[:i+1], conf, p) >= b.quorum().K {
+				return i
+			}
+		}
+		return -1
+	}
+	trusted := slices.Concat(bySnapshot(filter(nodes, b.trusts), p)...)
+	slices.Reverse(trusted)
+	i := kth(trusted)
+	if i >= 0 {
+		return trusted[i]
+	}
+
+	for _, c := range b.candidates(ctx, nodes, p) {
+		// A majority is enough for the control topic: settings need no shards, and the old tokens are revoked.
+		if p == b.partitions() && 2*len(c.same) > len(nodes) {
+			return c.same[0]
+		}
+		i := kth(c.witnesses)
+		if i <= 0 {
+			continue
+		}
+		hasOlder := i+1 < len(c.witnesses)
+		hasTwin := c.witnesses[i-1].Places[p] == c.witnesses[i].Places[p]
+		if hasOlder || hasTwin {
+			return c.witnesses[i]
+		}
+	}
+	if len(trusted) == 0 {
+		return nil
+	}
+	return trusted[len(trusted)-1]
+}
+
+// checkKeptTokens refuses to keep a token unless k backups have it exactly as taken does, the node whose settings are
+// restored. A mistyped id is an error too, since nothing undoes the revocation of the token that was meant.
+func (b *rebuild) checkKeptTokens(ctx context.Context, nodes []*reported, taken *reported, keep []string) error {
+	if len(keep) == 0 {
+		return nil
+	}
+	rows := map[dsv.NodeID]map[string]string{} // of the tokens to keep, by node and id
+	var toRevoke []string
+	for _, n := range nodes {
+		rows[n.ID] = map[string]string{}
+		err := n.snapshot(ctx, commitlog.Control, func(chunk *metapb.State) error {
+			for _, row := range chunk.GetRows() {
+				id, isToken := control.ActiveTokenID(row.GetKey())
+				switch {
+				case isToken && slices.Contains(keep, id):
+					rows[n.ID][id] = string(row.GetValue())
+				case isToken && n == taken:
+					toRevoke = append(toRevoke, describeToken(id, row.GetValue()))
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return fmt.Errorf("the tokens of %s: %w", n.ID, err)
+		}
+	}
+	unknown := slices.IndexFunc(keep, func(id string) bool { return rows[taken.ID][id] == "" })
+	if unknown >= 0 { // The message does not quote the argument, which may be a whole token.
+		return dsv.Invalid("--keep-token", fmt.Sprintf(
+			"number %d is no id of a token in the backups, so no log was made. These would be revoked:%s",
+			unknown+1, strings.Join(toRevoke, "")))
+	}
+	return sameTokens(rows, taken.ID, b.quorum().K)
+}
+
+// sameTokens refuses unless k nodes have each token of taken with the same row. rows is by node and id. A single backup
+// could have a key of its own under a known id.
+func sameTokens(rows map[dsv.NodeID]map[string]string, taken dsv.NodeID, k int) error {
+	for _, id := range slices.Sorted(maps.Keys(rows[taken])) {
+		same := 0
+		for _, tokens := range rows {
+			if tokens[id] == rows[taken][id] {
+				same++
+			}
+		}
+		if same < k {
+			return dsv.Invalid("--keep-token", fmt.Sprintf(
+				"only %d backups have token %s as %s has it, so it was revoked or forged: leave it out", same, id, taken))
+		}
+	}
+	return nil
+}
+
+// describeToken returns a line by which an operator recognizes the token in a row. The row may be forged.
+func describeToken(id string, row []byte) string {
+	token := new(metapb.Token)
+	_ = proto.Unmarshal(row, token) // state.ValidateChunk refuses a damaged row.
+	verbs := strings.Join(token.GetVerbs(), ",")
+	prefixes := cmp.Or(strings.Join(token.GetPrefixes(), ","), "(all)")
+	return fmt.Sprintf("\n  %.40q, named %.64q, may %.100q below %.200q", id, token.GetName(), verbs, prefixes)
+}
