@@ -88,8 +88,8 @@ func (r *Runner) ChangeMembers(ctx context.Context, key ed25519.PrivateKey, ch M
 	}
 	switch _, inherits := l.found.config.Work(ch.Old); {
 	case inherits > 0 && now < 0:
-		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack. "+
-			"Keep it and its disk, start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
+		return conflict(string(ch.Old), "is taking the place of another member, and may have shards that the others lack: "+
+			"keep it and its disk. Start the nodes that are off, and see docs/runbooks/member-change-stuck.md")
 	case ch.Gone && slices.ContainsFunc(nodes, func(n *reported) bool { return n.ID == ch.Old && !errors.Is(n.err, recovery.ErrSilent) }):
 		return conflict(string(ch.Old), "answers: stop it for good first, or leave --gone out and lose nothing on the way")
 	case ch.Gone && way < 0:

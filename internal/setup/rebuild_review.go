@@ -69,8 +69,9 @@ func (v *review) add(ctx context.Context, c choice, p int) error {
 	name := v.b.partitionName(p)
 	dropped := filter(c.rivals, v.b.trusts)
 	if len(dropped) > 0 {
-		return conflict("--trust", fmt.Sprintf("the changes that only %s has in %s cannot be kept beside those of %s. "+
-			"Run this again; if it says the same, leave %[1]s out of --trust: see docs/runbooks/log-rebuild-refused.md",
+		return conflict("--trust", fmt.Sprintf("the changes that only %s has in %s cannot be kept: "+
+			"%s has others, or no shards. Run this again; if it says the same, leave %[1]s out of --trust: "+
+			"see docs/runbooks/log-rebuild-refused.md",
 			ids(dropped), name, ids(c.same)))
 	}
 	v.anyOpen = v.anyOpen || !c.closed
