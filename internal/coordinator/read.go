@@ -257,7 +257,7 @@ func (r *quorumRead) tooFew(have int) error {
 		RetryAfter: time.Second,
 		Err:        r.failed,
 	}
-	if dsv.CodeOf(r.failed) == dsv.CodeNotReady && !r.confirmed {
+	if peer.Lagging(r.failed) && !r.confirmed {
 		e.Detail += ": " + dsv.AsError(r.failed).Detail + ". If they only lag, consistency=local reads what they have"
 	}
 	asked := r.gathering != nil

@@ -179,6 +179,12 @@ var ErrOtherStore = dsv.E(dsv.KindUnavailable, "other_store", otherStoreDetail)
 // otherStoreDetail must not change: older nodes send this text with the code not_ready, and recognize the cause by it.
 const otherStoreDetail = "the caller's proof is not for this node's store: the node that asks may lag behind the log"
 
+// Lagging reports whether a holder has refused because it, or the node that asked, is behind the log.
+func Lagging(err error) bool {
+	code := dsv.CodeOf(err)
+	return code == dsv.CodeNotReady || code == ErrOtherStore.Code
+}
+
 // maxText bounds each text of an error that crosses the wire, in bytes.
 const maxText = 1024
 

@@ -168,5 +168,8 @@ func TestOtherStoreIsRecognized(t *testing.T) {
 		if got := errors.Is(decodeError(encodeError(c.sent)), ErrOtherStore); got != c.want {
 			t.Errorf("%v: recognized: %v", c.sent, got)
 		}
+		if !Lagging(decodeError(encodeError(c.sent))) {
+			t.Errorf("%v: a client would not be told that a node lags", c.sent)
+		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/meta"
+	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/replica"
 )
 
@@ -35,7 +36,7 @@ func (a *attempt) noQuorum(timeout bool) error {
 	switch {
 	case dsv.KindOf(err) == dsv.KindDiskFull:
 		dsv.AsError(err).Detail = "nothing took effect: no room, or no store, on the disk of " + strings.Join(a.full, " and of ")
-	case dsv.CodeOf(a.failed) == dsv.CodeNotReady && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
+	case peer.Lagging(a.failed) && dsv.CodeOf(err) == dsv.CodeWriteQuorum:
 		dsv.AsError(err).Detail += "; " + string(a.by) + " says: " + dsv.AsError(a.failed).Detail
 	}
 	return err
