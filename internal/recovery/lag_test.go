@@ -30,7 +30,7 @@ func TestABackupHasWhatWasWrittenBefore(t *testing.T) {
 				c.CutLog(0)
 			}
 			last := c.Tick(0)
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))
@@ -59,7 +59,7 @@ func TestNoStaleBackupWithKNodes(t *testing.T) {
 		c.Heal(0, 1)
 		c.Heal(0, 2)
 		c.Hear(60)
-		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
+		s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current, IsFresh: n.Rep.Fresh}, Host: core.Follows(true),
 			ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 		var b bytes.Buffer
 		c.Must(s.SendBackup(&b))
@@ -75,7 +75,7 @@ func TestBackupBeforeTheCheck(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		n := c.Nodes[0]
 		for _, whole := range []bool{false, true} {
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{NotWhole: !whole}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: !whole}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

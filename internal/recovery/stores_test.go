@@ -177,7 +177,7 @@ func TestForgedStoreEndsWithTheNewLog(t *testing.T) {
 func TestNoStaleBackup(t *testing.T) {
 	bubble(t, func(c *core.Cluster) {
 		backup := func(n *core.Node) error {
-			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{IsCurrent: n.Rep.Current}, Host: core.Follows(true),
+			s := recovery.Source{Store: n.Store, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, IsCurrent: n.Rep.Current}, Host: core.Follows(true),
 				ClusterID: c.Config().ClusterID, Backup: recovery.Backup{Node: n.ID, Member: n.Config().MemberKey, Key: backupKey, Shares: func() ([]byte, error) { return nil, nil }}}
 			var b bytes.Buffer
 			c.Must(s.SendBackup(&b))

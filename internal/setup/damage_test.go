@@ -26,7 +26,7 @@ import (
 // reportsOf are the answers of all nodes to the tool.
 func reportsOf(c *core.Cluster) (out []*reported) {
 	for _, n := range c.Nodes {
-		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{NotWhole: true, Stops: n.Rep.StopOf}, Host: n.AsHost()}
+		s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: n.Rep.StopOf}, Host: n.AsHost()}
 		r, err := s.Report()
 		out = append(out, &reported{Node: recovery.Node{ID: n.ID}, Report: r, err: err, source: &s})
 	}

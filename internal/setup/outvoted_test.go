@@ -51,7 +51,7 @@ func TestTheLastNodeThatIsNotOutvotedDoesNotDecide(t *testing.T) {
 		r, out := closeCore(c)
 		var nodes []*reported
 		for i, n := range c.Nodes {
-			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{NotWhole: true, Stops: core.OutvotedIf(func(dsv.Partition) bool { return i < 4 })}, Host: core.Follows(false)}
+			s := recovery.Source{Store: n.Store, ClusterID: c.Config().ClusterID, Partitions: 1, Replica: core.FakeReplica{Store: n.Store, NotWhole: true, Stops: core.OutvotedIf(func(dsv.Partition) bool { return i < 4 })}, Host: core.Follows(false)}
 			report, err := s.Report()
 			nodes = append(nodes, &reported{Node: recovery.Node{ID: n.ID}, Report: report, err: err, source: &s})
 		}
