@@ -76,6 +76,8 @@ func runDev(cmd *cobra.Command, opt dev.Options, t config.TelemetryConfig, h han
 		return fmt.Errorf("%w: give --port 0 to take free ports", err)
 	case inUse:
 		return fmt.Errorf("%w: end the program that has this port, or make another cluster on free ports: dsvnode dev --dir DIR --port 0", err)
+	case dsv.KindOf(err) == dsv.KindInvalid: // The error names the faulty input, and the log has nothing to add.
+		return err
 	case err != nil:
 		return fmt.Errorf("%w (--log-level info tells more)", err)
 	}

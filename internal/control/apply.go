@@ -133,7 +133,7 @@ func (s *step) create(t *metapb.Token) error {
 	return putMessage(s.tx, activeTokens.key(t.GetId()), t)
 }
 
-// revoke replaces a token, which need not exist, by a tombstone. level is that of the CONFIG in force.
+// revoke replaces a token, which need not exist, by a tombstone. level is that of the active CONFIG.
 func (s *step) revoke(id string, level uint32) error {
 	active, err := activeTokens.find(s.tx, id)
 	if err != nil {

@@ -7,7 +7,7 @@
 //
 // # Rows
 //
-// Integers are big endian. The CONFIG in force lies under meta.Prefix(commitlog.Control).
+// Integers are big endian. The active CONFIG lies under meta.Prefix(commitlog.Control).
 //
 //	"dtoken:" id               an active token
 //	"dremoved-token:" id       a revoked token

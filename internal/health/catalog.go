@@ -15,7 +15,7 @@ var (
 	// DiskHangsAlone means that the disk hangs while k other nodes take writes, so it never holds for all nodes.
 	DiskHangsAlone = define("disk-hangs-alone", Degraded, "runbooks/disk-damaged", FailsReadiness)
 	// VersionTooOld means that only a later version of DSV understands the next record.
-	VersionTooOld = define("version-too-old", Degraded, "runbooks/node-diverged", StopsApplying|FailsReadiness)
+	VersionTooOld = define("version-too-old", Degraded, "operate/upgrade", StopsApplying|FailsReadiness)
 	// ApplyRetrying means that a record could not be applied for another passing reason.
 	ApplyRetrying = define("apply-retrying", Degraded, "runbooks/node-lagging", StopsApplying)
 )
@@ -66,7 +66,7 @@ var (
 	// AllPartitionsStopped is the worst case of LogDamaged, and has the same cause.
 	AllPartitionsStopped = define("all-partitions-stopped", Degraded, "runbooks/log-lost", PreventsServing)
 	// LogTruncated means that a partition lacks its first records, and has no checkpoint in their place.
-	LogTruncated = define("log-truncated", Degraded, "runbooks/log-lost", noEffect)
+	LogTruncated = define("log-truncated", Degraded, "runbooks/topics-changed", noEffect)
 	// LogClosed means that an operator has closed at least one partition.
 	LogClosed = define("log-closed", Degraded, "runbooks/log-lost", noEffect)
 	// LogLost means that the topics are gone, or that every partition has stopped or ended.
@@ -100,7 +100,7 @@ var (
 	// TopicsGone means that topics were deleted, recreated or closed while the node read them.
 	TopicsGone = define("topics-gone", Degraded, "runbooks/log-lost", noEffect)
 	// NewLogUnfollowed means that the node cannot, or must not, restart for a rebuilt log.
-	NewLogUnfollowed = define("new-log-unfollowed", Degraded, "runbooks/node-diverged", noEffect)
+	NewLogUnfollowed = define("new-log-unfollowed", Degraded, "runbooks/log-lost", noEffect)
 	// DigestsDiffer means that another member has a different state at the same offset.
 	DigestsDiffer = define("digests-differ", Degraded, "runbooks/node-diverged", noEffect)
 	// OtherDisk means that the data directory now has the files of another root key.

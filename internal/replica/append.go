@@ -77,7 +77,7 @@ func (a *appender) Append(p dsv.Partition, rec *metapb.Record, done func(int64, 
 
 // send appends a record and waits for its offset. A record that was sent may be in the log in spite of an error.
 //
-// If the record lands where k other owners have applied records already, the log has lost those, and the partition
+// If the record lands where k other holders have applied records already, the log has lost those, and the partition
 // stops.
 func (a *appender) send(ctx context.Context, p dsv.Partition, rec *metapb.Record) (offset int64, sent bool, err error) {
 	applied := a.parts.Applied(p)

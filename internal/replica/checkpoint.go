@@ -37,7 +37,7 @@ const (
 
 // checkpointer keeps the log short: it writes snapshots into the log, and deletes the records before them.
 //
-// One member asks for a checkpoint with a MARK. Each owner confirms the sum of its snapshot at the MARK, and the
+// One member asks for a checkpoint with a MARK. Each holder confirms the sum of its snapshot at the MARK, and the
 // member that asked appends the chunks. Once the checkpoint is older than keepLog, the members delete the records
 // before the MARK, and make the next checkpoint. Each goes by its own clock: by a broker's clock that jumps, records
 // would be deleted at once, or never.
@@ -97,7 +97,7 @@ func (c *checkpointer) follows(p *part) bool {
 	return joined && !c.health.Has(health.StopsApplying) && !c.log.Silent(p.id)
 }
 
-// isWitness reports whether this node takes part in the checkpoints of a partition: it is an owner, and has its
+// isWitness reports whether this node takes part in the checkpoints of a partition: it is a holder, and has its
 // shards. The brokers could show any past to a new disk. And writes go on without a node that owns nothing, so the
 // brokers could hold back any number of those.
 func (c *checkpointer) isWitness(p dsv.Partition) bool {

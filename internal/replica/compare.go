@@ -29,23 +29,23 @@ func (g goal) missed(reached int64) bool {
 	return !g.by.IsZero() && reached < g.offset && !time.Now().Before(g.by)
 }
 
-// electorate is who votes on the state of one partition. In the control topic all members count as owners.
+// electorate is who votes on the state of one partition. In the control topic all members count as holders.
 type electorate struct {
 	k      int
 	owners int
-	self   int // 1 if this node is an owner, and else 0
+	self   int // 1 if this node is a holder, and else 0
 }
 
-// comparison is what one partition knows of the copies of the other owners. It is guarded by part.mu.
+// comparison is what one partition knows of the copies of the other holders. It is guarded by part.mu.
 //
 // The node is in sync while it misses none of three goals: toApply, toMatch and toAgree.
 type comparison struct {
 	last []*wire.Position // their latest reports, which this node may have caught up with since
 
-	// agreed is an offset at which k owners had this node's state. Until the state is confirmed, it also takes
+	// agreed is an offset at which k holders had this node's state. Until the state is confirmed, it also takes
 	// all but k-1 of those that answered.
 	agreed int64
-	// byMost is an offset at which all but k-1 of the owners had this node's state.
+	// byMost is an offset at which all but k-1 of the holders had this node's state.
 	byMost int64
 
 	toApply goal // This node has to apply what k others have applied.
@@ -59,7 +59,7 @@ type comparison struct {
 
 func (c *comparison) confirmed() bool { return c.begun && c.byMost >= c.first }
 
-// observe takes the positions of the other owners that have answered, and reports whether they outvote this node.
+// observe takes the positions of the other holders that have answered, and reports whether they outvote this node.
 // recognized reports whether the others know this store; it is called with p.mu held.
 func (p *part) observe(others []*wire.Position, e electorate, recognized func() bool) (outvoted bool) {
 	offsets := lists.Map(others, (*wire.Position).GetOffset)
@@ -99,7 +99,7 @@ func (p *part) observe(others []*wire.Position, e electorate, recognized func() 
 	return outvoted
 }
 
-// vote notes how far other owners share this node's state. It reports whether at least k have another state, and
+// vote notes how far other holders share this node's state. It reports whether at least k have another state, and
 // fewer the same. The caller holds p.mu.
 func (p *part) vote(others []*wire.Position, e electorate) (outvoted bool) {
 	var same []int64
@@ -148,7 +148,7 @@ func (p *part) doubtful() bool {
 	return behind || !p.stopped() && c.toAgree.missed(c.agreed)
 }
 
-// agreedOffset returns the newest offset at which enough other owners had this node's state.
+// agreedOffset returns the newest offset at which enough other holders had this node's state.
 func (p *part) agreedOffset() int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,7 +17,7 @@
 //	scrubber       compares the stored shards with the versions
 //	StoreIdentity  holds the keys by which peers know this store
 //	joiner         makes this store the current one of its node
-//	ownerTracker   learns when enough peers have applied a change of owners
+//	ownerTracker   learns when enough peers have applied a change of holders
 //	SyncMonitor    compares this copy with those of the peers
 //	checkpointer   writes checkpoints into the log, and trims it
 //

@@ -34,7 +34,7 @@ type Answer struct {
 	// Decided is the offset of the newest change of the secret that the holder has applied, or -1 if there is
 	// none. For a namespace it is the offset of the newest applied record.
 	Decided int64
-	// OwnersChangedAt is the offset of the newest change of owners that the holder has applied, or 0.
+	// OwnersChangedAt is the offset of the newest change of holders that the holder has applied, or 0.
 	OwnersChangedAt int64
 	// Staged are the undecided transactions that would change the secret. With MaxStaged there may be more.
 	Staged []dsv.TxID

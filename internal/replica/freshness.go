@@ -45,7 +45,7 @@ func (r *Replica) Current() bool {
 // Fresh reports whether this node gets, within ten seconds, all that is in the log now.
 //
 // A deposed leader reports an old end, but takes no barrier, and a forged log takes a barrier too. So a barrier must
-// pass in each partition, and other owners must confirm the state after it. With spare, a quiet log stays as it is:
+// pass in each partition, and other holders must confirm the state after it. With spare, a quiet log stays as it is:
 // a barrier runs only where something is staged, since w holders have staged each write, and needs no confirmation.
 func (r *Replica) Fresh(spare bool) bool {
 	ctx, cancel := context.WithTimeout(r.tasks.Ctx, freshWithin)
@@ -75,7 +75,7 @@ func (r *Replica) reachesEnd(ctx context.Context, p *part, ends map[dsv.Partitio
 	return r.await(ctx, p, end-1) == nil
 }
 
-// passesBarrier reports whether a barrier passes, and with confirm also whether other owners share the state after it.
+// passesBarrier reports whether a barrier passes, and with confirm also whether other holders share the state after it.
 func (r *Replica) passesBarrier(ctx context.Context, p *part, confirm bool) bool {
 	if _, err := r.Barrier(ctx, p.id); err != nil {
 		return false

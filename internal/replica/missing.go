@@ -160,7 +160,7 @@ func (s *Shards) Postpone(ctx context.Context, wait time.Duration, missing ...st
 	})
 }
 
-// Repaired is a lost shard of this node that was made again.
+// Repaired is a lost shard of this node that was regenerated.
 type Repaired struct {
 	state.ShardRef
 	Shard []byte

@@ -30,11 +30,11 @@ const (
 	ownersWait = time.Second
 )
 
-// ErrOwners refuses to acknowledge a stage while a change of owners is not confirmed.
+// ErrOwners refuses to acknowledge a stage while a change of holders is not confirmed.
 var ErrOwners = retryLater("a disk, a member or a key has changed, and too few nodes have confirmed that: " +
 	"dsvctl status shows which are off or slow. Start those, or replace them")
 
-// ownerTracker learns when enough members have applied a change of a partition's owners or of their stores.
+// ownerTracker learns when enough members have applied a change of a partition's holders or of their stores.
 //
 // The process of a replaced store may run on for a while, and answer readers that have not seen the replacement
 // either. So after a change a store acknowledges nothing until the change is confirmed: at most k-1 of the stores
@@ -136,8 +136,8 @@ func (o *ownerTracker) run(ctx context.Context, ask Ask) {
 	}
 }
 
-// ownersPoll is the question about one partition: its newest change, and the owners and stores after that change.
-// An owner that leaves during the poll still counts in it.
+// ownersPoll is the question about one partition: its newest change, and the holders and stores after that change.
+// A holder that leaves during the poll still counts in it.
 type ownersPoll struct {
 	newest  int64
 	owners  []dsv.NodeID
@@ -245,11 +245,11 @@ func (o *ownerTracker) storeConfirmed(ctx context.Context, polls []ownersPoll) e
 // member reports the newest change as confirmed, that is enough. Otherwise it counts the stores that could still
 // answer a read without naming the change:
 //
-// An owner is "behind" if it has not reported the newest change. A store is "replaced" if it was ended or replaced
+// A holder is "behind" if it has not reported the newest change. A store is "replaced" if it was ended or replaced
 // after the last confirmed change: its process may still run and cannot be asked, and its successor cannot speak for
-// it. While that successor has not reported later changes, the owner counts as behind instead.
+// it. While that successor has not reported later changes, the holder counts as behind instead.
 //
-// The change is confirmed if the two counts add up to less than k. It is also confirmed if no owner is behind, or
+// The change is confirmed if the two counts add up to less than k. It is also confirmed if no holder is behind, or
 // replacing k stores at once would block writes for ever.
 func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int64 {
 	for _, m := range members {
@@ -266,7 +266,7 @@ func (q ownersPoll) confirmedUpTo(known int64, members []dsv.NodeID, k int) int6
 			}
 			continue
 		}
-		if !slices.Contains(q.owners, m) { // Readers ask only owners, and no learners.
+		if !slices.Contains(q.owners, m) { // Readers ask only holders, and no learners.
 			continue
 		}
 		answer := q.answers[m]

@@ -15,7 +15,7 @@ import (
 )
 
 // SyncMonitor compares this node's copy with those of the other nodes, because Kafka may withhold records from one
-// node, or give it other ones. It stops a partition that k others contradict. In a partition only the owners count.
+// node, or give it other ones. It stops a partition that k others contradict. In a partition only the holders count.
 // Decision 26 has the rule, and tests/model/forks.pml its model.
 type SyncMonitor struct {
 	*env
@@ -118,7 +118,7 @@ func (s *SyncMonitor) nextView(old peerView, reports []*wire.Info) peerView {
 	return v
 }
 
-// compare checks a partition against the positions of the other owners that have answered.
+// compare checks a partition against the positions of the other holders that have answered.
 func (s *SyncMonitor) compare(p *part, others []*wire.Position, e electorate) {
 	lost := lists.Count(others, func(at *wire.Position) bool {
 		return at.GetLost() && generationOf(at.GetOffset()) == int64(s.log.Generation())
@@ -183,7 +183,7 @@ func (s *SyncMonitor) Behind(id dsv.Partition) bool {
 	return p.others.toApply.missed(p.head.Offset)
 }
 
-// Confirmed reports whether so many owners have confirmed this store's state that any k others include one of them.
+// Confirmed reports whether so many holders have confirmed this store's state that any k others include one of them.
 // So no k nodes have versions that this store has never heard of.
 func (s *SyncMonitor) Confirmed() bool {
 	return !slices.ContainsFunc(s.parts.all, func(p *part) bool {

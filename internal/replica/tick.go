@@ -127,7 +127,7 @@ func (a *appender) tickApplied(p dsv.Partition, nonce uint64) {
 	a.barriers[p].nonce.CompareAndSwap(nonce, 0)
 }
 
-// SyncClock runs a barrier once after the start, and whenever k other owners are ahead. A coordinator calls it before
+// SyncClock runs a barrier once after the start, and whenever k other holders are ahead. A coordinator calls it before
 // it writes: holders refuse a start time from an old clock, and a write into a log that has lost records is lost.
 func (a *appender) SyncClock(ctx context.Context, p dsv.Partition) error {
 	q := a.barriers[p]

@@ -154,7 +154,7 @@ func (r *Runner) tellRestore() error {
 	r.say("3. dsvctl log rebuild --dir %s --with FILE, with a key of the operator. Then the nodes serve. "+
 		"It makes two new tokens, and revokes for good all old ones that --keep-token does not name.", r.Dir)
 	r.say("4. Give the people the NEW keys below. From step 2 on, their old keys open only the old backups.")
-	r.say("IF THIS IS A PRACTICE, end after step 3, and only read. " +
+	r.say("IF THIS IS A PRACTICE, end after log rebuild, and only read. " +
 		"Change no token and no key in it: the living cluster would accept such a change too.")
 
 	peopleErr := r.tellPeople()

@@ -24,7 +24,7 @@
 //	'r' 'g'                                the generation(4) of the log that it follows, and a flag(1)
 //	'r' 'v' generation(8)                  it has left that log for good
 //	'r' 'e' partition(2)                   the leader epoch(4) and topic id(16) of the newest applied record
-//	'r' 'k' partition(2)                   the offset up to which all changes of owners are confirmed(8)
+//	'r' 'k' partition(2)                   the offset up to which all changes of holders are confirmed(8)
 //	'r' 'w' partition(2)                   this node got a rank there, and has not looked yet which shards it lacks
 //	'r' 't' partition(2)                   the offset of the newest complete checkpoint(8), and when it was first seen(8)
 //	'r' 'y' partition(2) ring(1) slot(2)   one of the newest records: offset(8), append time(8), body
