@@ -101,7 +101,7 @@ func pureImports(t *testing.T, self source) {
 // what is used.
 func pureUses(t *testing.T, self source) {
 	ofStore := []string{"Txn", "Row", "Page", "ErrNotFound", "Get", "Put", "Scan", "Delete", "Count",
-		"Key", "Value", "After", "Limit", "From", "Bytes"}
+		"Key", "Value", "After", "Limit", "From", "Bytes", "Walk", "PageRows", "ReadAhead"}
 	root := map[string]bool{} // by full name: the two loads have objects of their own
 	for id, obj := range self.info.Uses {
 		if obj.Pkg() == nil {

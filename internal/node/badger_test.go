@@ -10,6 +10,7 @@ import (
 
 	"github.com/dsvault/dsv"
 	"github.com/dsvault/dsv/internal/config"
+	"github.com/dsvault/dsv/internal/gossip"
 	"github.com/dsvault/dsv/internal/health"
 	"github.com/dsvault/dsv/internal/peer"
 	"github.com/dsvault/dsv/internal/wire"
@@ -52,6 +53,7 @@ func TestUnpatchedBadgerWarns(t *testing.T) {
 				t.Fatal(err)
 			}
 
+			n.gossip = gossip.New(gossip.Config{Self: cfg.Node.ID}) // Start would make it.
 			own := health.Messages(n.findings())
 			if slices.Contains(own, "n1 "+errUnpatched.Error()+". See "+badgerRunbook) != c.warns {
 				t.Errorf("its own status warns of %q", own)

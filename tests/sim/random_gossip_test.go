@@ -32,7 +32,8 @@ func TestRumoursArrive(t *testing.T) {
 		(&enemy{run: r, logKey: key}).gossip()
 		seen := map[string]bool{}
 		for i := 0; !seen[forgedSoftware] || !seen["dead"] || !seen["no software"]; i++ {
-			if r.todo[0](); i > 1000 {
+			r.todo[0]()
+			if i > 20_000 { // About one step in a thousand brings n1 the rarest of these rumours.
 				w.t.Fatalf("n1 has believed only %v", seen)
 			}
 			time.Sleep(10 * time.Millisecond)
